@@ -10,14 +10,15 @@ from __future__ import annotations
 import os
 import signal
 import sys
-from dataclasses import dataclass, field
+from bisect import bisect_left
+from dataclasses import dataclass, field, replace
 from functools import cache
 from heapq import heappop, heappush
 from itertools import count
 from random import Random
 from typing import Any
 
-from agents import api
+from agents import api, groups
 from agents._hooks import is_gossiping
 from agents.options import make
 from testbed.experiment.cells import Cell
@@ -42,6 +43,8 @@ _KEEPS_SENDING = 10
 class _Setup:
     protocol: type[api.Protocol]
     nodes: int
+    groups: tuple[tuple[range, ...], ...]
+    """The `View.groups` of each node."""
     round_s: float
     rounds: int
     has_overlay: bool
@@ -52,11 +55,16 @@ class _Setup:
 
 
 def keeps_sending(protocol: type[api.Protocol], cell: Cell) -> bool:
-    """Whether the protocol was seen not to stop. False if it failed in the dry run."""
-    run = cell.run
+    """Whether the protocol was seen not to stop. False if it failed in the dry run.
+
+    It is tried in one subnet and in the cell's subnets: a token may circle only among gateways, and
+    a walk within a subnet may fail if the small group leaves that subnet a single node.
+    """
+    run, nodes = cell.run, min(cell.nodes, MAX_NODES)
     setup = _Setup(
         protocol,
-        nodes=min(cell.nodes, MAX_NODES),
+        nodes=nodes,
+        groups=((range(nodes),),) * nodes,
         round_s=run.planned_round_s,
         rounds=max(MAX_ROUNDS, run.longest_rounds),
         has_overlay=bool(run.overlay),
@@ -64,7 +72,18 @@ def keeps_sending(protocol: type[api.Protocol], cell: Cell) -> bool:
         options_text=repr(cell.options),
         options=make(protocol.Options, cell.options),
     )
-    return _try_in_child(setup)
+    return _try_in_child(setup) or _try_in_child(replace(setup, groups=_shrink_groups(cell, nodes)))
+
+
+def _shrink_groups(cell: Cell, nodes: int) -> tuple[tuple[range, ...], ...]:
+    """Returns the groups of so many evenly spaced nodes of the cell, numbered from 0."""
+    graph = cell.graph()
+    kept = [index * cell.nodes // nodes for index in range(nodes)]
+
+    def shrink(group: range) -> range:
+        return range(bisect_left(kept, group.start), bisect_left(kept, group.stop))
+
+    return tuple(tuple(map(shrink, graph.groups(node))) for node in kept)
 
 
 @cache
@@ -91,7 +110,7 @@ def _try_in_child(setup: _Setup) -> bool:
 
 
 class _Group:
-    """The nodes of one subnet, with one multicast."""
+    """The nodes of a dry run, with one multicast."""
 
     def __init__(self, setup: _Setup, seed: int) -> None:
         self._setup, self._source = setup, seed % setup.nodes
@@ -102,12 +121,13 @@ class _Group:
         """Time, serial number, node, and a timer's name or a message with its sender."""
         self._timers: dict[tuple[int, str], int] = {}
         """The serial number of each timer that is set."""
-        everyone = (range(setup.nodes),)
-        self._nodes = []
+        subnets = groups.subnets(setup.groups)
+        self._nodes, self._views = [], []
         for me in range(setup.nodes):
             ring = {(me + step) % setup.nodes for step in (-1, 1)} - {me}
             neighbours = tuple(sorted(ring)) if setup.has_overlay else None
-            view = api.View(me, everyone, everyone, seed, neighbours, setup.round_s)
+            view = api.View(me, setup.groups[me], subnets, seed, neighbours, setup.round_s)
+            self._views.append(view)
             self._nodes.append(setup.protocol(view, setup.options, Random(f"{seed}:{me}")))
 
     def stops(self) -> bool:
@@ -163,9 +183,14 @@ class _Group:
                 self._timers.pop((me, action.name), None)
 
     def _list_receivers(self, me: int, action: api.Send | api.Broadcast) -> list[int]:
-        if isinstance(action, api.Send) and not isinstance(action.to, str):
+        view = self._views[me]
+        if isinstance(action, api.Broadcast):
+            members = view.groups[0]
+        elif isinstance(action.to, str):
+            members = (view.everyone, *view.subnets)[groups.number(action.to, view)]
+        else:
             return [action.to]
-        return [other for other in range(len(self._nodes)) if other != me]
+        return [other for other in members if other != me]
 
     def _schedule(self, time_s: float, node: int, event: Any) -> int:
         serial = next(self._serials)

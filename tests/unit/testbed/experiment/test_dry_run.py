@@ -36,3 +36,16 @@ def test_a_run_waits_only_for_a_protocol_that_stops(
     (cell,) = experiment.load("latency", settings=settings).cells
     assert runs_until_quiet(cell) == stops
     assert capfd.readouterr().out == ""
+
+
+@pytest.mark.parametrize("nodes", [8, 100])
+@pytest.mark.parametrize(("condition", "stops"), [("True", False), ("is_new", True)])
+def test_a_token_that_circles_only_among_subnets_is_seen(
+    condition: str, stops: bool, nodes: int, tmp_path: Path
+) -> None:
+    gateways = "[net[0] for net in self.view.subnets if self.view.me not in net]"
+    forward = f"return [Send(node, message) for node in {gateways} if {condition}]"
+    (tmp_path / "mine.py").write_text(BASICS.replace("return []", forward))
+    settings = [f"protocol={tmp_path / 'mine.py'}", f"nodes={nodes}"]
+    (cell,) = experiment.load("latency", settings=settings).cells
+    assert runs_until_quiet(cell) == stops
