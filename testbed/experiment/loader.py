@@ -78,7 +78,9 @@ def load(
         raise UsageError(f"{name}: {error}") from error
     shipped = dict(tables.run) if tables.folder == experiment_file.FOLDER else {}
     try:
-        compared = [*_compared(protocols, tables.names("protocol")[0])] if protocols else []
+        compared = (
+            [*_add_baseline_protocol(protocols, tables.names("protocol")[0])] if protocols else []
+        )
         if compared:
             _use_protocols(tables, compared)
         for setting in settings:
@@ -87,13 +89,13 @@ def load(
             tables.assign("run.repeats", repeats)
         asked = {key: value for key, value in tables.run.items() if value != shipped.get(key)}
         _program_settings.replace_saturation(tables, asked)
-        beside = len(compared) > len(protocols) and tables.names("protocol") == compared
+        has_baseline = len(compared) > len(protocols) and tables.names("protocol") == compared
         tables.pair_lists()
-        _keep_sizes(tables, settings)
+        _use_topology_sizes(tables, settings)
         for old, new in stand_ins.items():
-            _replace(tables, old, new)
+            _replace_protocol(tables, old, new)
         claims = plugin_index.check_claims(tables.claims) if tables.claims else ()
-        cells = _program_settings.with_their_period([*_cells(tables, network)])
+        cells = _program_settings.with_their_period([*_make_cells(tables, network)])
         if not cells:
             raise UsageError(f"{name}: [run] repeats: 0 for every protocol and size; raise one")
         _check_names(cells)
@@ -104,14 +106,16 @@ def load(
         _program_settings.warn_of_unused(cells, asked | grid)
         _tcp_settings.warn_of_unused(cells)
         if network:
-            _warn_of_idle_times(tables.name, cells, asked)
-            _warn_of_unused(cells, tables.names("topology"))
+            _warn_of_unused_times(tables.name, cells, asked)
+            _warn_of_unused_impairments(cells, tables.names("topology"))
             link_state.warn(cells)
             _large_payloads.warn(
                 [c for c in cells if c.run.messages and not programs.find(c.protocol_source)]
             )
     except (OptionError, GraphError) as error:
-        raise UsageError(f"{name}: {error}{_decimal(tables, settings, error)}") from error
+        raise UsageError(
+            f"{name}: {error}{_explain_decimal_comma(tables, settings, error)}"
+        ) from error
     return Experiment(
         tables.name,
         tables.description,
@@ -120,7 +124,7 @@ def load(
         variant,
         cells,
         tables.expect,
-        programs.load(tables.names("protocol")[0]).name if beside else "",
+        programs.load(tables.names("protocol")[0]).name if has_baseline else "",
         by_size=tables.settings_by_size(),
         sources=collect_sources(tables, (cell.protocol_source for cell in cells)),
     )
@@ -137,12 +141,12 @@ def _parse_setting(tables: Document, setting: str) -> tuple[str, Any]:
 
 
 def forget_files() -> None:
-    """Has users' protocols, programs and topologies read again, because they may be edited."""
+    """Forgets users' protocols, programs and topologies, because their files may be edited."""
     programs.forget_edited()
     catalog.forget_files()
 
 
-def _decimal(tables: Document, settings: Sequence[str], error: Exception) -> str:
+def _explain_decimal_comma(tables: Document, settings: Sequence[str], error: Exception) -> str:
     """For an error about a setting such as 0,5: says that this is a list."""
     for setting in settings:
         key, _, value = (part.strip() for part in setting.partition("="))
@@ -180,7 +184,7 @@ def _has_no_interval(cell: Cell) -> bool:
     return cell.run.messages == 1 and not take_turns
 
 
-_IDLE_TIMES: tuple[tuple[str, str, Callable[[Cell], bool]], ...] = (
+_OPTIONAL_TIMES: tuple[tuple[str, str, Callable[[Cell], bool]], ...] = (
     (
         "interval_s",
         'a source sends one multicast; set kind = "stream" and messages for more',
@@ -192,9 +196,9 @@ _IDLE_TIMES: tuple[tuple[str, str, Callable[[Cell], bool]], ...] = (
 """Times that only some runs have: the setting, the reason, and the cells that lack the time."""
 
 
-def _warn_of_idle_times(name: str, cells: Sequence[Cell], asked: Mapping[str, Any]) -> None:
-    """Not for the models of rounds: they have none of these times, and `_engines` says so."""
-    for key, why, is_unused in _IDLE_TIMES:
+def _warn_of_unused_times(name: str, cells: Sequence[Cell], asked: Mapping[str, Any]) -> None:
+    """Warns of times that no cell uses. For the models of rounds, `_engines` does that."""
+    for key, why, is_unused in _OPTIONAL_TIMES:
         if asked.get(key) and all(map(is_unused, cells)):
             remark = f"warning: {key} is left out of {name}, because {why}"
             warnings.warn(remark, Notice, stacklevel=2)
@@ -224,32 +228,34 @@ def _warn_of_unused_length(name: str, cells: Sequence[Cell], asked: Mapping[str,
         warnings.warn(message, Notice, stacklevel=2)
 
 
-_OF_LINKS = (
+_LINK_PARAMETERS = (
     *("link_loss_ratio", "access_delay_ms", "core_delay_ms"),
     *("access", "access_up", "core", "core_up", "links", "host_classes"),
 )
 """The parameters that impair links. Each has no effect at 0 or ""."""
 
 
-def _warn_of_unused(cells: Sequence[Cell], topologies: Sequence[str]) -> None:
+def _warn_of_unused_impairments(cells: Sequence[Cell], topologies: Sequence[str]) -> None:
     """Warns of each impairment that changes the network of no cell."""
-    for name, key in itertools.product(topologies, _OF_LINKS):
-        asking = [
+    for name, key in itertools.product(topologies, _LINK_PARAMETERS):
+        impaired_cells = [
             cell
             for cell in sorted(cells, key=lambda cell: cell.nodes)
             if cell.topology == _short_name(name) and cell.parameters.get(key)
         ]
         if key == "core":
-            asking = [cell for cell in asking if not only_names(cell.parameters[key])]
+            impaired_cells = [
+                cell for cell in impaired_cells if not only_names(cell.parameters[key])
+            ]
         # A Topo of Mininet lacks `core_up`, and may have its own parameters of these names.
-        if not asking or (key != "links" and "core_up" not in asking[0].parameters):
+        if not impaired_cells or (key != "links" and "core_up" not in impaired_cells[0].parameters):
             continue
-        for value in dict.fromkeys(str(cell.parameters[key]) for cell in asking):
+        for value in dict.fromkeys(str(cell.parameters[key]) for cell in impaired_cells):
             _warn_of_repeated_field(key, value)
-        if not any(_has_effect(name, cell, key) for cell in asking):
+        if not any(_has_effect(name, cell, key) for cell in impaired_cells):
             warnings.warn(
-                f"warning: {key} = {asking[0].parameters[key]!r}: changes no link of "
-                f"{asking[0].topology}, so the results are without it; another setting "
+                f"warning: {key} = {impaired_cells[0].parameters[key]!r}: changes no link of "
+                f"{impaired_cells[0].topology}, so the results are without it; another setting "
                 "overrides it, or it has nothing to act on; leave it out, or name links in `links`",
                 Notice,
                 stacklevel=2,
@@ -309,20 +315,20 @@ def names() -> list[str]:
     return experiment_file.names()
 
 
-def _compared(protocols: Sequence[str], first: str) -> Sequence[str]:
-    """The new protocols of the grid. If all of them are programs, the `first` protocol of the old
+def _add_baseline_protocol(protocols: Sequence[str], first: str) -> Sequence[str]:
+    """Returns the new protocols of the grid. If all are programs, the `first` protocol of the old
     grid is added for comparison."""
-    ours = [each for each in protocols if programs.find(each) is None]
-    return protocols if ours or programs.find(first) else [first, *protocols]
+    agent_protocols = [each for each in protocols if programs.find(each) is None]
+    return protocols if agent_protocols or programs.find(first) else [first, *protocols]
 
 
-def _keep_sizes(tables: Document, settings: Sequence[str]) -> None:
+def _use_topology_sizes(tables: Document, settings: Sequence[str]) -> None:
     """Drops the sizes of the experiment if `settings` chose topologies with sizes of their own."""
     chosen = {setting.partition("=")[0].strip().removeprefix("grid.") for setting in settings}
     replaced = "topology" in chosen and "nodes" not in chosen
     if replaced and all(map(_defaults.has_own_size, tables.names("topology"))):
         tables.grid.pop("nodes", None)
-        axes = (_axes(tables, "topology", name) for name in tables.names("topology"))
+        axes = (_collect_axes(tables, "topology", name) for name in tables.names("topology"))
         if all(len(values) == 1 for each in axes for values in each.values()):
             _defaults.pool_rounds(tables)
 
@@ -344,7 +350,7 @@ def _use_protocols(tables: Document, protocols: Sequence[str]) -> None:
             tables.protocol[owner] = {key: options[key] for key in options if key in kept}
 
 
-def _replace(tables: Document, old: str, new: str) -> None:
+def _replace_protocol(tables: Document, old: str, new: str) -> None:
     """Replaces a protocol of the grid by another one, which is a name or a file."""
     if old not in tables.names("protocol"):
         return
@@ -358,7 +364,7 @@ def _replace(tables: Document, old: str, new: str) -> None:
             value[name] = value[old]
 
 
-def _cells(tables: Document, network: bool) -> Iterator[Cell]:
+def _make_cells(tables: Document, network: bool) -> Iterator[Cell]:
     axes = {
         name: as_list(tables.grid.get(name, getattr(Grid(), name))) for name in experiment_file.GRID
     }
@@ -367,44 +373,56 @@ def _cells(tables: Document, network: bool) -> Iterator[Cell]:
     for axis, values in axes.items():
         if not values:
             raise UsageError(f"{tables.source}: {axis} = []: name at least one")
-    order = ("protocol", "topology", "loss_ratio", "timing")
-    own = {
-        (kind, name): _axes(tables, kind, name)
+    axis_names = ("protocol", "topology", "loss_ratio", "timing")
+    option_axes = {
+        (kind, name): _collect_axes(tables, kind, name)
         for kind in ("protocol", "topology")
         for name in axes[kind]
     }
-    _check_number(tables, axes, own)
+    _check_cell_count(tables, axes, option_axes)
     fault_sets = tables.fault_sets()
     index = itertools.count()
-    for point in itertools.product(*(axes[axis] for axis in order)):
+    for point in itertools.product(*(axes[axis] for axis in axis_names)):
         protocol, topology = point[:2]
         within = (
-            _product(own["protocol", protocol]),
-            _product(own["topology", topology]),
+            _product(option_axes["protocol", protocol]),
+            _product(option_axes["topology", topology]),
             fault_sets,
         )
         made = []
         for options, given, chosen in itertools.product(*within):
             parameters = _defaults.parameters(tables, topology, given)
             for nodes in _defaults.sizes(tables, protocol, options, topology, parameters, network):
-                grid = make_settings(Grid, {**dict(zip(order, point, strict=True)), "nodes": nodes})
+                grid = make_settings(
+                    Grid, {**dict(zip(axis_names, point, strict=True)), "nodes": nodes}
+                )
                 if experiment_file.left_out(tables, protocol, nodes):
                     continue
-                fitting = _defaults.options(tables, grid, options)
-                if fitting == options or (fitting, parameters, chosen, nodes) not in made:
-                    made.append((fitting, parameters, chosen, nodes))
-                    yield _cell(tables, next(index), grid, fitting, parameters, chosen, network)
+                fitted_options = _defaults.options(tables, grid, options)
+                if (
+                    fitted_options == options
+                    or (fitted_options, parameters, chosen, nodes) not in made
+                ):
+                    made.append((fitted_options, parameters, chosen, nodes))
+                    yield _make_cell(
+                        tables, next(index), grid, fitted_options, parameters, chosen, network
+                    )
 
 
-def _check_number(
+def _check_cell_count(
     tables: Document,
     axes: Mapping[str, Sequence[Any]],
-    own: Mapping[tuple[str, str], Mapping[str, Sequence[Any]]],
+    option_axes: Mapping[tuple[str, str], Mapping[str, Sequence[Any]]],
 ) -> None:
     """Refuses more cells than `MOST_CELLS` before one of them is made."""
     pairs = itertools.product(axes["protocol"], axes["topology"])
     inner = (
-        math.prod(map(len, (*own["protocol", one].values(), *own["topology", other].values())))
+        math.prod(
+            map(
+                len,
+                (*option_axes["protocol", one].values(), *option_axes["topology", other].values()),
+            )
+        )
         for one, other in pairs
     )
     shared = math.prod(len(axes[axis]) for axis in ("loss_ratio", "timing", "nodes"))
@@ -416,24 +434,26 @@ def _check_number(
         )
 
 
-def _axes(tables: Document, kind: str, name: str) -> dict[str, list[Any]]:
-    """The options of one protocol, or the parameters of one topology: lists are axes."""
+def _collect_axes(tables: Document, kind: str, name: str) -> dict[str, list[Any]]:
+    """Returns the values of each option of a protocol, or of each parameter of a topology."""
     known = {info.name: info.kind for info in experiment_file.describe_owner(kind, name)}
     owners: dict[str, dict[str, Any]] = getattr(tables, kind)
     values = {**owners.get(DEFAULT, {}), **owners.get(name, {})}
     if kind == "topology" and tables._typed_core and "core_up" not in known:
         values["core"] = tables._typed_core  # its `core` takes no impairments
-    axes = {key: _axis(known[key], value) for key, value in values.items() if key in known}
+    axes = {key: _make_axis(known[key], value) for key, value in values.items() if key in known}
     for key in axes:
         if not axes[key]:
             raise UsageError(f"{tables.source}: {kind}.{name}.{key} = []: name at least one")
     if kind == "topology" and only_names(axes.get("core")):
-        axes["core"] = _cores(name, known, axes)
+        axes["core"] = _resolve_cores(name, known, axes)
     return axes
 
 
-def _cores(topology: str, known: Collection[str], axes: Mapping[str, list[Any]]) -> list[str]:
-    """The values of `core` for a list of names. Several routers are one core. In a network of
+def _resolve_cores(
+    topology: str, known: Collection[str], axes: Mapping[str, list[Any]]
+) -> list[str]:
+    """Turns a list of names into values of `core`. Several routers are one core. In a network of
     Mininet, routers that cannot be one core get a cell each."""
     names, joined = axes["core"], ",".join(axes["core"])
     if "core_up" in known or len(names) == 1:
@@ -453,12 +473,12 @@ def _cores(topology: str, known: Collection[str], axes: Mapping[str, list[Any]])
 
 
 def _product(axes: Mapping[str, Sequence[Any]]) -> Iterator[dict[str, Any]]:
-    """Every combination of the values."""
+    """Yields every combination of the values."""
     for combination in itertools.product(*axes.values()):
         yield dict(zip(axes, combination, strict=True))
 
 
-def _axis(kind: type, value: Any) -> list[Any]:
+def _make_axis(kind: type, value: Any) -> list[Any]:
     """If a parameter is itself a list, such as the sizes of subnets, its axis is a list of
     lists."""
     if kind is tuple and not (isinstance(value, list) and value and isinstance(value[0], list)):
@@ -466,7 +486,7 @@ def _axis(kind: type, value: Any) -> list[Any]:
     return as_list(value)
 
 
-def _cell(
+def _make_cell(
     tables: Document,
     index: int,
     grid: Grid,
@@ -479,15 +499,15 @@ def _cell(
     program = programs.find(grid.protocol)
     for info in describe(plugin.protocol.Options):
         check_type(info, options.get(info.name, info.default))
-    made = make(plugin.protocol.Options, options)
-    plugin.protocol.check(made, grid.nodes)
+    filled_options = make(plugin.protocol.Options, options)
+    plugin.protocol.check(filled_options, grid.nodes)
     shipped = grid.protocol in programs.known()
     source = str(plugin.path) if program is None else program.source
-    foreign = program is not None
+    is_program = program is not None
     run = {
-        key: experiment_file.resolve(tables, key, plugin.name, grid.nodes, program=foreign)
+        key: experiment_file.resolve(tables, key, plugin.name, grid.nodes, program=is_program)
         for key in tables.run
-        if not experiment_file.has_default_horizon(tables, key, plugin.name, program=foreign)
+        if not experiment_file.has_default_horizon(tables, key, plugin.name, program=is_program)
     }
     settings = make_settings(RunSettings, run)
     too_many = settings.sources.isdecimal() and int(settings.sources) > grid.nodes
@@ -498,7 +518,7 @@ def _cell(
         program.check_group_size(grid.nodes)
         settings = _program_settings.for_program(program, settings, faults)
     name, filled = grid.topology, catalog.fill(grid.topology, parameters)
-    own, sized = catalog.is_file(name), (grid.nodes, grid.loss_ratio)
+    is_file, sized = catalog.is_file(name), (grid.nodes, grid.loss_ratio)
     added_loss = grid.loss_ratio, filled.get("loss") == "per_link"
     faults = tuple(
         replace(fault, profile=with_added_loss(fault.profile, *added_loss))
@@ -510,7 +530,7 @@ def _cell(
         index=index,
         protocol=plugin.name,
         protocol_source=grid.protocol if shipped else source,
-        options=asdict(made),
+        options=asdict(filled_options),
         topology=_short_name(name),
         parameters=filled,
         nodes=grid.nodes,
@@ -519,9 +539,9 @@ def _cell(
         run=settings._with_duration_in_rounds(),
         faults=faults,
         network=manifest_json.to_text(build_graph(name, *sized, tuple(filled.items())))
-        if own
+        if is_file
         else "",
-        overlay=_overlay(tables._path("overlay", settings.overlay), grid.nodes)
+        overlay=_read_overlay(tables._path("overlay", settings.overlay), grid.nodes)
         if settings.overlay
         else "",
     )
@@ -545,11 +565,11 @@ def _cell(
     if plugin.protocol.GROUPS and any(fault.reroute_s is not None for fault in faults):
         message = "reroute_s changes unicast routes only; IP multicast stays on the spanning tree"
         warnings.warn(f"warning: protocol {plugin.name}: {message}", Notice, stacklevel=2)
-    if plugin.protocol.GROUPS and own and cell.graph().static_paths:
+    if plugin.protocol.GROUPS and is_file and cell.graph().static_paths:
         remark = f"IP multicast follows a spanning tree, and not the routes of {cell.topology}"
         warnings.warn(f"warning: protocol {plugin.name}: {remark}", Notice, stacklevel=2)
     if network:  # fails if there are too many hosts for the addresses
-        built = build_graph(name, *sized, tuple(filled.items())) if own else cell.graph()
+        built = build_graph(name, *sized, tuple(filled.items())) if is_file else cell.graph()
         cell = replace(cell, left_out=built.left_out)
         for override in built.overrides:
             warnings.warn(f"{cell.topology}: {override}", Notice, stacklevel=1)
@@ -566,8 +586,8 @@ def _cell(
     return cell
 
 
-def _overlay(path: Path, nodes: int) -> str:
-    """The text of an edge list, checked. Raises `OptionError`."""
+def _read_overlay(path: Path, nodes: int) -> str:
+    """Reads and checks an edge list, and returns its text. Raises `OptionError`."""
     overlay = _overlays.read(path)
     if overlay.nodes != nodes:
         raise OptionError(

@@ -95,7 +95,7 @@ class Outcome:
         self._show_rest()
 
     def _show_answer(self) -> None:
-        """The headline and the table of cells. For an experiment, they depend on no claim."""
+        """Prints the headline and the table of cells. In an experiment, they need no claim."""
         console = Terminal()
         console.say(self.headline, style="bold")
         if not self.brief:
@@ -147,7 +147,7 @@ class Outcome:
         asked = self._shown_verdicts
         open_claims = [] if self.brief or self.shows_open else wording.undecided_claims(asked)
         settled = [row for row in asked if row.claim == BOUND or row.claim not in open_claims]
-        run = _each_check_once([row for row in settled if row.verdict != NOT_RUN])
+        run = _drop_repeated_checks([row for row in settled if row.verdict != NOT_RUN])
         bounds = [row for row in run if row.claim == BOUND]
         on_hosts = [row for row in run if row.evidence == "emulated" and row not in bounds]
         in_simulation = [row for row in run if row.evidence != "emulated" and row not in bounds]
@@ -161,7 +161,7 @@ class Outcome:
             for reason in () if row.assumption else (*row.reasons, *left_out):
                 reasons.setdefault(reason, {})[wording.name(row, asked)] = row.claim
         for reason, names in reasons.items():
-            console.say(f"{', '.join(_briefly(names))}: {reason}")
+            console.say(f"{', '.join(_shorten_names(names))}: {reason}")
         for line in () if self.brief else _validation_screen.claim_lines(asked):
             console.say(line.text, style=line.style, indent=line.indent)
         for text in _validation_screen.outside_assumptions(asked):
@@ -181,16 +181,16 @@ class Outcome:
             console.say(f"{more} more rows are in the page that `testbed report` makes")
 
 
-def _each_check_once(rows: Sequence[Verdict]) -> list[Verdict]:
+def _drop_repeated_checks(rows: Sequence[Verdict]) -> list[Verdict]:
     """Leaves out a check if an earlier claim has the same one, for the same runs and with the same
     value."""
     distinct: dict[Any, Verdict] = {}
-    for place, row in enumerate(rows):
-        key = (row.part, str(row.conditions), row.measured) if row.check else place
+    for index, row in enumerate(rows):
+        key = (row.part, str(row.conditions), row.measured) if row.check else index
         distinct.setdefault(key, row)
     return list(distinct.values())
 
 
-def _briefly(rows: Mapping[str, str]) -> list[str]:
-    """The names of rows. If there are many, only their claims."""
+def _shorten_names(rows: Mapping[str, str]) -> list[str]:
+    """Returns the names of rows, or only their claims if there are many."""
     return list(rows) if len(rows) <= 4 else list(dict.fromkeys(rows.values()))

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 
 class PendingPlot(NamedTuple):
-    """A plot that is not written yet. `figures` are by what is added to the plot's name."""
+    """A plot that is not written yet. The keys of `figures` are suffixes of its file name."""
 
     name: str
     module: ModuleType
@@ -39,14 +39,14 @@ def names() -> list[str]:
 
 
 def load(name: str) -> ModuleType:
-    """The plot of that name; raises `UsageError` with the near matches."""
+    """Imports the plot of that name; raises `UsageError` with the near matches."""
     if name not in names():
         raise UsageError(f"unknown plot {name!r}; {suggest_names(name, names())}")
     return importlib.import_module(f"{__package__}.{name}")
 
 
 def every() -> dict[str, ModuleType]:
-    """All plots by their names, the general one first."""
+    """Imports all plots, and returns them by name, the overview first."""
     ordered = sorted(names(), key=OVERVIEW.__ne__)
     return {name: importlib.import_module(f"{__package__}.{name}") for name in ordered}
 
@@ -84,18 +84,24 @@ def sketches(
     of: Mapping[str, Collection[str]] | None = None,
     view: View | None = None,
 ) -> Iterator[PendingPlot]:
-    """The first half of `draw`, which writes no file. `view` is for the general plot."""
+    """Draws the figures of the plots, without writing a file. `view` is for the overview."""
     from testbed.reports.plots import _style
 
     modules = {name: load(name) for name in chosen} or every()
     for name, module in modules.items():
-        own = {name for claim in module.CLAIMS for name in (of or {}).get(claim, ())}
-        if of is not None and not own and not chosen:
-            own = {name}
-        shown = [t for t in tables if t.manifest["experiment"]["name"] in own] if own else tables
+        experiments = {name for claim in module.CLAIMS for name in (of or {}).get(claim, ())}
+        if of is not None and not experiments and not chosen:
+            experiments = {name}
+        shown = (
+            [t for t in tables if t.manifest["experiment"]["name"] in experiments]
+            if experiments
+            else tables
+        )
         try:
             drawn = None
-            if _may_fit(module, shown) and (chosen or own or getattr(module, "fits", bool)(shown)):
+            if _may_fit(module, shown) and (
+                chosen or experiments or getattr(module, "fits", bool)(shown)
+            ):
                 with _style.style_context():
                     drawn = module.draw(shown, view) if name == OVERVIEW else module.draw(shown)
         except Exception as error:
@@ -119,28 +125,28 @@ def write(
     begun: Begun = nullcontext,
     formats: Sequence[str] = FORMATS,
 ) -> dict[str, Path]:
-    """The second half of `draw`."""
+    """Writes the figures of plots, and their numbers as CSV. Returns each figure's file."""
     from testbed.reports.plots import _numbers, _style
 
     drawn = {}
     size = f"_{_style.paper_size()}" if _style.paper_size() else ""
     for name, module, shown, figures in sketched:
         folder.mkdir(parents=True, exist_ok=True)
-        for ending, figure in figures.items():
-            path = folder / f"{name}{ending}{size}"
-            drawn[name + ending] = _style.save(figure, path, begun, formats)[0]
+        for suffix, figure in figures.items():
+            path = folder / f"{name}{suffix}{size}"
+            drawn[name + suffix] = _style.save(figure, path, begun, formats)[0]
             if size and (caption := _style.captions.get(figure)):
                 to_text = partial(Path.write_text, data=f"{caption}\n", encoding="utf-8")
                 _style.write_whole(path.with_suffix(".txt"), to_text)
         if hasattr(module, "table"):
             numbers = {"": module.table(shown)}
         else:
-            numbers = {ending: _numbers.of(figure) for ending, figure in figures.items()}
+            numbers = {suffix: _numbers.of(figure) for suffix, figure in figures.items()}
         numbers |= {key: table(shown) for key, table in getattr(module, "FURTHER", {}).items()}
         clock = _host_clock.of_runs(shown)
-        for ending, table in numbers.items():
+        for suffix, table in numbers.items():
             if clock and "clock" not in table:
                 table = table.assign(clock=clock)
             to_csv = partial(spreadsheet.write, table)
-            _style.write_whole(folder / f"{name}{ending}{size}.csv", to_csv)
+            _style.write_whole(folder / f"{name}{suffix}{size}.csv", to_csv)
     return drawn
