@@ -190,10 +190,12 @@ def protocol_label(protocol: str, variant: str) -> str:
 
 def plain_settings(text: str) -> str:
     """The settings of a variant in the words of the axes: `fan-out 2, loss 30%, 8 hosts`."""
-    text = re.sub(r"(^|, |\()b = (\d+)(\.0\b)?", r"\1fan-out \2", text)
+    text = re.sub(r"(^|, |\()(?:b|fan_out) = (\d+)(\.0\b)?", r"\1fan-out \2", text)
     text = re.sub(r"(^|, |\()nodes = (\d+)", r"\1\2 hosts", text)
     return re.sub(
-        r"(^|, |\()loss = (\d[\d.e-]*)", lambda m: f"{m[1]}loss {percent(float(m[2]))}", text
+        r"(^|, |\()loss(?:_ratio)? = (\d[\d.e-]*)",
+        lambda m: f"{m[1]}loss {percent(float(m[2]))}",
+        text,
     )
 
 

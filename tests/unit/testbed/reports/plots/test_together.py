@@ -141,7 +141,7 @@ def test_each_arity_and_pace_has_a_line_and_a_theory_of_its_own(runs: Runs) -> N
     assert copies["tree, gathered on the way up", "k = 3"].to_list() == [3, 3]
     assert copies["tree, gathered on the way up", "k = 2"].to_list() == [2, 2]
     waits = numbers.groupby("variant")["predicted_t_last_ms"].agg(lambda times: times.diff().max())
-    assert waits["rate_mbit = 0.5"] == pytest.approx(2 * waits["rate_mbit = 1.0"])
+    assert waits["rate_mbit = 0.5"] == pytest.approx(2 * waits["rate_mbit = 1"])
 
 
 def test_a_sleeper_in_a_larger_group_is_a_line_of_its_own(runs: Runs) -> None:
