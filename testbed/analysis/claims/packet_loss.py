@@ -48,7 +48,7 @@ RUNS, GROWTH_RUNS = 4000, 200
 LEFT = 1.0
 """Nodes missing on average at which reliability is compared, in groups of `FROM` nodes or more."""
 FROM = 16
-SMALLEST = 8
+_MIN_HOSTS = 8
 """Without groups of `FROM` nodes, the largest one counts if it has this size. In smaller groups,
 theory's own factor is near the margin or beyond: 2.4 with 4 nodes and b = 1, and 2.6 with 3."""
 PERIODS = _fault_tolerance.PERIODS
@@ -248,8 +248,8 @@ def _factor(part: str, unit: str, *pairs: tuple[Arm, Arm]) -> Finding:
     ]
     if part == RELIABILITY and cases:
         largest = max(nodes for *_, nodes in cases)
-        if largest < SMALLEST:
-            assumed = f"there are {SMALLEST} hosts or more, so that one missing host is few"
+        if largest < _MIN_HOSTS:
+            assumed = f"there are {_MIN_HOSTS} hosts or more, so that one missing host is few"
             return _size_series.outside(CLAIM, part, pairs[0][0], assumed, f"{largest} hosts")
         cases = [case for case in cases if case[-1] >= min(FROM, largest)]
     ratios = {
