@@ -102,6 +102,7 @@ def test_the_page_names_the_fields_that_are_printed(tmp_path, capfd, monkeypatch
     at = ["--results", str(tmp_path)]
     small = ["latency", "--protocol", "push", "--set", "nodes=8", "--repeats", "2", *at]
     small += ["--set", "link_loss_ratio=0.1"]
+    load = ["core_load", "--protocol", "push", "--set", "nodes=8", "--set", "rounds=400"]
 
     def printed(*arguments):
         assert main([*arguments, "--json"]) in (0, 1, 3)
@@ -118,6 +119,7 @@ def test_the_page_names_the_fields_that_are_printed(tmp_path, capfd, monkeypatch
         ("grades", grade_class.document([Grade("mine.py", True, 10, ())])),
         ("doctor", printed("doctor")),
         ("results", simulated),
+        ("results", printed("simulate", *load, "--no-plots", "--results", str(tmp_path / "load"))),
         ("list-of-results", printed("list", "results", *at)),
         ("fetched-runs", printed("remote", "fetch", "lab1", *at)),
         ("machines", printed("remote", "list")),
@@ -125,6 +127,7 @@ def test_the_page_names_the_fields_that_are_printed(tmp_path, capfd, monkeypatch
         ("report", printed("report", *at)),
         ("comparison", printed("compare", "latest", "latest", *at)),
         ("sweep", printed("sweep", *small, "--simulate", "--over", f"{SWEPT}=1")),
+        ("sweep", printed("sweep", *load, "--simulate", "--over", f"{SWEPT}=1", *at)),
     ]
     assert unlike(documents, tables(PAGE)) == (set(), set())
 

@@ -21,6 +21,7 @@ MOST_ROUNDS = 1000
 """An epidemic that takes longer has an infinite time."""
 
 
+@lru_cache(maxsize=64)
 def rounds_to_all(
     graph: Graph, law: str, fan_out: int, replacement: bool, round_s: float, runs: int
 ) -> Floats:

@@ -286,7 +286,7 @@ def test_the_numbers_of_a_plot_are_written_beside_it(
     core_load = plots.load("core_load")
     monkeypatch.setattr(core_load, "table", lambda _: numbers, raising=False)
     plots.draw(tables, tmp_path, ["core_load"])
-    assert (tmp_path / "core_load.csv").read_text() == "nodes,load\n8,2.5\n"
+    assert (tmp_path / "core_load.csv").read_text() == "nodes,load,clock\n8,2.5,real\n"
 
 
 def test_runs_that_never_reached_everyone_are_drawn_and_counted(tables: list[RunTables]) -> None:
