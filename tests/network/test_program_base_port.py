@@ -167,6 +167,16 @@ def test_the_lines_of_the_diagnosis_make_the_program_work(tmp_path: Path) -> Non
     assert metrics.per_run(tables)["residue"].tolist() == [0]
 
 
+def test_a_description_without_ports_gets_the_lines_too(tmp_path: Path) -> None:
+    words = "127.0.0.1:800{number}", "127.0.0.1:800{peer_number}"
+    file = describe(tmp_path / "mine.toml", "udp", *words, "ready_s = 14")
+    with (
+        pytest.warns(match=r"\n +base_port = 8000\n +start = "),
+        pytest.raises(errors.TestbedError, match="has not opened port 7000"),
+    ):
+        play(tmp_path, file, nodes=8)
+
+
 @pytest.mark.parametrize(
     ("own", "peer", "cause"),
     [

@@ -135,7 +135,7 @@ class Evidence:
         """Yields a cause if the program listens as on one machine: only on loopback, or on another
         port on each host. `is_proven` says whether its packets show that it cannot work."""
         sockets = [each for node in self._nodes[:SAMPLE] for each in node.sockets()]
-        base_port = self._find_base_port()
+        base_port = self.find_base_port()
         own = sorted(each for each in sockets if each[1] in {*self._program_ports, base_port})
         if own and all(_is_loopback(address) for address, _ in own):
             address, port = own[0]
@@ -149,7 +149,7 @@ class Evidence:
             text = f"h1 has opened port {base_port}, and h2 port {base_port + 1}; {SAME_PORT}"
             yield self._offer_base_port(text, Certainty.LIKELY, base_port)
 
-    def _find_base_port(self) -> int | None:
+    def find_base_port(self) -> int | None:
         """Returns the port of the first host, if each further host has opened the next port instead
         of it. Hosts without an open port may still be starting."""
         opened = [{port for _, port in node.sockets()} for node in self._nodes[:SAMPLE]]
@@ -173,7 +173,7 @@ class Evidence:
 
     def _offer_base_port(self, text: str, certainty: Certainty, port: int) -> Cause:
         """Returns a cause with a second remedy. `port` is the base if the sockets show none."""
-        base_port = self._find_base_port() or port
+        base_port = self.find_base_port() or port
         lines = "".join(f"\n    {line}" for line in propose_lines(self._program, base_port))
         remedy = (
             "if it was written for one machine, with a port for each node, write "

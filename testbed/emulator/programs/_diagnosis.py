@@ -148,7 +148,9 @@ class Diagnosis:
         node = next((each for each in started if not each.ready), None)
         if node is None:
             return
-        if any(each.up for each in started) and (cause := self._evidence.of_network()):
+        # A description that names no port lets no host come up, wherever the programs listen.
+        has_evidence = any(each.up for each in started) or self._evidence.find_base_port()
+        if has_evidence and (cause := self._evidence.of_network()):
             self._report_cause(cause, now_ns)
         if "start" not in self._said:
             why = node.missing(len(self._nodes) - 1)
