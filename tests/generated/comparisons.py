@@ -67,7 +67,7 @@ SERIES = rf"(?:\d+ variants|{NAMES})"
 
 VERB = (
     rf"(?:grew|fell)(?: {NUMBER}(?:- to {NUMBER})?-fold| like (?:log )?N| no faster than log N)?"
-    rf"|showed no clear trend|stayed level"
+    rf"|showed no clear trend|may have (?:grown|fallen)|stayed level"
     rf"|(?:stayed at|went from|peaked at|dipped to) {NUMBER}(?: to {NUMBER})?{UNIT}"
 )
 ENDS = rf"{NUMBER} to {NUMBER}{UNIT}"
@@ -251,6 +251,9 @@ def _check_trend(verb: str, ends: str, alpha: float, sizes: Sequence[int], value
             check_numbers(stated[:2], [min(means), max(means)], "the range")
         elif stated:
             check_numbers(stated[:1] * 2, [min(means), max(means)], "the level")
+    elif verb.startswith("may"):
+        require(verb.endswith("grown") == (means[0] < means[-1]), f"it went otherwise: {means}")
+        check_unclear([low, high], alpha)
     elif verb.startswith("showed"):
         check_unclear([low, high], alpha)
     else:

@@ -38,7 +38,7 @@ SOME = rf"{RANGE} of {NUMBER} hosts(?: on average(?: {COMPLETE})?)?"
 HOSTS = rf"(?:all {NUMBER} hosts|{SOME}(?: \(all that were {UP}\))?)"
 AMOUNT = rf"(?:{HOSTS}|{SHARES} of the replicas(?: that were {UP})?)"
 LOSS_NOUN = "(?:added )?loss(?: per link)?"
-LOSS = rf"(?:at {NUMBER}% |without ){LOSS_NOUN}"
+LOSS = rf"(?:at {NUMBER}% |without ){LOSS_NOUN}(?: \({SHARES} between hosts\))?"
 KEY = r"(?:[\w.-]+ ){0,2}?[\w.]+"
 VALUE = r"[\w.-]+"
 SETTING = rf"(?:{LOSS}|on lossy links|(?:with|and) (?:{NUMBER} hosts|{KEY} = {VALUE}))"
@@ -230,8 +230,12 @@ class Headline:
             elif setting == "on lossy links":
                 found = [cell for cell in found if _has_lossy_links(cell)]
             elif "loss" in setting:
+                setting, _, total = setting.partition(" (")
                 loss = number([*numbers_in(setting), "0"][0]) / 100
                 found = [c for c in found if math.isclose(c.stated["loss_ratio"], loss)]
+                ends = [100 * end for cell in found for end in cell.path_loss]
+                for share in numbers_in(total):
+                    require(any(shows(share, end) for end in ends), f"the paths lose {ends}")
                 if setting.endswith("per link"):
                     found = [cell for cell in found if tables.has(cell, "loss per_link")]
                     continue
@@ -403,6 +407,14 @@ class Headline:
         has_reason |= any(run.outdated is None or run.hosts["missed"] for run in replicas)
         require(has_reason, "the headline could give figures")
         check_range(sizes, [cell.nodes for cell in self.cells], "the size")
+
+    def _not_ranked(self) -> None:
+        require(len(self.cells) > 1 and any(c.faults for c in self.cells), "there are no faults")
+
+    def _no_payload(self, name: str, timing: str) -> None:
+        cell = self._cell(name)
+        require(cell.stated["timing"] == timing, "it has another timing")
+        require(not any(run.count("send", data=True) for run in cell.runs), "it sent a payload")
 
     def _none_sent(self) -> None:
         require(not self.scope, "a multicast was sent")
@@ -578,6 +590,9 @@ class Headline:
         rf"(.+) ran with ({RANGE}) hosts": _what_ran,
         rf"hosts made (?:up to )?({NUMBER}) false convictions? a run": _false_alarms,
         "no multicast was sent": _none_sent,
+        "faults came too late or struck unequally, so no cells are ranked": _not_ranked,
+        rf"({NAME}) sent no payload, and with timing = (restart|immediate), "
+        "a host runs no round before it has one": _no_payload,
         rf"of the ({NUMBER}) hosts,( on average)? (.+) at the end": _hosts_left,
         "the experiment has the faults? (.+)": _faults,
         rf"{RUNS} (?:ended before|(met only some occurrences of)) "

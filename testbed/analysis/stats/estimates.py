@@ -208,7 +208,10 @@ def extra_runs(runs: int, half: float, wanted: float) -> int:
 def extra_runs_to_decide(runs: int, difference: float, half: float, margin: float) -> int:
     """How many more runs of each group would decide on two means whose difference has an interval
     of this `half` width. It is decided when the interval leaves out 0, or lies within the
-    margin."""
+    margin. Fewer than 5 runs give 0, because their interval is wide mostly for the lack of degrees
+    of freedom: 2 runs would ask for up to 40 times too many."""
+    if runs < 5:
+        return 0
     wanted = max(abs(difference), margin - abs(difference))
     return extra_runs(runs, half, wanted) if wanted > 0 and math.isfinite(half) else 0
 

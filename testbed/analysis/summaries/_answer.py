@@ -10,7 +10,6 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
-from itertools import combinations
 
 from testbed.analysis.stats import estimates
 from testbed.analysis.summaries import (
@@ -101,6 +100,9 @@ class Writer:
         explained = [each.rows[0] for each in findings if each.rank == FAILURE]
         of_faults = _remarks.of_faults(self.rows, self.shown, self.swept)
         others = _remarks.of_runs(self.rows, answered, explained, self.shown, self.swept)
+        is_uncompared = not explained and all(len(each.rows) < 2 for each in findings)
+        if is_uncompared and _measures.faults_distort([c.row for c in self.cells], self.shown):
+            of_faults.insert(0, "faults came too late or struck unequally, so no cells are ranked")
         if explained:  # the faults may be why hosts were missed
             findings = [
                 replace(s, rank=SECOND_FINDING) if s.rank == FINDING else s for s in findings
@@ -123,6 +125,10 @@ class Writer:
         worst, *others = sorted(self.failed, key=lambda cell: self.shown.share(cell.row))
         summary = f"{len(self.failed)} of {len(self.rows)} cells fell short"
         yield replace(self._result(worst, FAILURE), is_remark=True, summary=summary)
+        if _results.waits_for_first_round(worst.row):
+            timing = f"with timing = {worst.row['timing']}, a host runs no round before it has one"
+            text = f"{self.grid.names([worst])[0]} sent no payload, and {timing}"
+            yield replace(self._sentence(MORE_FAILURES, [text], [worst]), is_remark=True)
         with_pattern = [cell for cell in (worst, *others) if cell.row.get("missed_pattern")]
         yield from map(self._missed_pattern, with_pattern[:1])
         if others:
@@ -197,8 +203,8 @@ class Writer:
         is_choice = self.grid.variant_count > wording.NAMED
         found = [*contests, *trends] if is_choice else [*trends, *contests]
         timed = [cell for cell in rivals if first.applies(cell.row)]
-        if not any(each.rank == FINDING for each in found):
-            found = [*self._plain_results(timed), *found]
+        if not any(each.rank == FINDING for each in found):  # one rival alone would seem the winner
+            return [*self._plain_results(timed), *found]
         main = [each for each in found if each.rank == FINDING]
         ranks = dict.fromkeys(main[2:], FURTHER_FINDING) | dict.fromkeys(main[1:2], SECOND_FINDING)
         return [replace(each, rank=ranks.get(each, each.rank)) for each in found]
@@ -207,8 +213,8 @@ class Writer:
         """The results of one or two cells that did not fail, unless faults would distort them."""
         cells = [cell for cell in self.cells if cell not in self.failed]
         cells = cells if len(cells) <= 2 else [cell for cell in preferred if cell in cells]
-        pairs = combinations([cell.row for cell in (*cells, *self.failed[:2])], 2)
-        if len(cells) > 2 or any(_measures.faults_distort(*pair, self.shown) for pair in pairs):
+        rows = [cell.row for cell in (*cells, *self.failed[:2])]
+        if len(cells) > 2 or _measures.faults_distort(rows, self.shown):
             return []
         return [self._result(cell, FINDING) for cell in cells]
 

@@ -113,7 +113,8 @@ class Grid:
         if needs_size and "nodes" not in but and len({row["nodes"] for row in rows}) == 1:
             words.insert(0, f"{first.row['nodes']:,} hosts")
         settings = f"with {' and '.join(words)}" if words else ""
-        return f"{settings} {_settings.shared_loss(rows, self._rows)}".strip()
+        loss = _settings.shared_loss(rows, self._rows)
+        return f"{settings} {loss} {_settings.total_loss(rows)}".strip()
 
     def names(self, cells: Sequence[Cell], but: str = "", *, in_full: bool = False) -> list[str]:
         """Their names in the table, without what the conditions of their sentence say. `in_full`,

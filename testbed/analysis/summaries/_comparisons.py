@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from testbed.analysis.stats import _growth
 from testbed.analysis.summaries import _results, figures, wording
@@ -47,6 +47,7 @@ _RANKING_CLAUSES = {
 }
 """For the first rival and for the last one."""
 _GREW, _FELL, _STAYED, _NO_TREND, _WENT = "grew", "fell", "stayed", "showed no clear trend", "went"
+_MAY_GROW, _MAY_FALL = "may have grown", "may have fallen"
 
 
 @dataclass(frozen=True)
@@ -63,7 +64,7 @@ class Trend:
 
     @property
     def is_unclear(self) -> bool:
-        return self.verb == _NO_TREND
+        return self.verb in (_NO_TREND, _MAY_GROW, _MAY_FALL)
 
 
 def find_trend(
@@ -85,11 +86,17 @@ def find_trend(
             return Trend(_STAYED, sorted(rows, key=measure.value))
         if growth.law in (_growth.LOG, _growth.LINEAR) and result == CLEAR:
             return Trend(growth.words.replace("grows", _GREW), ends)
+    ordered = sorted(rows, key=measure.value)
+    if result == CLEAR and not _is_large(measure, ordered[0], ordered[-1]):
+        return Trend(_STAYED, ordered)
     if result == CLEAR:
         ratio = measure.value(high) / measure.value(low) if measure.value(low) else math.nan
         return Trend(_GREW if high is rows[-1] else _FELL, ends, ratio)
     if all(measure.test(rows[0], row) == SAME for row in rows[1:]):
-        return Trend(_STAYED, sorted(rows, key=measure.value))
+        return Trend(_STAYED, ordered)
+    # The table's 95% intervals can be apart, although the stricter test here does not decide.
+    if result == CHANCE and replace(measure, alpha=0.05).test(low, high) == CLEAR:
+        return Trend(_MAY_GROW if high is rows[-1] else _MAY_FALL, ends)
     return Trend(_WENT if result == UNTESTED else _NO_TREND, ends)
 
 

@@ -79,18 +79,7 @@ class Measure:
         if is_rate and len(rounds) > len(dict(rounds)):
             return False
         has_one_window = metric == CROSSINGS or _equal_terms.is_fair_load(metric, rows)
-        # A random search has thousands of rows, but the faults strike most of them alike.
-        unlike = {
-            (
-                row["nodes"],
-                row.get("faults"),
-                figures.removed(row),
-                late_fault_count(row, self.shown),
-            ): row
-            for row in rows
-        }
-        pairs = combinations(unlike.values(), 2)
-        return has_one_window and not any(faults_distort(*pair, self.shown) for pair in pairs)
+        return has_one_window and not faults_distort(rows, self.shown)
 
     def tested_figure(self, rows: Sequence[Row]) -> Figure:
         """On hosts, a router has one count for all runs that go on together. The senders' traces
@@ -195,8 +184,17 @@ def test(one: Mean, other: Mean, alpha: float) -> str:
     return SAME if high.less(low).high <= ALIKE * low.value else CHANCE
 
 
-def faults_distort(one: Row, other: Row, shown: Figures) -> bool:
+def faults_distort(rows: Sequence[Row], shown: Figures) -> bool:
     """Whether a reader would credit a cell's setting with what the faults did or did not do."""
+    # A random search has thousands of rows, but the faults strike most of them alike.
+    unlike = {
+        (row["nodes"], row.get("faults"), figures.removed(row), late_fault_count(row, shown)): row
+        for row in rows
+    }
+    return any(_distort_pair(*pair, shown) for pair in combinations(unlike.values(), 2))
+
+
+def _distort_pair(one: Row, other: Row, shown: Figures) -> bool:
     late = late_fault_count(one, shown), late_fault_count(other, shown)
     if one.get("faults") != other.get("faults"):
         return max(late) >= 0.5

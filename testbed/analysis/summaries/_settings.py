@@ -7,6 +7,7 @@ none of them hides a difference that another one shows.
 from __future__ import annotations
 
 import json
+import math
 import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import fields
@@ -156,6 +157,16 @@ def shared_loss(rows: Sequence[Row], grid: Sequence[Row]) -> str:
     if not any(row["loss_ratio"] for row in grid):
         return "on lossy links" * all(map(_has_lossy_links, rows))
     return loss_words(rows) * (len({row["loss_ratio"] for row in rows}) == 1)
+
+
+def total_loss(rows: Sequence[Row]) -> str:
+    """`(39% between hosts)`, if the rows have one `loss_ratio` above 0, and links lose more."""
+    ends = [100 * end for row in rows for end in row.get("path_loss") or ()]
+    ratio, *others = {row["loss_ratio"] for row in rows}
+    if others or not ratio or all(math.isclose(end, 100 * ratio) for end in ends):
+        return ""
+    shares = dict.fromkeys(f"{end:.3g}%" for end in (min(ends), max(ends)))
+    return f"({' to '.join(shares)} between hosts)" * (loss_noun(rows) == "added loss")
 
 
 def _has_lossy_links(row: Row) -> bool:

@@ -106,3 +106,23 @@ def test_a_curve_is_not_told_by_its_ends_if_the_middle_differs(times: tuple, wor
 def test_a_law_is_named_only_if_the_runs_show_it(half: float, verb: str) -> None:
     rows = [row("push", 20, half, rounds_to_all=x) | {"nodes": 2**x} for x in range(3, 9)]
     assert f"the time to reach all hosts {verb} for push (3 to 8 rounds)" in headline.of(rows)
+
+
+def test_a_clear_but_tiny_change_is_no_growth() -> None:
+    rows = [row("push", rounds_to_all=x) | {"nodes": n} for n, x in ((4, 6), (12, 6.2))]
+    assert headline.of(rows).endswith("stayed at 6 to 6.2 rounds for push.")
+
+
+@pytest.mark.parametrize(
+    ("half", "verb"), [(1, "grew 2-fold"), (2.2, "may have grown"), (4, "showed no clear trend")]
+)
+def test_a_trend_that_only_just_fails_the_test_is_not_denied(half: float, verb: str) -> None:
+    rows = [row("push", 5, half, rounds_to_all=x) | {"nodes": x} for x in (3, 6)]
+    assert f"{verb} for push (3 to 6 rounds)" in headline.of(rows)
+
+
+def test_cells_that_a_fault_struck_unequally_say_why_they_are_not_ranked() -> None:
+    rows = [row("push", rounds_to_all=4 / b) | {"fan_out": b} for b in (1, 2, 4)]
+    assert "ranked" not in headline.of(rows)
+    rows[2]["late_faults"] = {"after_delivery": {"slow": 5}}
+    assert "struck unequally, so no cells are ranked." in headline.of(rows)

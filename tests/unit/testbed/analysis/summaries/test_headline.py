@@ -254,6 +254,28 @@ def test_a_network_with_lossy_links_is_never_without_loss() -> None:
     ]
     assert headline.of(rows).startswith("From 0% to 30% added loss, ")
     assert headline.of(rows[:1]).startswith("On lossy links, ")
+    assert headline.of(rows[1:]).startswith("At 30% added loss (30% to 37% between hosts), ")
+
+
+def test_two_runs_do_not_say_how_many_more_would_decide() -> None:
+    said = headline.of([row(n, 2, 40, rounds_to_all=x) for n, x in (("push", 1), ("pull", 8))])
+    assert said.endswith("; 2 runs show only large differences.")
+
+
+def test_remarks_do_not_crowd_out_one_of_two_rivals() -> None:
+    fault = {"late_faults": {"after_delivery": {"pause": 3}}}
+    times = {"flood_gossip": 0.5, "topology_aware": 0}
+    rows = [row(name, 3, rounds_to_all=x, hosts_dead=2) | fault for name, x in times.items()]
+    assert all(f"{name} reached" in headline.of(rows) for name in times)
+
+
+@pytest.mark.parametrize(
+    ("timing", "payloads", "is_cause"),
+    [("restart", 0, True), ("restart", 1, False), ("free", 0, False)],
+)
+def test_a_timing_that_keeps_hosts_from_asking_is_named(timing, payloads, is_cause) -> None:
+    rows = [row("pull", residue=7 / 8, traffic=9, updates=payloads) | {"timing": timing}]
+    assert is_cause == (f"sent no payload, and with timing = {timing}" in headline.of(rows))
 
 
 def test_programs_are_compared_by_the_packets_that_a_multicast_adds() -> None:
