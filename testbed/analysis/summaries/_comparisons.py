@@ -113,6 +113,8 @@ def describe_trends(measure: Measure, trends: Mapping[str, Trend]) -> list[str]:
     wordings = [f"{measure.noun} {_join_clauses(clauses)}"]
     if any(trend.extreme or trend.verb == _WENT for trend in trends.values()):
         return wordings  # these say nothing without their figures
+    if any(len({row.get("given_round_s") for row in each.rows}) > 1 for each in trends.values()):
+        return wordings  # fewer but longer rounds are not faster, so the unit must stay
     clauses = []
     for alike in group(trends, lambda name: (trends[name].verb, math.isnan(trends[name].ratio))):
         first, names = trends[alike[0]], wording.listed(alike, "variants")

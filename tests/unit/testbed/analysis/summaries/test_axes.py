@@ -126,3 +126,13 @@ def test_cells_that_a_fault_struck_unequally_say_why_they_are_not_ranked() -> No
     assert "ranked" not in headline.of(rows)
     rows[2]["late_faults"] = {"after_delivery": {"slow": 5}}
     assert "struck unequally, so no cells are ranked." in headline.of(rows)
+
+
+def test_fewer_but_longer_rounds_are_never_called_faster() -> None:
+    rows = [
+        row(name, rounds_to_all=rounds * factor)
+        | {"nodes": nodes, "given_round_s": round_s, "options": {"round_s": round_s}}
+        for name, factor in (("push", 1), ("topology_aware", 2))
+        for nodes, round_s, rounds in ((8, 0.1, 6), (16, 2, 4))
+    ]
+    assert "fell 1.5-fold for push (6 to 4 rounds)" in headline.of(rows)
