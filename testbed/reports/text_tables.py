@@ -128,6 +128,9 @@ def of_cells(rows: Sequence[Row], among: Sequence[Row] = ()) -> list[Column]:
 def _paired_columns(rows: Sequence[Row], but: Collection[str] = ()) -> list[Column]:
     """A column for each setting that changes together with the size."""
     settings = _settings.of(rows)
+    for row, own in zip(rows, settings, strict=True):
+        if row.get("given_round_s"):  # shown even if it changes no figure in rounds
+            own.setdefault("round_s", row["given_round_s"])
     paired = [name for name in _settings.paired(settings) if name not in but]
     if not paired:
         return []

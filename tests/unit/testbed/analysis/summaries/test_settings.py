@@ -68,6 +68,13 @@ def test_a_list_that_is_paired_with_the_sizes_is_shown(tmp_path: Path) -> None:
     assert list(frames.cells(rows)["check_ms"]) == [0, 400]
 
 
+def test_a_round_for_each_size_is_shown_also_without_delays(tmp_path: Path) -> None:
+    run = "run = { repeats = 3, round_s = [0.1, 1] }"
+    rows = simulated(tmp_path, f'grid = {{ protocol = "push", nodes = [4, 8] }}\n{run}')
+    assert table(rows)["round_s"] == ["0.1", "1"]
+    assert "round_s is paired with nodes" in text_tables.explained(text_tables.of_cells(rows))
+
+
 def test_a_footnote_names_unequal_options_and_describes_faults() -> None:
     kill = Fault("kill", nodes=0.5, at_round=2.0, for_rounds=1.0)
     cells = [
