@@ -25,7 +25,7 @@ from testbed.experiment.programs import catalog as programs
 from testbed.records import provenance, run_directory, schema_checks, unfinished
 from testbed.records._repeat_command import locate_sources
 from testbed.runner import _message_types
-from testbed.runner._repetition import Arguments, with_arguments
+from testbed.runner._repetition import Arguments, add_stored_modules_to_path, with_arguments
 
 StoredCell = Mapping[str, Any]
 """A cell as the manifest has it."""
@@ -60,6 +60,7 @@ class Extension:
 
     def missing_runs(self, typed: Arguments) -> Experiment:
         """An experiment with only the runs that the stored one lacks."""
+        add_stored_modules_to_path(self._manifest, self._run_dir)
         steps = [self._located(step) for step in self._manifest["arguments"]]
         wanted = load(**_combined([*steps, typed]))
         self._check_files(wanted)

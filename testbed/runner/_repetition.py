@@ -18,6 +18,8 @@ Arguments = Mapping[str, Any]
 """`name`, `variant`, `protocols`, `settings` and `repeats`, as `testbed.experiment.load` takes
 them."""
 
+_MODULE_PATH = f"PYTHONPATH={PLACEHOLDER}"
+
 
 def with_arguments(
     experiment: Experiment, arguments: Arguments, earlier: Sequence[Arguments] = (), **more: Any
@@ -90,8 +92,16 @@ def _relocate_typed(typed: Sequence[str], sources: Sources) -> Iterator[str]:
             yield sources.relocate(word)
 
 
+def add_stored_modules_to_path(manifest: Mapping[str, Any], run_dir: Path) -> None:
+    """Lets a stored protocol import the copies of the user's modules. The copies come last on
+    Python's path, so an original that was edited is still found, and refused."""
+    folder = str(run_dir.absolute() / FOLDER)
+    if any(_MODULE_PATH in words for words in manifest["repeat"]) and folder not in sys.path:
+        sys.path.append(folder)
+
+
 def _executable(sources: Sources) -> list[str]:
-    return ["env", f"PYTHONPATH={PLACEHOLDER}", "testbed"] if sources.has_modules else ["testbed"]
+    return ["env", _MODULE_PATH, "testbed"] if sources.has_modules else ["testbed"]
 
 
 def _words(arguments: Arguments) -> list[str]:

@@ -172,6 +172,19 @@ def test_other_code_under_the_same_name_is_refused(stored, typed):
 
 
 @pytest.mark.long
+def test_an_extension_imports_the_stored_copy_of_a_protocols_module():
+    Path("helper.py").write_text("")
+    Path("mine.py").write_text(f"{PUSH}\nimport helper\n")
+    command = [str(Path(sys.executable).with_name("testbed")), "simulate", "--no-plots"]
+    first = ["latency", "--protocol", "./mine.py", "--set", "nodes=4", "--repeats", "1"]
+    subprocess.run([*command, *first], check=True, env={**os.environ, "PYTHONPATH": "."})
+    Path("helper.py").unlink()
+    subprocess.run([*command, "--extend", "latest", "--repeats", "2"], check=True)
+    whole = run_directory.load(run_directory.find("latest", Path("results")))
+    assert len(whole.runs) == 2 and "helper.py" in whole.manifest["sources"]
+
+
+@pytest.mark.long
 def test_the_command_of_a_sweep_needs_only_its_folder(folder):
     Path("campus.csv").write_text(NETWORK)
     given = "latency --simulate --over nodes=4,6 --set=topology=./campus.csv --repeats 2 --no-plots"
