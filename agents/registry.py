@@ -131,8 +131,14 @@ def _execute(path: Path) -> ModuleType:
         reason = str(error).splitlines() or [""]
         if "null bytes" in reason[0]:  # Python reads no UTF-16
             reason = ["it is not text, or it is UTF-16; save it as UTF-8"]
+        remedy = "make the file importable"
+        if isinstance(error, ModuleNotFoundError):
+            remedy = (
+                "on hosts a protocol can import only the standard library and `agents`, and in "
+                "simulations also what is installed or on PYTHONPATH"
+            )
         raise OptionError(
-            f"protocol {path}: {type(error).__name__}: {reason[0]}; make the file importable"
+            f"protocol {path}: {type(error).__name__}: {reason[0]}; {remedy}"
         ) from error
 
 
