@@ -193,7 +193,8 @@ def compare(first: Group, second: Group, wanted: Sequence[str]) -> Comparison:
     pairs = [_Pair((ones[a], others[b]), s) for (a, b), s in zip(indices, labels, strict=True)]
     answer, stated = _answer_for(pairs)
     rows = _test_pairs(groups, pairs, wanted, stated)
-    if len(pairs) > len({id(pair) for pair, _ in stated}) or len(pairs) > 2:
+    is_left_out = len(pairs) > 1 and len({*map(id, _fitting.fit(answer).rows)}) < 2 * len(pairs)
+    if is_left_out or len(pairs) > len({id(pair) for pair, _ in stated}) or len(pairs) > 2:
         answer.append(
             _fitting.Sentence(_fitting.REMARK, [_count_differences(rows)], is_remark=True)
         )

@@ -117,8 +117,11 @@ def of_protocols(tables: RunTables) -> differences.Comparison:
     return text_tables.compared(*(Group(name, tables, name) for name in ("push", "topology_aware")))
 
 
-@pytest.mark.parametrize(("topology", "router"), [("two_subnets", "core"), ("ring", "busiest")])
-def test_the_loads_of_core_and_busiest_link_are_compared(tmp_path, topology, router) -> None:
+@pytest.mark.parametrize("router", ["core", "busiest"])
+def test_the_loads_of_core_and_busiest_link_are_compared(tmp_path, router) -> None:
+    regions = tmp_path / "regions.csv"  # a table of regions has no core
+    regions.write_text("rtt_ms,a,b,c\na,2,20,40\nb,20,2,30\nc,40,30,2\n")
+    topology = "two_subnets" if router == "core" else str(regions)
     *_, core, link = of_protocols(simulated(tmp_path, topology=topology, repeats=12)).rows
     assert core.label.startswith(router) and link.label == "busiest link per round"
     assert core.verdict == link.verdict == differences.LOWER

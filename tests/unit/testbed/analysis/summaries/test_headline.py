@@ -50,11 +50,8 @@ def sends(tables: RunTables, **cell: object) -> int:
 def push_or_pull(tables: RunTables) -> str:
     push, pull = (rounds(tables, protocol=name) for name in ("push", "pull"))
     assert pull < push
-    push_name, pull_name = r"push \(replacement = true\)", r"Pull \(replacement = false\)"
-    faster = (
-        rf"{pull_name} (?:was|reached all 64 hosts) {push / pull:.2g} times as fast as {push_name}"
-    )
-    return rf"{faster}, at {pull:.2g} against {push:.2g} rounds, but put .+ as much load .+"
+    faster = rf"Pull (?:was|reached all 64 hosts) {push / pull:.2g} times as fast as push"
+    return rf"{faster} \({pull:.2g} against {push:.2g} rounds\), but put .+ as much load .+"
 
 
 def growth(tables: RunTables) -> str:
