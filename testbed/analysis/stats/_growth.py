@@ -41,6 +41,9 @@ LEVEL = 0.95
 MISFIT_ALPHA = 0.01
 """The probability that chance makes a true law misfit."""
 
+SURE_ALPHA = 0.0001
+"""A faster law than log N is stated only at this p-value. A larger one earns a second look."""
+
 LINEAR_EXPONENTS = (0.8, 1.2)
 """Over 16..256 hosts, N / log N has the exponent 0.75, and N log N has 1.25."""
 
@@ -76,8 +79,7 @@ class Growth:
             return LINEAR
         if low > 0 and self.log_fits and self.log_lead(SQRT) > DELTA_AIC:
             return LOG
-        not_log = self.exceeds_log or self.log_lead(SQRT) < -DELTA_AIC
-        if ((low > 0 and not_log) or high < 0) and self._power_fits():
+        if ((low > 0 and self.surely_exceeds_log) or high < 0) and self._power_fits():
             return POWER
         return UNDECIDED
 
@@ -96,8 +98,10 @@ class Growth:
         if self.law == POWER:
             power = f"N^{self.exponent.value:.2f} [{low:.2f}, {high:.2f}]"
             return f"{'grows' if low > 0 else 'falls'} like {power}"
+        if low > 0 and self.exceeds_log:
+            return f"{'grows' if self.surely_exceeds_log else 'may grow'} faster than log N"
         if low > 0:
-            return "grows faster than log N" if self.exceeds_log else "grows by an undecided law"
+            return "grows by an undecided law"
         return "falls" if high < 0 else "may or may not grow"
 
     def describe(self, subject: str) -> str:
@@ -158,6 +162,16 @@ class Growth:
     def exceeds_log(self) -> bool:
         """Whether the `excess` is beyond chance and `TOLERANCE`."""
         return self.excess.value > TOLERANCE and self.excess.p_above(0) < MISFIT_ALPHA
+
+    @property
+    def surely_exceeds_log(self) -> bool:
+        """Whether the misfit of log N is too large for a rare chance."""
+        return self.sqrt_wins or (self.exceeds_log and self.excess.p_above(0) < SURE_ALPHA)
+
+    @property
+    def sqrt_wins(self) -> bool:
+        """Whether sqrt N fits far better than log N."""
+        return bool(self.exponent.value > 0 and self.log_lead(SQRT) < -DELTA_AIC)
 
     @property
     def log_fits(self) -> bool:

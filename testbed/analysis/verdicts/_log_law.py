@@ -3,12 +3,9 @@
 from __future__ import annotations
 
 from testbed.analysis.stats import _growth
-from testbed.analysis.stats._growth import DELTA_AIC, SQRT, Growth
+from testbed.analysis.stats._growth import SQRT, Growth
 
 MORE_RUNS = "more repeats would tell"
-
-_SURE = 0.0001
-"""At this p-value a misfit gets a remedy in place of a second look."""
 
 
 def describe(growth: Growth, subject: str) -> str:
@@ -28,7 +25,7 @@ def doubts(growth: Growth, rule_out: str = SQRT) -> list[str]:
     falls = growth.exponent.interval(_growth.LEVEL).high < 0 and not growth.still_rises
     if growth.law == _growth.CONSTANT or falls:
         return []
-    if growth.exceeds_log or _sqrt_wins(growth):
+    if growth.exceeds_log or growth.sqrt_wins:
         return [_misfit(growth)]
     if not growth.log_fits:
         return [f"the runs scatter too much to show that log N fits; {MORE_RUNS}"]
@@ -40,7 +37,7 @@ def doubts(growth: Growth, rule_out: str = SQRT) -> list[str]:
 
 def remedy(growth: Growth) -> str:
     """What helps if log N surely does not fit. Otherwise "", because more runs may help."""
-    if growth.has_enough_sizes and doubts(growth) and _surely_misfits(growth):
+    if growth.has_enough_sizes and doubts(growth) and growth.surely_exceeds_log:
         return "look for a step of the protocol, or a path, that takes longer in larger groups"
     return ""
 
@@ -48,19 +45,11 @@ def remedy(growth: Growth) -> str:
 def _misfit(growth: Growth) -> str:
     largest = max(growth.means)
     text = (
-        f"log N does not fit{', and sqrt N fits far better' * _sqrt_wins(growth)}: the smaller "
+        f"log N does not fit{', and sqrt N fits far better' * growth.sqrt_wins}: the smaller "
         f"sizes predict {growth.log_prediction.value:.3g} for {largest:,} hosts, and the runs have "
         f"{growth.means[largest].value:.3g}"
     )
-    return text if _surely_misfits(growth) else f"{text}; larger sizes would tell if that is chance"
-
-
-def _sqrt_wins(growth: Growth) -> bool:
-    return bool(growth.exponent.value > 0 and growth.log_lead(SQRT) < -DELTA_AIC)
-
-
-def _surely_misfits(growth: Growth) -> bool:
-    return _sqrt_wins(growth) or (growth.exceeds_log and growth.excess.p_above(0) < _SURE)
+    return text + "; larger sizes would tell if that is chance" * (not growth.surely_exceeds_log)
 
 
 def notes(growth: Growth) -> list[str]:

@@ -47,6 +47,15 @@ def test_a_small_linear_term_is_neither_constant_nor_logarithmic() -> None:
     assert growth_of(lambda n: math.log(n) + n / 200).exceeds_log
 
 
+def test_a_misfit_that_may_be_chance_names_no_faster_law() -> None:
+    """These means came from a protocol whose true time is 1.35 ln N - 0.3."""
+    means = (2.47, 0.11), (3.56, 0.1), (4.47, 0.135), (4.98, 0.137), (7.11, 0.24), (9.83, 0.357)
+    sizes = 8, 16, 32, 64, 256, 1024
+    growth = Growth({n: Estimate(*mean) for n, mean in zip(sizes, means, strict=True)})
+    assert growth.exceeds_log
+    assert (growth.law, growth.words) == (UNDECIDED, "may grow faster than log N")
+
+
 def test_three_sizes_show_a_linear_load() -> None:
     growth = growth_of(lambda n: n / 4, 0.03, (16, 64, 1024))
     assert (growth.words, growth.size_range) == ("grows like N", "16 to 1,024 hosts")
