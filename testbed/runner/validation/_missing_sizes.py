@@ -1,17 +1,23 @@
-"""Sees to it, before anything runs, that a validation has the sizes to judge growth."""
+"""Sees to it, before anything runs, that a validation has the sizes to judge growth, or enough
+runs of a single size to judge the rest."""
 
 from __future__ import annotations
 
 import warnings
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
+from copy import deepcopy
+from dataclasses import replace
+from typing import Any
 
 from testbed.analysis.summaries._claim_lines import spelled_sizes
 from testbed.analysis.verdicts._size_series import enough_sizes
 from testbed.analysis.verdicts.claim import Claim
 from testbed.analysis.verdicts.rules import LEAST_SIZES, LEAST_SPAN
 from testbed.errors import Notice, UsageError
-from testbed.experiment import Experiment
+from testbed.experiment import Cell, Experiment, _defaults, experiment_file
+from testbed.experiment.experiment_file import BySize, Document
+from testbed.experiment.programs import catalog as programs
 
 MAX_GROWTH = 4
 """Sizes are added up to so many times the largest shipped one. Larger networks take so much longer
@@ -49,6 +55,46 @@ def complete(
         f"that needs {needs}{remedy}"
     )
     return loaded
+
+
+def pool_runs(
+    loaded: Experiment,
+    shipped: Document,
+    claims: Sequence[Claim],
+    chosen: Collection[str],
+    stand_ins: Mapping[str, str],
+) -> Experiment:
+    """If the user chose a single size, gives it the work that `shipped` spreads over its series.
+    The margins of the constants need that much, so one size's own share would leave them open."""
+    is_single = "nodes" in chosen and len({cell.nodes for cell in loaded.cells}) == 1
+    if not (is_single and any(_judges_growth(claim, loaded.name) for claim in claims)):
+        return loaded
+    pooled = deepcopy(shipped)
+    pooled.pair_lists()
+    _defaults.pool_rounds(pooled)
+    _pool_repeats(pooled)
+    replaced = {programs.load(new).name: old for old, new in stand_ins.items()}
+
+    def with_more_runs(cell: Cell) -> Cell:
+        key = "rounds" if cell.run.kind == "saturated" else "repeats"
+        if key in chosen or key not in pooled.run or programs.find(cell.protocol_source):
+            return cell
+        protocol = replaced.get(cell.protocol, cell.protocol)
+        number = experiment_file.resolve(pooled, key, protocol, cell.nodes, program=False)
+        more: dict[str, Any] = {key: max(number, getattr(cell.run, key))}
+        return replace(cell, run=replace(cell.run, **more))
+
+    return replace(loaded, cells=tuple(map(with_more_runs, loaded.cells)))
+
+
+def _pool_repeats(tables: Document) -> None:
+    """Like `_defaults.pool_rounds`, but no size gets more repeats than the smallest has."""
+    repeats = tables.run.get("repeats")
+    for series in repeats.values() if isinstance(repeats, dict) else ():
+        if isinstance(series, BySize):
+            host_runs = sum(nodes * number for nodes, number in series.items())
+            most = max(series.values())
+            series.update({nodes: min(most, host_runs // nodes) for nodes in series})
 
 
 def _judges_growth(claim: Claim, experiment: str) -> bool:

@@ -230,7 +230,8 @@ def make(
 
     def load_with_enough_sizes(name: str) -> Experiment:
         shipped = experiment_file.as_list(read[name].grid.get("nodes", Grid().nodes))
-        return _missing_sizes.complete(partial(load, name), shipped, wanted, chosen)
+        loaded = _missing_sizes.complete(partial(load, name), shipped, wanted, chosen)
+        return _missing_sizes.pool_runs(loaded, read[name], wanted, chosen, stand_ins)
 
     chosen = [*map(_key, settings)]
     looks = _looks(wanted, variant)

@@ -30,6 +30,18 @@ def test_too_few_sizes_are_named_before_the_runs_with_a_setting_that_works() -> 
     assert planned_sizes("nodes=8,16,32,64,128") == [8, 16, 32, 64, 128]
 
 
+@pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
+@pytest.mark.parametrize(
+    ("settings", "rounds", "repeats"),
+    [((), [650, 2610], [200, 100]), (("rounds=7", "repeats=9"), [7, 7], [9, 9])],
+)
+def test_a_single_size_gets_the_work_of_the_whole_series(settings, rounds, repeats) -> None:
+    plan = _plans.make(["C11", "C12"], "quick", ["nodes=32", *settings], {}, hosts=False)
+    cells = {step.experiment.name: step.experiment.cells for step in plan.steps}
+    assert [cell.run.rounds for cell in cells["core_load"]] == rounds
+    assert [cell.run.repeats for cell in cells["latency"]] == repeats
+
+
 @pytest.mark.parametrize(
     ("setting", "unmodelled"), [("run.repeats=10", ""), ("link_loss_ratio=0.1", "link_loss_ratio")]
 )
