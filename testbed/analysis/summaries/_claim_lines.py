@@ -11,7 +11,7 @@ from testbed.analysis.summaries import wording
 from testbed.analysis.verdicts import _more_runs_advice, _size_series, _standing
 from testbed.analysis.verdicts._standing import Standing
 from testbed.analysis.verdicts.claim import ALL
-from testbed.analysis.verdicts.verdict import ALPHA, NOT_RUN, REFUTED, Verdict
+from testbed.analysis.verdicts.verdict import NOT_RUN, REFUTED, Verdict
 
 ONE_SIZE = "one size cannot show growth"
 
@@ -142,7 +142,7 @@ def remedy(standing: Standing, *, of_validation: bool = True) -> str:
             return "runs were voided; if they were late, repeat them on an idle machine"
         if text := row.remedy or _more_sizes(standing, row, as_option=of_validation):
             return text
-    if any(row.blocked or (row.check and row.p_refute <= ALPHA) for row in standing.rows):
+    if standing.fails_a_check or any(row.blocked for row in standing.rows):
         return ""
     return _more_runs(failed, as_option=of_validation)
 

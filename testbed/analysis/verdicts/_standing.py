@@ -77,6 +77,15 @@ class Standing:
         return [row for bad in (REFUTED, INCONCLUSIVE) for row in rows if row.verdict == bad]
 
     @property
+    def fails_a_check(self) -> bool:
+        """Whether a failed check stands in the way. For a user's protocol, it does so only if a
+        deciding verdict names that check as a reason."""
+        checks = tuple(row.part for row in self.rows if row.check and row.p_refute <= ALPHA)
+        if not self.own:
+            return bool(checks)
+        return any(reason.startswith(checks) for row in self.failed for reason in row.reasons)
+
+    @property
     def held(self) -> list[Verdict]:
         """The deciding verdicts that hold, without checks unless the claim has only those."""
         held = [row for row in self.deciding if row.verdict in (SUPPORTED, VERIFIED)]
@@ -151,7 +160,7 @@ def subject(standing: Standing) -> str:
     if standing.holds:
         return f"{yours} does what {claim} says"
     if standing.word == IS_OPEN:
-        if any(row.check and row.p_refute <= ALPHA for row in standing.rows):
+        if standing.fails_a_check:
             return f"{yours} does not choose its targets as {claim} assumes"
         return f"it is still open whether {yours} does what {claim} says"
     return {

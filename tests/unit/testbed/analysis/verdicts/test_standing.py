@@ -55,6 +55,21 @@ def test_a_title_needs_each_part_that_it_rests_on(name: str) -> None:
         assert claim.title not in _claim_lines.sentence(standing(unjudged))
 
 
+@pytest.mark.parametrize("is_doubted", [False, True])
+def test_a_users_choice_of_targets_is_blamed_only_if_it_keeps_a_part_open(is_doubted: bool) -> None:
+    reason = "check: targets is not passed" if is_doubted else "the runs scatter too much"
+    still_open = {"verdict": INCONCLUSIVE, **MINE}
+    found = standing(
+        [
+            row("C12", "load: form", **MINE),
+            row("C12", "time: form", reasons=[reason], needs={"repeats": 300}, **still_open),
+            row("C12", "check: targets", check=True, p_refute=0.0, **still_open),
+        ]
+    )
+    assert ("does not choose its targets" in _claim_lines.sentence(found)) == is_doubted
+    assert ("repeats=300" in _claim_lines.remedy(found)) != is_doubted
+
+
 CASES = {
     "a model beside runs outside the assumptions": (
         [row("C1", "all", **OUTSIDE), row("C1", "large groups", **MODEL)],
