@@ -52,7 +52,7 @@ def _cell(row: Mapping[str, Any], varied: set[str], options: set[str]) -> dict[s
             flat["path_loss_low"], flat["path_loss_high"] = value
         elif name in ("fault_kinds", "other_losses"):
             flat[name] = ", ".join(value)
-        elif name in ("late_faults", "fault_settings"):
+        elif name in ("late_faults", "fault_settings", "bounds", "missed_pattern"):
             flat[name] = json.dumps(value)
         elif isinstance(value, dict) and value.keys() >= _OF_METRIC:
             flat |= {f"{name}_{part}": _number(each) for part, each in value.items()}
