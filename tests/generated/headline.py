@@ -35,7 +35,7 @@ SHARES = rf"{NUMBER}%(?: (?:and|to) {NUMBER}%)?"
 COMPLETE = r"\(all in \d+ of \d+ runs\)"
 UP = "up(?:(?:,| and) forwarding)?(?: and connected)?"
 SOME = rf"{RANGE} of {NUMBER} hosts(?: on average(?: {COMPLETE})?)?"
-HOSTS = rf"(?:all {NUMBER} hosts|{SOME}(?: \(all that were {UP}\))?)"
+HOSTS = rf"(?:all {NUMBER} hosts|{SOME}(?: \((?:all that were {UP}|{NUMBER} dead)\))?)"
 AMOUNT = rf"(?:{HOSTS}|{SHARES} of the replicas(?: that were {UP})?)"
 LOSS_NOUN = "(?:added )?loss(?: per link)?"
 LOSS = rf"(?:at {NUMBER}% |without ){LOSS_NOUN}(?: \({SHARES} between hosts\))?"
@@ -291,6 +291,9 @@ class Headline:
             require(all(is_whole(cell, metric) for cell in cells), "a host that was up was missed")
             parted = any(mean_of(cell, "hosts_cut_off") for cell in cells)
             require(parted == ("connected" in complete), "hosts that are cut off are up, too")
+        elif complete.endswith("dead)"):
+            dead = [mean_of(cell, "hosts_dead") for cell in cells]
+            check_range(complete.removesuffix(" dead)"), dead, "the dead hosts", nodes)
         elif complete:
             runs = [count(run) == nodes for cell in cells for run in cell.runs]
             require(complete == f"all in {sum(runs)} of {len(runs)} runs)", f"it was {runs}")

@@ -113,6 +113,8 @@ def describe_trends(measure: Measure, trends: Mapping[str, Trend]) -> list[str]:
     wordings = [f"{measure.noun} {_join_clauses(clauses)}"]
     if any(trend.extreme or trend.verb == _WENT for trend in trends.values()):
         return wordings  # these say nothing without their figures
+    if any(each.verb == _NO_TREND and _is_large(measure, *each.rows) for each in trends.values()):
+        return wordings  # without its figures, it would read as "no effect"
     if any(len({row.get("given_round_s") for row in each.rows}) > 1 for each in trends.values()):
         return wordings  # fewer but longer rounds are not faster, so the unit must stay
     clauses = []
@@ -224,8 +226,9 @@ def describe_ranking(measure: Measure, rivals: Mapping[str, Row], *, is_main: bo
     lowest, highest = measure.amounts([best]), measure.amounts(others[-1:], unit=False)
     if measure.figure.counted([best]) != measure.figure.counted(others[-1:]):
         highest = measure.amounts(others[-1:])
-    spreads = f"{lowest} for {names[0]} to {highest} for {names[-1]}", ends
-    return [f"{measure.noun} ranged from {spread}{tie}" for spread in spreads]
+    # Without the names, a tie beside a wide range would read as if no rival were ahead.
+    spreads = f"{lowest} for {names[0]} to {highest} for {names[-1]}{tie}", ends
+    return [f"{measure.noun} ranged from {spread}" for spread in spreads]
 
 
 def _is_large(measure: Measure, one: Row, other: Row) -> bool:

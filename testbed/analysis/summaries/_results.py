@@ -83,11 +83,14 @@ def achievement(row: Row, shown: Figures, *, brief: bool = False) -> str:
         lost = ("dead", "cut_off") if is_whole else ("dead", "cut_off", "missed")
         count = nodes - sum(figures.hosts(state, row) for state in lost)
         hosts = f"{part_of(count, nodes)} of {nodes:,} hosts"
-        if figures.vary(lost, [row]):
-            hosts += " on average"
-            if not is_whole and (complete := row.get("runs_reaching_all")):
-                hosts += f" (all in {complete:,} of {healthy(row):,} runs)"
-        hosts += f" (all that were {_remaining(row)})" * is_whole
+        varies = figures.vary(lost, [row])
+        hosts += " on average" * bool(varies)
+        if is_whole:
+            hosts += f" (all that were {_remaining(row)})"
+        elif dead := figures.hosts("dead", row):  # or they would seem to be missed
+            hosts += f" ({part_of(dead, nodes)} dead)"
+        elif varies and (complete := row.get("runs_reaching_all")):
+            hosts += f" (all in {complete:,} of {healthy(row):,} runs)"
         return topic.whole.format(f"all {nodes:,} hosts" if count == nodes else hosts)
     share = shown.share(row)
     if topic.best is None:

@@ -101,15 +101,17 @@ def test_an_unfinished_validation_goes_on_with_its_own_code_only(
     request = _plans.make(names, **asked).request
     same = {key: request[key] for key in ("code", "kernel", "python")}
     path.write_text("\n".join([json.dumps(json.loads(header) | same), *lines]) + "\n")
-    ran: list[str] = []
+    ran = stored / "ran.txt"  # experiments that skip run in other processes
 
-    def emulate(experiment: Experiment, *, pace: object, **more: Any) -> Path:
-        ran.append(experiment.name)
+    def emulate(experiment: Experiment, *, pace: object = None, **more: Any) -> Path:
+        with ran.open("a") as file:
+            print(experiment.name, file=file)
         return simulation.simulate(experiment, **more)
 
     monkeypatch.setattr(emulation, "emulate", emulate)
+    monkeypatch.setattr(emulation, "emulate_in_lab", emulate)
     outcome = resumed()
-    assert sorted(ran) == ["core_load", "real_time"]
+    assert sorted(ran.read_text().split()) == ["core_load", "real_time"]
     manifest = json.loads((outcome.run_dir / "manifest.json").read_text())
     assert manifest["runs"][0] == str(stored / "latency" / "20261217T211919.312544Z-7")
 

@@ -82,7 +82,8 @@ def compared(tables: RunTables, *metrics: str) -> Any:
 def test_push_costs_its_fan_out_times_its_rounds(tmp_path: Path) -> None:
     result = simulate(tmp_path, BOUND, fan_out=[2, 8])
     assert result.headline.startswith("1 of 2 bounds is kept, 1 is broken. ")
-    assert result.headline.endswith("The cost grew 4-fold for push (12 to 48 messages a host).")
+    assert result.headline.endswith("The cost grew 4-fold for push.")
+    assert [*result.cells["traffic_mean"]] == [12, 48]
     older = replace(
         result.tables, runs=result.tables.runs.drop(columns=["quiet_ns", "until_quiet"])
     )
