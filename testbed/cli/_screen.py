@@ -36,6 +36,7 @@ class Screen:
         return exits._status(outcome, self.junit)
 
     def answer(self, outcome: Outcome) -> None:
+        """Prints the figures as soon as the runs have ended, and starts a new progress bar."""
         if not self.as_json:
             self._display.close()
             with suppress(OSError):  # the rest fails too, but only after the files are complete

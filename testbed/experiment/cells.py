@@ -60,13 +60,15 @@ class Cell:
 
     def losses(self) -> set[float]:
         """The shares of packets above 0 that single links and faults lose or corrupt."""
-        ways = self.graph().impairments()
+        impairments = self.graph().impairments()
         for fault in self.faults:
             if fault.profile is not None:
                 weather = Weather(self.graph(), fault.profile)
                 for row in range(len(fault.profile)):
-                    ways |= {*weather.take(row).values()}
-        ratios = {w.loss_ratio + (1 - w.loss_ratio) * w.corrupt_ratio for w in ways}
+                    impairments |= {*weather.take(row).values()}
+        ratios = {
+            each.loss_ratio + (1 - each.loss_ratio) * each.corrupt_ratio for each in impairments
+        }
         return (ratios | {fault.loss_ratio or 0.0 for fault in self.faults}) - {0.0}
 
 
@@ -114,6 +116,7 @@ def _built(
     loss_ratio: float,
     parameters: tuple[tuple[str, Any], ...],
 ) -> Graph:
+    """`_reading` is only a key of the cache, so that an edited file is built again."""
     values = dict(parameters)
     with nullcontext() if catalog.is_file(topology) else _rule_version.as_stored(values):
         return catalog.build(topology, hosts=nodes, loss_ratio=loss_ratio, **values)

@@ -46,8 +46,8 @@ from topologies.graph import GraphError
 from topologies.parts._core import only_names
 
 MOST_CELLS = 10_000
-"""The most cells of an experiment. The largest one that is shipped has 100; more than this are
-probably a typing mistake, and `testbed sweep` has no common plots to draw of its points."""
+"""The maximum number of cells of an experiment. The largest shipped experiment has 100, so more
+cells than this are probably a typing mistake."""
 
 
 def load(
@@ -170,7 +170,7 @@ def _check_names(cells: Sequence[Cell]) -> None:
 
 
 def _check_topologies(names: Sequence[str]) -> None:
-    """Refuses two topologies of one name, for the same reason."""
+    """Refuses two topologies of one name: the tables could not tell their runs apart."""
     sources: dict[str, str] = {}
     for name in names:
         stem = _short_name(name)
@@ -179,7 +179,8 @@ def _check_topologies(names: Sequence[str]) -> None:
 
 
 def _has_no_interval(cell: Cell) -> bool:
-    """The sources of a program's stream also take turns within `interval_s`."""
+    """Whether `interval_s` has no effect, because each source sends one multicast. A program's
+    stream always uses it, because its sources take turns within that interval."""
     take_turns = cell.run.kind == "stream" and programs.find(cell.protocol_source)
     return cell.run.messages == 1 and not take_turns
 
@@ -193,7 +194,8 @@ _OPTIONAL_TIMES: tuple[tuple[str, str, Callable[[Cell], bool]], ...] = (
     ("warmup_rounds", "its runs are not saturated", lambda cell: cell.run.kind != "saturated"),
     ("linger_rounds", "its runs are saturated", lambda cell: cell.run.kind == "saturated"),
 )
-"""Times that only some runs have: the setting, the reason, and the cells that lack the time."""
+"""Settings of times that only some runs use. Each row has the setting, the reason for a warning,
+and a test of whether a cell ignores the setting."""
 
 
 def _warn_of_unused_times(name: str, cells: Sequence[Cell], asked: Mapping[str, Any]) -> None:
@@ -278,6 +280,7 @@ def _warn_of_repeated_field(key: str, value: str) -> None:
 
 
 def _has_effect(topology: str, cell: Cell, key: str) -> bool:
+    """Whether the network of a cell would differ without the parameter `key`."""
     parameters = {**cell.parameters, key: type(cell.parameters[key])()}
     try:
         other = build_graph(topology, cell.nodes, cell.loss_ratio, (*sorted(parameters.items()),))
@@ -365,6 +368,7 @@ def _replace_protocol(tables: Document, old: str, new: str) -> None:
 
 
 def _make_cells(tables: Document, network: bool) -> Iterator[Cell]:
+    """Yields a cell for each combination of the values in the experiment's lists."""
     axes = {
         name: as_list(tables.grid.get(name, getattr(Grid(), name))) for name in experiment_file.GRID
     }
@@ -384,14 +388,14 @@ def _make_cells(tables: Document, network: bool) -> Iterator[Cell]:
     index = itertools.count()
     for point in itertools.product(*(axes[axis] for axis in axis_names)):
         protocol, topology = point[:2]
-        within = (
+        inner_axes = (
             _product(option_axes["protocol", protocol]),
             _product(option_axes["topology", topology]),
             fault_sets,
         )
         made = []
-        for options, given, chosen in itertools.product(*within):
-            parameters = _defaults.parameters(tables, topology, given)
+        for options, given_parameters, fault_set in itertools.product(*inner_axes):
+            parameters = _defaults.parameters(tables, topology, given_parameters)
             for nodes in _defaults.sizes(tables, protocol, options, topology, parameters, network):
                 grid = make_settings(
                     Grid, {**dict(zip(axis_names, point, strict=True)), "nodes": nodes}
@@ -401,11 +405,11 @@ def _make_cells(tables: Document, network: bool) -> Iterator[Cell]:
                 fitted_options = _defaults.options(tables, grid, options)
                 if (
                     fitted_options == options
-                    or (fitted_options, parameters, chosen, nodes) not in made
+                    or (fitted_options, parameters, fault_set, nodes) not in made
                 ):
-                    made.append((fitted_options, parameters, chosen, nodes))
+                    made.append((fitted_options, parameters, fault_set, nodes))
                     yield _make_cell(
-                        tables, next(index), grid, fitted_options, parameters, chosen, network
+                        tables, next(index), grid, fitted_options, parameters, fault_set, network
                     )
 
 
@@ -495,6 +499,7 @@ def _make_cell(
     faults: tuple[Fault, ...],
     network: bool,
 ) -> Cell:
+    """Fills in the defaults of one cell, and checks that its settings fit together."""
     plugin = programs.load(grid.protocol)
     program = programs.find(grid.protocol)
     for info in describe(plugin.protocol.Options):
@@ -517,9 +522,9 @@ def _make_cell(
     if program is not None:
         program.check_group_size(grid.nodes)
         settings = _program_settings.for_program(program, settings, faults)
-    name, filled = grid.topology, catalog.fill(grid.topology, parameters)
-    is_file, sized = catalog.is_file(name), (grid.nodes, grid.loss_ratio)
-    added_loss = grid.loss_ratio, filled.get("loss") == "per_link"
+    name, filled_parameters = grid.topology, catalog.fill(grid.topology, parameters)
+    is_file, nodes_and_loss = catalog.is_file(name), (grid.nodes, grid.loss_ratio)
+    added_loss = grid.loss_ratio, filled_parameters.get("loss") == "per_link"
     faults = tuple(
         replace(fault, profile=with_added_loss(fault.profile, *added_loss))
         if fault.profile
@@ -532,13 +537,15 @@ def _make_cell(
         protocol_source=grid.protocol if shipped else source,
         options=asdict(filled_options),
         topology=_short_name(name),
-        parameters=filled,
+        parameters=filled_parameters,
         nodes=grid.nodes,
         loss_ratio=grid.loss_ratio,
         timing=grid.timing if program is None else programs.TIMING,
         run=settings._with_duration_in_rounds(),
         faults=faults,
-        network=manifest_json.to_text(build_graph(name, *sized, tuple(filled.items())))
+        network=manifest_json.to_text(
+            build_graph(name, *nodes_and_loss, tuple(filled_parameters.items()))
+        )
         if is_file
         else "",
         overlay=_read_overlay(tables._path("overlay", settings.overlay), grid.nodes)
@@ -569,7 +576,11 @@ def _make_cell(
         remark = f"IP multicast follows a spanning tree, and not the routes of {cell.topology}"
         warnings.warn(f"warning: protocol {plugin.name}: {remark}", Notice, stacklevel=2)
     if network:  # fails if there are too many hosts for the addresses
-        built = build_graph(name, *sized, tuple(filled.items())) if is_file else cell.graph()
+        built = (
+            build_graph(name, *nodes_and_loss, tuple(filled_parameters.items()))
+            if is_file
+            else cell.graph()
+        )
         cell = replace(cell, left_out=built.left_out)
         for override in built.overrides:
             warnings.warn(f"{cell.topology}: {override}", Notice, stacklevel=1)

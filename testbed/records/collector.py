@@ -44,7 +44,8 @@ def records_of(data: bytes) -> tuple[npt.NDArray[Any], int]:
 
 
 Piece: TypeAlias = tuple[npt.NDArray[Any], npt.NDArray[np.int32], int]
-"""Records, the host of each, and how many others were torn or of an unknown event."""
+"""A part of the traces: its records, the host of each record, and the number of further records
+that were torn (written only in part) or of an unknown event."""
 
 PIECE = 1_000_000
 """Records of a shared trace that are read at a time: 50 MB."""
@@ -105,7 +106,7 @@ def join_pieces(pieces: Iterable[Piece]) -> Piece:
 
 
 def end_to_end(parts: Iterable[npt.NDArray[Any]]) -> npt.NDArray[Any]:
-    """Several arrays of records as one. As bytes, they are copied twenty times as fast."""
+    """Concatenates arrays of records. As bytes, they are copied twenty times as fast."""
     return np.concatenate([part.view(np.uint8) for part in parts]).view(RECORD)
 
 
@@ -221,7 +222,8 @@ def host_rows(graph: Graph) -> pd.DataFrame:
 def frame(
     records: npt.NDArray[Any], hosts: npt.NDArray[np.int32], start_ns: pd.Series[int]
 ) -> pd.DataFrame:
-    """The table `events` of some records, their hosts, and when each run started."""
+    """Makes the table `events` from trace records and the host of each. `start_ns` has the start
+    time of each run."""
     return _make_event_table(_make_event_columns(records, hosts, start_ns))
 
 

@@ -262,10 +262,12 @@ def unjudged(
     user_graphs = dict(graphs)
     protocols = {cell["protocol"] for cell in cells}
     # A protocol from a file may stand in for that of a claim.
-    own = any(cell.get("protocol_source", "").endswith(".py") for cell in cells)
+    has_user_protocol = any(cell.get("protocol_source", "").endswith(".py") for cell in cells)
     for claim in (claims.load(name).CLAIM for name in chosen if user_graphs):
-        about = {name for names in claim.protocols.values() for name in names}
-        if claim.id not in judged and (own or not about or about & protocols):
+        claim_protocols = {name for names in claim.protocols.values() for name in names}
+        if claim.id not in judged and (
+            has_user_protocol or not claim_protocols or claim_protocols & protocols
+        ):
             assumed = "".join(f"\n  - {each}" for each in claim.assumptions)
             yield f"{claim.id} is not judged here. It assumes:{assumed}"
     for name, graph in user_graphs.items():
@@ -275,8 +277,10 @@ def unjudged(
             sizes = f"{len(counts)} subnets with {' to '.join(map(str, ends))} hosts"
         else:
             titles = (graph.router(subnet.router).title for subnet in graph.subnets)
-            places = (f"{count:,} at {title}" for count, title in zip(counts, titles, strict=True))
-            sizes = f"hosts: {', '.join(places)}"
+            subnet_sizes = (
+                f"{count:,} at {title}" for count, title in zip(counts, titles, strict=True)
+            )
+            sizes = f"hosts: {', '.join(subnet_sizes)}"
         yield f"{name}: {sizes}"
 
 
@@ -319,10 +323,10 @@ def _describe_program_events(tables: RunTables) -> Iterator[str]:
     """Says how often programs reported the events that their descriptions name, and when."""
     events = program_runs.own_events(tables)
     rows = cell_summary.rows(tables) if len(events) else []
-    for who, row in zip(cell_summary.names(rows), rows, strict=True):
+    for cell_name, row in zip(cell_summary.names(rows), rows, strict=True):
         for name, found in events[events["cell"] == row["cell"]].groupby("name"):
             yield (
-                f"{who}, {row['nodes']} nodes, loss {row['loss_ratio']:g}: {name} "
+                f"{cell_name}, {row['nodes']} nodes, loss {row['loss_ratio']:g}: {name} "
                 f"{len(found) / (row['runs'] - row['voided']):.3g} times in a run, at "
                 f"{found['seconds'].min():.1f} to {found['seconds'].max():.1f} s"
             )

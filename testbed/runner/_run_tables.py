@@ -138,8 +138,12 @@ class RunTableBuffer:
         samples: Sequence[tuple[int, Sequence[Count]]],
         amounts: Sequence[loads.Amounts],
     ) -> None:
-        """Adds a batch of a program, with the `amounts` between each two samples. Its runs share
-        the time, and its tail begins at the second sample. Without runs, it is an idle batch."""
+        """Adds the packet counts of a batch of an external program. `amounts` has the traffic
+        between each two `samples`.
+
+        The runs share the measured time. From the second sample on, only the traffic that follows
+        the runs is counted. Without runs, the batch has the program's idle traffic.
+        """
         if replicates:
             self.add_batch(replicates, samples)
         else:
@@ -186,8 +190,8 @@ class RunTableBuffer:
                 each.reasons.append(unsent[each.order.run])
 
     def shared_tables(self, runs: pd.DataFrame) -> dict[str, pd.DataFrame]:
-        """The tables of counts and, if there are new networks, `hosts`. A batch is
-        voided if one of its `runs` is."""
+        """Returns the tables that hosts and simulator make alike: the packet counts and, if there
+        are new networks, `hosts`. A batch is voided if one of its `runs` is."""
         batches = pd.DataFrame(self.batches, columns=list(collector.BATCH_COLUMNS))
         return {
             "counters": pd.DataFrame(self.samples, columns=list(collector.SAMPLE_COLUMNS)),

@@ -52,7 +52,7 @@ def run(
     on_answer: Callable[[Outcome], None] | None = None,
     **asked: Any,
 ) -> Task[Outcome]:
-    """An experiment on emulated hosts."""
+    """Loads and checks an experiment, and returns the task that runs it on emulated hosts."""
     loaded, seed = _load(asked, seed, extend, results, evidence="emulated")
     if not (asked["protocols"] or extend):
         loaded = experiment.installed(loaded)
@@ -87,7 +87,7 @@ def simulate(
     on_answer: Callable[[Outcome], None] | None = None,
     **asked: Any,
 ) -> Task[Outcome]:
-    """An experiment in virtual time."""
+    """Loads and checks an experiment, and returns the task that simulates it."""
     loaded, seed = _load(asked, seed, extend, results, evidence="simulated", engine=engine)
     run_directory.check_writable(results)
 

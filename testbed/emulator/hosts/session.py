@@ -56,14 +56,14 @@ AGENTS: Mapping[str, Callable[..., Fleet]] = {
     "crew": SharedProcesses,
     "process": ProcessPerHost,
 }
-"""By `run.agents`."""
+"""The class that starts the processes of the agents, by the setting `run.agents`."""
 
 
 class Session:
     """A context manager. The network and its agents run inside it, and end with it."""
 
     skipping: SkippingFleet | None = None
-    """The fleet, if it can skip idle time."""
+    """The process that drives all agents with the clock "skip"; None in real time."""
 
     def __init__(
         self,
@@ -348,7 +348,8 @@ class Session:
         self.skip_to(Skip(until_ns, goal="infected" if awaited else "", awaited=[*awaited]))
 
     def skip_to(self, skip: Skip, meanwhile: Callable[[], None] = lambda: None) -> None:
-        """Carries out a skip. During a long one, calls `meanwhile` whenever reports arrive."""
+        """Advances the clock "skip" until the time or the goal in `skip` is reached. If that takes
+        long, calls `meanwhile` whenever reports arrive."""
         self._control.skip(skip, meanwhile)
 
     def await_commands(self) -> None:
@@ -371,8 +372,8 @@ class Session:
         return ticks / os.sysconf("SC_CLK_TCK") / machine.processors()
 
     def wait_until_idle(self) -> None:
-        """Waits until no datagram is under way. If that never happens, the report at the end says
-        so."""
+        """Waits until no datagram is under way. If the wait times out, `finish` reports an
+        error."""
         if self.fleet.rests:
             self._accounting.drain()
 
@@ -401,12 +402,13 @@ class Session:
         self.discard_losses()
 
     def mark_losses(self) -> None:
-        """Assigns all losses so far to the runs so far; see `discard_losses`."""
+        """Charges the unplanned losses so far to the runs so far. `lossless` and `discard_losses`
+        then concern only later losses."""
         self._accounting.mark_losses()
 
     def lossless(self) -> bool:
-        """Whether the experiment asked for all losses since `mark_losses`. This waits until no
-        datagram is under way."""
+        """Whether no datagram was lost since `mark_losses`, except by the loss and the faults that
+        the experiment sets. This waits until no datagram is under way."""
         return self._accounting.lossless()
 
     def discard_losses(self) -> None:

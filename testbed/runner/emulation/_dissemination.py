@@ -23,8 +23,8 @@ from testbed.progress import Progress
 from testbed.runner.emulation._ending import EndDetector
 
 POLL_TIMEOUT_S = 0.02
-"""The longest wait for a message from the agents. A longer one would delay the notice of a
-death."""
+"""The longest wait for a message from the agents. With a longer one, the death of an agent would be
+noticed later."""
 
 
 class Dissemination:

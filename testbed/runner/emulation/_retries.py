@@ -1,7 +1,8 @@
 """Repeats the runs of a cell that are void only because the machine was busy.
 
-`_late_runs` says which runs these are. A cell that skips is never late. It is repeated, with the
-same seeds, only if the kernel has held a datagram back unnoticed.
+`_late_runs` says which runs these are. Runs with the clock "skip" are never late. Their cell is
+repeated, with the same seeds, only if the kernel delivered a datagram after the testbed had taken
+it for lost.
 """
 
 from __future__ import annotations
@@ -59,8 +60,9 @@ class Retries:
         self._boot = boot
 
     def run_cell(self, cell: Cell) -> None:
-        """Runs a cell. If its runs are void only because of lateness, repeats them at a lower
-        load. A program sets its own load, so of its streams only short ones are repeated."""
+        """Runs a cell. If its runs are void only because of lateness, repeats them at a lower load.
+        The load of an external program cannot be lowered, so its streams are repeated only if they
+        are short."""
         if _skipping.skips(cell):
             self._run_skipping(cell)
             return
@@ -167,8 +169,8 @@ class Retries:
         """Spreads the multicasts of a cell without faults. If too many were late, repeats all that
         were under way while the machine was busy.
 
-        If that were most of them, the whole cell is repeated at a lower load. A program sets its
-        own rate, but has fewer multicasts at the same time.
+        If those are the majority, the whole cell is repeated at a lower load. An external program
+        sets its own rate, so it is given fewer multicasts at the same time instead.
         """
         is_protocol = self._session.program is None
         limited_cell, batch, kept = cell, None, pd.DataFrame()

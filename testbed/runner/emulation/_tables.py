@@ -49,7 +49,7 @@ class NetworkResults:
     checkpointed: list[dict[str, pd.DataFrame]] = field(default_factory=list)
     """The tables `runs` and `batches` of each checkpoint of this network."""
     has_reports: bool = False
-    """Whether a host has reported a multicast, or need not."""
+    """Whether a host has reported a multicast, or the program only detects failures."""
     trace_offsets: dict[Path, int] = field(default_factory=dict)
     """How far each trace has been read."""
 

@@ -46,11 +46,11 @@ PROGRAM_COUNTS = 5
 interval of its load, but each group waits some seconds for the traffic to end."""
 
 READING_S = 0.0005
-"""The longest time to read all routers, for each link of the network."""
+"""The time to read the counters of all routers is at most this, times the number of links."""
 
 READING_INTERVAL_S = 20 * READING_S
-"""The time between two readings of all routers while hosts are busy, for each link of the network.
-So the readings take a twentieth of a processor from the agents."""
+"""While hosts are busy, all routers are read at this interval, times the number of links. So the
+readings take a twentieth of a processor from the agents."""
 
 
 class Workloads:
@@ -244,13 +244,13 @@ class Workloads:
             else math.ceil(READING_INTERVAL_S * len(self._session.graph.links) / round_s)
         )
         counted_runs = concurrent_runs if self._session.run_counters else 1
-        everywhere = loads.boundaries(periods, max(1, min_periods_apart), counted_runs)
-        at_core = loads.core_reading_periods(cell, everywhere)
+        all_router_periods = loads.boundaries(periods, max(1, min_periods_apart), counted_runs)
+        core_periods = loads.core_reading_periods(cell, all_router_periods)
         for period in range(periods + 1):
             since_ns = round((cell.run.warmup_rounds + period) * round_s * 1e9)
             self._advance_clock(replicates, replicates[0].start_ns + since_ns)
-            if period in at_core:
-                snapshots.append(self._meter.read(everywhere=period in everywhere))
+            if period in core_periods:
+                snapshots.append(self._meter.read(everywhere=period in all_router_periods))
             self._show_core_load()
             if period:
                 self._progress.advance(planned_s(self._experiment, cell) / periods)
@@ -263,7 +263,9 @@ class Workloads:
             fault_injector.end()
             self._record_faults(cell, batch, fault_injector)
         self._void_if_links_late(replicates)
-        self._meter.add_periods(replicates, snapshots, [*map(at_core.index, everywhere)])
+        self._meter.add_periods(
+            replicates, snapshots, [*map(core_periods.index, all_router_periods)]
+        )
 
     def _advance_clock(self, replicates: Sequence[Replicate], until_ns: int) -> None:
         """Lets the agents' clock reach a time. If that clock skips, a failure voids and ends all

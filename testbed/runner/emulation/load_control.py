@@ -54,7 +54,8 @@ FASTER, SLOWER = 1.5, 0.6
 """The factors on the load after a cell that was well on time, and after a late one."""
 
 LONGER = 1.25
-"""The safety factor on the shortest round that would tolerate the last lateness."""
+"""After late runs, a round is this many times as long as the shortest round in which their lateness
+would have been allowed."""
 
 BELOW, AGAIN = 0.8, 1.05
 """After a load that was too high, the next cells get at most this share of it, and more after each
@@ -74,8 +75,8 @@ EARLY_SHARE = MAX_LATE_SHARE / 3
 """If runs are late by less than this share of their round, the next cell may be faster."""
 
 ROOMY_SHARE = MAX_LATE_SHARE / 5
-"""Up to `ROOMY_S`, a round is so long that the last lateness would be this share of it. Lateness
-may triple from one cell to the next."""
+"""Rounds grow until the last lateness would be only this share of a round, but not beyond
+`ROOMY_S`. Lateness may triple from one cell to the next."""
 
 FULL = 0.9
 """The share of all processors that agents may use while they send at the full rate. A smaller
@@ -87,9 +88,10 @@ class LoadController:
 
     def __init__(self) -> None:
         self.datagrams_per_s: float = START
-        """On a network whose links are the kernel's."""
+        """The rate at which all agents together may send, if `datagram_cost` is 1."""
         self.datagram_cost = 1
-        """The work for a datagram of the present network, relative to such a network."""
+        """The factor by which the present network raises the processor time for a datagram. It is 1
+        if the kernel alone loses and delays packets."""
         self.most: float = inf
         """The upper limit of `datagrams_per_s`. Runs were late at a higher rate."""
         self.round_s: float = SHORTEST_S
@@ -143,10 +145,11 @@ class LoadController:
         self.learn(max(health.late_share(runs), links), float(runs["round_s"].iloc[0]), timers)
 
     def leave_room(self, cell: Cell, runs: pd.DataFrame, worked_s: float) -> None:
-        """Keeps the next cell from filling the processors. `worked_s` is the time that these runs
-        of a cell from `set` took on each processor.
+        """Lowers the rate so that the next cell does not use all processor time.
 
-        Lateness gives no warning of that: it stays low until the processors are nearly full.
+        `cell` is as `set` returned it, and `worked_s` is the time that its `runs` took on each
+        processor. Lateness cannot guide this, because it stays low until the processors are nearly
+        full.
         """
         if fixed_concurrency(cell) or cell.faults or cell.run.kind == "stream":
             return  # `datagrams_per_s` did not set their load
@@ -187,9 +190,11 @@ class LoadController:
             self._before_pause = self.datagrams_per_s, self.most, self.round_s
             longest_s = max(self.round_s, ROOMY_S)
         self._cells_on_time = 0
-        is_pausing = self.datagrams_per_s <= LIGHT and self._chooses_round and round_s < LONGEST_S
-        if not is_pausing:
+        machine_pauses = (
+            self.datagrams_per_s <= LIGHT and self._chooses_round and round_s < LONGEST_S
+        )
+        if not machine_pauses:
             self.most = BELOW * self.datagrams_per_s
             self.datagrams_per_s *= SLOWER
-        pause_s = (late_share if is_pausing or timers is None else timers) * round_s
+        pause_s = (late_share if machine_pauses or timers is None else timers) * round_s
         self.round_s = min(max(self.round_s, LONGER * pause_s / MAX_LATE_SHARE), longest_s)

@@ -1,6 +1,7 @@
 """The loop over the networks of an experiment: builds each one, runs its cells, stores the results.
 
-Cells with the same network share one session, so each network is built only once.
+Cells with the same network share one session, so each network is built only once. `boot` is the
+number of a network that was built, as in the column of the tables.
 """
 
 from __future__ import annotations
@@ -100,8 +101,8 @@ class Emulation(EmulationTables):
                 )
 
     def _checkpoint_cell(self, session: Session, boot: int, cell: Cell) -> None:
-        """Stores the runs of a cell while its network goes on. If the network is never taken down
-        in order, they are judged by the losses so far."""
+        """Stores the runs of a finished cell while its network keeps running. They are judged by
+        the packet losses so far, in case the command ends before the network's final check."""
         session.mark_losses()
         for replicate in self.replicates:
             replicate.reasons += session.reckoning.complaints[:1]
@@ -181,7 +182,9 @@ class Emulation(EmulationTables):
         protocols = sorted({cell.protocol_source for cell in cells})
         seed = derive(self.seed, "links", boot).getrandbits(32)
         faults = [fault for cell in cells for fault in cell.faults]
-        later = needs(graph, [fault.profile for fault in faults if fault.profile is not None])
+        later_impairments = needs(
+            graph, [fault.profile for fault in faults if fault.profile is not None]
+        )
         with _trace_folder(logs) as trace:
             with Session(
                 graph,
@@ -191,7 +194,7 @@ class Emulation(EmulationTables):
                 crews_per_core=self.pace.crews_per_core,
                 nice=self.nice,
                 seed=seed,
-                later=later,
+                later=later_impairments,
                 options=cells[0].options,
                 payload_bytes=cells[0].run.payload_bytes,
                 congestion_control=cells[0].run.congestion_control,
@@ -223,9 +226,11 @@ class Emulation(EmulationTables):
         self._judge_session(boot, report)
 
     def _make_retries(self, session: Session, boot: int) -> Retries:
-        shared = session, self, self.pace, self.progress
-        workloads = Workloads(*shared, experiment=self.experiment, seed=self.seed, boot=boot)
-        return Retries(*shared, workloads, experiment=self.experiment, boot=boot)
+        common_arguments = session, self, self.pace, self.progress
+        workloads = Workloads(
+            *common_arguments, experiment=self.experiment, seed=self.seed, boot=boot
+        )
+        return Retries(*common_arguments, workloads, experiment=self.experiment, boot=boot)
 
     @contextmanager
     def _capture_core(self, session: Session, boot: int, cell: Cell) -> Iterator[None]:
@@ -248,7 +253,8 @@ class Emulation(EmulationTables):
         self.pending.capture_warnings += [text for texts in complaints for text in texts]
 
     def _judge_session(self, boot: int, report: SessionReport) -> None:
-        """Voids the runs that the report names, or all runs of the network if it names none."""
+        """Voids the runs that the report names. If a check of the whole network has failed, voids
+        all runs of that network."""
         for replicate in self.replicates:
             if replicate.boot == boot:
                 replicate.reasons += report.complaints[:1]
@@ -278,11 +284,11 @@ def _session_key(cell: Cell) -> tuple[int, tuple[str, str, float], tuple[str, st
     """The key by which cells are grouped into sessions. Each program has a session of its own, and
     another one for other options, payloads or congestion control."""
     network = cell.topology, repr(sorted(cell.parameters.items())), cell.loss_ratio
-    own = "", ""
+    program_key = "", ""
     if programs.find(cell.protocol_source):
         settings = sorted(cell.options.items()), cell.run.payload_bytes, cell.run.congestion_control
-        own = cell.protocol_source, repr(settings)
-    return cell.nodes, network, own, cell.run.clock
+        program_key = cell.protocol_source, repr(settings)
+    return cell.nodes, network, program_key, cell.run.clock
 
 
 def _needs_router_times(graph: Graph, cells: Sequence[Cell]) -> bool:

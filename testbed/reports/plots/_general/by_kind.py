@@ -14,7 +14,10 @@ _OF_KIND = frozenset({"kind", "sources", "messages"})
 
 
 def assigned(cells: Sequence[Cell], view: View) -> tuple[Sequence[Cell], View]:
-    """A load per round is that of saturated runs. A view that names `kind` shows all cells."""
+    """Assigns each metric to one kind of run, and returns the cells and the view to draw.
+
+    A load per round is taken from saturated runs. A view that names `kind` shows all cells.
+    """
     kinds = _kinds.divided([cell.row for cell in cells])
     if len(kinds) < 2 or _OF_KIND & {view.x, view.hue, view.col}:
         return cells, view

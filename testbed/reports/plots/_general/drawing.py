@@ -106,19 +106,19 @@ class _Plot:
         x, y = self.layout.x, self.layout.y
         facets = groups(self.cells, self.layout.col).values()
         parts = [*product([x] if self.is_dots else [(name,) for name in x], facets)]
-        most = ACROSS[_style.paper_size()]
+        max_columns = ACROSS[_style.paper_size()]
         if self.is_dots or len(parts) == 1:
             rows = [[_Panel(name, *part) for name in y] for part in parts]
-            most = min(most, 3)
+            max_columns = min(max_columns, 3)
         else:
             rows = [[_Panel(name, *part) for part in parts] for name in y]
-            most = max(most, 2)
-        folds = math.ceil(len(rows[0]) / most)
+            max_columns = max(max_columns, 2)
+        folds = math.ceil(len(rows[0]) / max_columns)
         across = math.ceil(len(rows[0]) / folds)
         return {
-            (folds * row + place // across, place % across): panel
+            (folds * row + index // across, index % across): panel
             for row, panels in enumerate(rows)
-            for place, panel in enumerate(panels)
+            for index, panel in enumerate(panels)
         }
 
     def figure(self, title: str, claim: str, note: str) -> Figure:
@@ -133,9 +133,9 @@ class _Plot:
                 self._panel(axes, self.grid[place], room)
                 self._drop_repeated_labels(axes, *place)
             else:
-                lent = [pixels / axes.figure.dpi / em for pixels in axes.bbox.size]
-                self._panel(axes, self.grid[place], lent)
-        every = [*self.points.values()]
+                user_room = [pixels / axes.figure.dpi / em for pixels in axes.bbox.size]
+                self._panel(axes, self.grid[place], user_room)
+        all_points = [*self.points.values()]
         _style.title(figure, claim, title)
         _style.footnote(figure, self._footnote(note))
         _frame.legend_above(figure, panels, self._legend())
@@ -143,7 +143,7 @@ class _Plot:
         # Without a role, the text of a network only follows other settings, such as the loss.
         varied = [name for name in varied if name != "network"]
         roles = ["protocol", *self.layout.hue, *self.layout.col, *self.layout.x, *varied]
-        _numbers.attach(figure, points.table(every, [*dict.fromkeys(roles)]))
+        _numbers.attach(figure, points.table(all_points, [*dict.fromkeys(roles)]))
         return figure
 
     def _having(self, metric: str) -> list[Cell]:
@@ -173,11 +173,13 @@ class _Plot:
                 max(0.62 * across, 13 if _style.paper_size() else 17), 22 - 3 * (rows > 1)
             )
         names = self._names(self.layout.x).values()
-        beside = max(map(_frame.text_width, names)) + 3
+        label_width = max(map(_frame.text_width, names)) + 3
         lines = max(name.count("\n") for name in names) + 1
-        together = max(map(len, groups(self.cells, (*self.layout.x, *self.layout.col)).values()))
-        pitch = max(1.25 * lines + 0.6, 0.9 * together + 1)
-        return (width - beside) / columns - 1.5, max(pitch * len(names), 10)
+        max_dots_in_row = max(
+            map(len, groups(self.cells, (*self.layout.x, *self.layout.col)).values())
+        )
+        pitch = max(1.25 * lines + 0.6, 0.9 * max_dots_in_row + 1)
+        return (width - label_width) / columns - 1.5, max(pitch * len(names), 10)
 
     def _names(self, settings: Sequence[str]) -> dict[tuple[Any, ...], str]:
         """The labels of an axis of names."""
@@ -222,8 +224,8 @@ class _Plot:
     def _number_axis(
         self, axes: Axes, panel: _Panel, room: Sequence[float]
     ) -> dict[Cell, list[float]]:
-        """Sets up the x axis, and returns the places of each cell. A cell without the setting
-        stands at both ends, which makes a level line."""
+        """Sets up a numeric x axis, and returns the positions of each cell. A cell without the
+        setting stands at both ends, which makes a horizontal line."""
         (name,) = panel.x
         numbers, (words, unit) = values(self.cells, name), labels.setting(name, self.cells)
         scale = scales.of_setting(numbers, unit == "%", self.layout.kind == "scatter")
@@ -234,7 +236,8 @@ class _Plot:
     def _name_axis(
         self, axes: Axes, panel: _Panel, room: Sequence[float]
     ) -> dict[Cell, list[float]]:
-        """Sets up a y axis with a row for each name, and returns the place of each cell."""
+        """Sets up a categorical y axis with a row for each label. Returns the position of each
+        cell."""
         names = self._names(panel.x)
         axes.set_yticks(range(len(names)), [*names.values()])
         axes.set_ylim(len(names) - 0.5, -0.5)
@@ -281,13 +284,13 @@ class _Plot:
                 yield f"No prediction of {labels.metric(name, self.cells)[0]} for {which}."
 
     def _footnote(self, note: str) -> str:
-        every = self.points.values()
+        all_points = self.points.values()
         # The routers of a cell share its runs.
         cells = self._having(self.layout.y[0])
-        whole = {id(c.conditions if c.routers else c): c.row for c in cells}.values()
-        runs = [*map(figures.healthy, whole)]
+        cell_rows = {id(c.conditions if c.routers else c): c.row for c in cells}.values()
+        runs = [*map(figures.healthy, cell_rows)]
         counts = " to ".join(f"{each:,}" for each in sorted({min(runs), max(runs)}))
-        has_bars = any(point.mean.low < point.mean.high for point in every)
+        has_bars = any(point.mean.low < point.mean.high for point in all_points)
         bars = f", with {_style.LEVEL:.0%} intervals" * has_bars
         sentences = ["Single runs." if max(runs) == 1 else f"Means of {counts} runs{bars}."]
         if figures.is_saturated([cell.row for cell in self.cells]):
@@ -296,34 +299,37 @@ class _Plot:
             sentences = [f"Single runs{bars}."]
         if len({figures.is_saturated([cell.row]) for cell in self.cells if cell.metrics}) > 1:
             sentences.append("The load is a mean over the counted rounds.")
-        if any(point.is_rough for point in every):
+        if any(point.is_rough for point in all_points):
             sentences.append("Pale bars: the runs are too few for a useful interval.")
-        if any(point.is_binomial for point in every):
+        if any(point.is_binomial for point in all_points):
             sentences.append("Bars near 0% or 100% assume that misses are independent.")
-        if any(p.is_exact and p.mean.runs > 1 and math.isnan(p.mean.low) for p in every):
+        if any(p.is_exact and p.mean.runs > 1 and math.isnan(p.mean.low) for p in all_points):
             sentences.append(
                 "A point without a bar was the same in all runs, which gives no interval."
             )
         if layout.CROSSINGS in self.layout.y:
             sentences.append("The load is the mean until the last host is reached.")
-        if partial := [labels.metric(p.metric, self.cells)[0] for p in every if p.lacks_runs]:
+        if partial := [labels.metric(p.metric, self.cells)[0] for p in all_points if p.lacks_runs]:
             sentences.append(f"Not every run has a value for {labels.listed(partial)}.")
         if has_bars and any(
-            point.mean.runs == 1 and metrics.load(point.metric).OF == "batch" for point in every
+            point.mean.runs == 1 and metrics.load(point.metric).OF == "batch"
+            for point in all_points
         ):
             sentences.append("A load that was counted once for all runs has no interval.")
-        if any(point.unfinished and math.isfinite(point.value) for point in every):
+        if any(point.unfinished and math.isfinite(point.value) for point in all_points):
             has_counts = self.layout.kind != "scatter" and any(
-                point.unfinished and not point.is_stopped for point in every
+                point.unfinished and not point.is_stopped for point in all_points
             )
             counted = '; "k of n" says how many did' * has_counts
             sentences.append(f"Arrows: not all runs finished{counted}.")
             if self.omitted_counts:
                 sentences.append("Counts without room here are in the CSV file.")
-            bounds = filter(None, (point.cell.lower_bounds.get(point.metric) for point in every))
+            bounds = filter(
+                None, (point.cell.lower_bounds.get(point.metric) for point in all_points)
+            )
             if any(bound.left_out and math.isfinite(bound.value) for bound in bounds):
                 sentences.append("Runs without a time are left out of these points.")
-        if stopped := sum(map(figures.stopped, whole)):
+        if stopped := sum(map(figures.stopped, cell_rows)):
             sentences.append(f"Stopped at the horizon: {stopped:,} of {sum(runs):,} runs.")
         if name := self.layout.flawless:
             rows = (cell.row for cell in self.cells if figures.has_result(cell.row))

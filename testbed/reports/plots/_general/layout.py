@@ -21,7 +21,7 @@ from testbed.reports.plots._general.cells import COPY, Cell, count, is_numeric, 
 from testbed.reports.plots._view import View
 
 MOST_LINES = 36
-"""So many pairs of a marker and a line style exist."""
+"""The maximum number of lines: each needs its own pair of a marker and a line style."""
 MOST_COLUMNS = 12
 """The most panels of one metric. More would be too small to read on a page."""
 FEW_LINES = 6
@@ -64,7 +64,8 @@ def varied(cells: Sequence[Cell]) -> list[str]:
 
 
 def of(cells: Sequence[Cell], view: View) -> Layout:
-    """Raises `UsageError` for a name that these cells lack, and for too many lines or panels."""
+    """Chooses the layout for some cells. Raises `UsageError` for a name that these cells lack, and
+    for too many lines or panels."""
     x, hue, col = (
         [_setting(cells, role, name)] if name else []
         for role, name in (("x", view.x), ("hue", view.hue), ("col", view.col))
@@ -99,14 +100,15 @@ def of(cells: Sequence[Cell], view: View) -> Layout:
 
 
 def _unshaded(cells: Sequence[Cell], hue: Sequence[str]) -> list[str]:
-    """The settings of `hue` without `Layout.shade`."""
-    many = [
+    """Returns the settings of `hue` that the legend names value by value. One numeric setting with
+    many values is left out, because a scale of colours shows it."""
+    with_many_values = [
         name
         for name in hue
         if is_numeric(cells, name) and _share(cells, name) == 1
         if count(cells, [name]) > MOST_COLOURS
     ]
-    return [name for name in hue if name not in many[:1]]
+    return [name for name in hue if name not in with_many_values[:1]]
 
 
 def _independent(cells: Sequence[Cell], taken: Sequence[str]) -> list[str]:
@@ -132,10 +134,10 @@ def _grid(
     x = x or _best_x(cells, free)
     has_lines = is_numeric(cells, x[0])
     free = [name for name in free if name not in x]
-    of_hue = ("evidence", "engine", COPY, *(() if hue else ("protocol",)))
-    hue = [*hue, *sorted((name for name in free if name in of_hue), key="protocol".__ne__)]
+    line_settings = ("evidence", "engine", COPY, *(() if hue else ("protocol",)))
+    hue = [*hue, *sorted((name for name in free if name in line_settings), key="protocol".__ne__)]
     may_split = not (col or one_panel)
-    for name in (name for name in free if name not in of_hue):
+    for name in (name for name in free if name not in line_settings):
         if not _is_crossed(cells, name):
             x, hue = (x, [*hue, name]) if has_lines else ([*x, name], hue)
         elif not hue and count(cells, [name]) <= FEW_LINES:
@@ -199,7 +201,8 @@ def _scatter(
 
 
 def default_metrics(cells: Sequence[Cell]) -> tuple[list[str], str]:
-    """The metrics of the headline and those that ask for a panel; and `Layout.flawless`."""
+    """Returns the metrics that get a panel by default, and the value for `Layout.flawless`. They
+    are the metrics of the headline, and those with "overview" in `shown_in`."""
     rows = [cell.row for cell in cells if figures.has_result(cell.row)]
     names, flawless = _headline_metrics(rows)
     more = [name for name in shown_in("overview") if any(name in row for row in rows)]
@@ -207,7 +210,7 @@ def default_metrics(cells: Sequence[Cell]) -> tuple[list[str], str]:
 
 
 def _headline_metrics(rows: Sequence[figures.Row]) -> tuple[list[str], str]:
-    """Time, reach and load."""
+    """Chooses one metric each for time, reach and load. Also returns `Layout.flawless`."""
     if figures.has_detection_only(rows):
         missed = any(figures.figure("noticed").mean(row).value < 1 for row in rows)
         wanted = (
@@ -267,11 +270,11 @@ def _matches(cells: Sequence[Cell], name: str) -> list[str]:
         return [name]
     table, last = name.partition(".")[0], name.rpartition(".")[2]
     if fault := re.fullmatch(r"faults\.(\d+)\.\w+", name):
-        place = int(fault[1])
+        index = int(fault[1])
         kinds = max(([each.kind for each in cell.conditions.faults] for cell in cells), key=len)
-        if place >= len(kinds):
+        if index >= len(kinds):
             return []
-        kind, number = kinds[place], kinds[: place + 1].count(kinds[place])
+        kind, number = kinds[index], kinds[: index + 1].count(kinds[index])
         wanted = ["faults"] if last == "kind" else [f"{kind}.{last}", f"{kind}.{number}.{last}"]
         return [match for each in wanted for match in _matches_part(known, each)]
     if table in ("grid", "run", "protocol", "topology"):
