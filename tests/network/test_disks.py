@@ -164,7 +164,8 @@ def test_a_validation_whose_disk_was_full_goes_on_and_runs_nothing_again(tmp_pat
         return status, text, before, later
 
     status, text, runs, later = on_a_disk(disk, "4m", full_then_larger)
-    assert (status, text.count("\n"), later) == (1, 1, 4)
+    warning, _error = text.splitlines()
+    assert (status, later) == (1, 4) and "cannot judge the growth" in warning
     assert "No space left on device; make room; finished experiments are kept: --res" in text
     assert runs
 

@@ -362,6 +362,8 @@ def _advice(finding: Finding, more: int, needs: Mapping[str, int]) -> str:
         return ""
     if finding.length:
         return _more_runs_advice.describe(needs) or "it is at the edge of that margin"
+    if finding.check:  # it pools the runs of all cells, so a count would name no setting
+        return "more repeats or rounds narrow the interval"
     return f"some {more:,} more runs would decide" if more else "more repeats narrow the interval"
 
 
