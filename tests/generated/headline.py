@@ -34,8 +34,9 @@ RANGE = rf"{NUMBER}(?: (?:and|to) {NUMBER})?"
 SHARES = rf"{NUMBER}%(?: (?:and|to) {NUMBER}%)?"
 COMPLETE = r"\(all in \d+ of \d+ runs\)"
 UP = "up(?:(?:,| and) forwarding)?(?: and connected)?"
+DOWN = "(?:dead|paused|dropping packets)(?: or (?:paused|dropping packets))*"
 SOME = rf"{RANGE} of {NUMBER} hosts(?: on average(?: {COMPLETE})?)?"
-HOSTS = rf"(?:all {NUMBER} hosts|{SOME}(?: \((?:all that were {UP}|{NUMBER} dead)\))?)"
+HOSTS = rf"(?:all {NUMBER} hosts|{SOME}(?: \((?:all that were {UP}|{NUMBER} {DOWN})\))?)"
 AMOUNT = rf"(?:{HOSTS}|{SHARES} of the replicas(?: that were {UP})?)"
 LOSS_NOUN = "(?:added )?loss(?: per link)?"
 LOSS = rf"(?:at {NUMBER}% |without ){LOSS_NOUN}(?: \({SHARES} between hosts\))?"
@@ -291,9 +292,11 @@ class Headline:
             require(all(is_whole(cell, metric) for cell in cells), "a host that was up was missed")
             parted = any(mean_of(cell, "hosts_cut_off") for cell in cells)
             require(parted == ("connected" in complete), "hosts that are cut off are up, too")
-        elif complete.endswith("dead)"):
+        elif complete[:1].isdigit():
             dead = [mean_of(cell, "hosts_dead") for cell in cells]
-            check_range(complete.removesuffix(" dead)"), dead, "the dead hosts", nodes)
+            check_range(complete.partition(" ")[0], dead, "the dead hosts", nodes)
+            drops = any(fault["kind"] == "drop" for cell in cells for fault in cell.faults)
+            require(drops or "dropping" not in complete, "no host drops packets")
         elif complete:
             runs = [count(run) == nodes for cell in cells for run in cell.runs]
             require(complete == f"all in {sum(runs)} of {len(runs)} runs)", f"it was {runs}")

@@ -231,9 +231,11 @@ def _check_column(head: str, text: str, cell: Cell, goes_on: GoesOn) -> None:
     elif head == "loss":
         ends = text.removesuffix("+").split("-")
         ways, kinds = cell.graph.impairments(), {fault["kind"] for fault in cell.faults}
-        lossy = any(way.corrupt_ratio or way.queue_packets for way in ways)
+        lossy = any(way.corrupt_ratio for way in ways)
         lossy |= bool(kinds & {"loss", "drop", "partition", "link_down", "flap"})
-        require(text.endswith("+") == lossy or "weather" in kinds, f"further loss: {lossy}")
+        # A queue counts only if the runs may have filled it.
+        may_lose = lossy or "weather" in kinds or any(way.queue_packets for way in ways)
+        require(lossy <= text.endswith("+") <= may_lose, f"further loss: {lossy}")
         pairs = zip((ends[0], ends[-1]), cell.path_loss, strict=True)
         require(all(shows(end, loss, 5e-4) for end, loss in pairs), f"it has {cell.path_loss}")
     elif head == "runs":

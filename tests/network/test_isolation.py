@@ -107,7 +107,7 @@ def test_a_container_without_privileges_judges_by_simulation(tmp_path: Path) -> 
     testbed = [sys.executable, "-m", "testbed"]
     folder = tmp_path / "results"
     folder.mkdir()
-    judged = [*testbed, "validate", "C17", "--quick", "--seed", "1", "--results", str(folder)]
+    judged = [*testbed, "validate", "C14", "--quick", "--seed", "1", "--results", str(folder)]
     done = containers.run(judged, folder, ROOT)
     assert (done.returncode, "holds in simulation" in done.stdout) == (0, True), done.stderr
     said = done.stderr.splitlines()[0]

@@ -136,11 +136,12 @@ class Writer:
             subjects = [*self._list(others), f"{len(others)} more cell{'s' * (len(others) > 1)}"]
             wordings = [f"{subject} fell short too (coverage {shares})" for subject in subjects]
             rows = [cell.row for cell in others]
-            yield Sentence(MORE_FAILURES, wordings, rows=rows, is_remark=True)
+            yield Sentence(MORE_FAILURES, wordings, rows=rows, is_remark=True, follows_failure=True)
         best = max(self.cells, key=lambda cell: self.shown.share(cell.row))
         if not with_pattern and _coverage_may_be_chance(worst.row, best.row, self.shown):
             rank = FAULTS if len(self.cells) == 2 else REMARK
-            yield Sentence(rank, ["the difference in coverage may be chance"], is_remark=True)
+            doubt = "the difference in coverage may be chance"
+            yield Sentence(rank, [doubt], is_remark=True, follows_failure=True)
 
     def _missed_pattern(self, cell: Cell) -> Sentence:
         """What the hosts have in common that the runs of a cell missed."""

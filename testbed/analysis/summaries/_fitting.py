@@ -33,6 +33,8 @@ class Sentence:
     """Whether it stands below the table if the headline has no room for it."""
     summary: str = ""
     """A few words that then take its place."""
+    follows_failure: bool = False
+    """Whether it refers to the sentence on the worst cell, and so cannot follow a summary."""
     may_continue: bool = False
     """Whether its conditions can be left out after a sentence with the same ones."""
 
@@ -59,6 +61,8 @@ def fit(sentences: Sequence[Sentence]) -> Answer:
         return _render({each: wordings[each] for each in sentences if each in wordings})
 
     def add(sentence: Sentence, wordings: Sequence[str]) -> None:
+        if sentence.follows_failure and not any(each.summary for each in chosen):
+            return
         for text in wordings:
             if _has_room(render(chosen | {sentence: text})):
                 chosen[sentence] = text

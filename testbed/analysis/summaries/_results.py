@@ -88,7 +88,8 @@ def achievement(row: Row, shown: Figures, *, brief: bool = False) -> str:
         if is_whole:
             hosts += f" (all that were {_remaining(row)})"
         elif dead := figures.hosts("dead", row):  # or they would seem to be missed
-            hosts += f" ({part_of(dead, nodes)} dead)"
+            state = figures.dead([row]).replace("dropping", "dropping packets")
+            hosts += f" ({part_of(dead, nodes)} {state})"
         elif varies and (complete := row.get("runs_reaching_all")):
             hosts += f" (all in {complete:,} of {healthy(row):,} runs)"
         return topic.whole.format(f"all {nodes:,} hosts" if count == nodes else hosts)
