@@ -44,7 +44,8 @@ ON_LINKS: dict[str, tuple[dict[str, Any], set[str]]] = {
     "uplinks": ({"access_up": "loss_ratio=0.3"}, TIMES | LOADS | FACTORS),
     "one link": ({"links": "h1 loss_ratio=0.4"}, TIMES | LOADS | FACTORS),
     "classes": ({"host_classes": "50% loss_ratio=0.4"}, TIMES | LOADS | FACTORS),
-    "bursts": ({"access": "loss_ratio=0.3,burst_packets=20"}, BOUNDED),
+    # The growth of C12's load needs no prediction.
+    "bursts": ({"access": "loss_ratio=0.3,burst_packets=20"}, BOUNDED | {"C12"}),
     "corruption": ({"access": "corrupt_ratio=0.3"}, BOUNDED),
     "queues": ({"access": "delay_ms=1,queue_packets=1"}, BOUNDED),
     "rates": ({"access": "rate_mbit=0.001"}, BOUNDED),
