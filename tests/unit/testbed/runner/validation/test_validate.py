@@ -228,7 +228,7 @@ def test_an_experiment_that_was_late_beside_others_runs_again_alone(
     monkeypatch.setattr(
         health, "void_only_for_lateness", lambda _, runs: "centralized" in {*runs["protocol"]}
     )
-    settings = ("nodes=8",)
+    settings = ("nodes=8", "clock=real")  # runs that skip are never late
     outcome = validate(
         ["C23", "C14"], folder=tmp_path, progress=Progress(), settings=settings, seed=1
     )
