@@ -12,8 +12,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 import numpy as np
+import scipy
 from numpy.typing import NDArray
-from scipy.special import gammaln, rel_entr
 
 from testbed.analysis.queries import cell_conditions, outcomes
 from testbed.records.tables import RunTables
@@ -191,10 +191,16 @@ class Misses:
         by_chance = (self.receivers & hosts).sum(axis=1) / self.receivers.sum(axis=1)
         expected = np.average(by_chance, weights=count)
         share = (self.missed & hosts).sum() / count.sum()
-        divergence = rel_entr(share, expected) + rel_entr(1 - share, 1 - expected)
+        divergence = scipy.special.rel_entr(share, expected) + scipy.special.rel_entr(
+            1 - share, 1 - expected
+        )
         return float(-count.sum() * divergence) if share > expected else 0.0
 
 
 def _log_choose(n: NDArray[np.int64], k: NDArray[np.int64]) -> NDArray[np.float64]:
-    logarithms: NDArray[np.float64] = gammaln(n + 1) - gammaln(k + 1) - gammaln(n - k + 1)
+    logarithms: NDArray[np.float64] = (
+        scipy.special.gammaln(n + 1)
+        - scipy.special.gammaln(k + 1)
+        - scipy.special.gammaln(n - k + 1)
+    )
     return logarithms

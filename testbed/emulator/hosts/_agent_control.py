@@ -19,7 +19,7 @@ from testbed.emulator.hosts import _kernel_counts
 from testbed.emulator.hosts._fleet import Death, Fleet, check_room, last_log_line
 from testbed.emulator.hosts._hang_detector import EXIT, PACE_S, SKIP, HangDetector
 from testbed.emulator.hosts._program_findings import ProgramFindings
-from testbed.emulator.hosts._skipping_process import Skip
+from testbed.emulator.hosts._skip_command import Skip
 from testbed.errors import TestbedError
 from testbed.experiment import void_reasons
 from testbed.experiment.programs.description import Program

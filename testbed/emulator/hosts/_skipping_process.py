@@ -33,7 +33,7 @@ from heapq import heapify, heappop, heappush
 from itertools import count
 from math import inf
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
 from agents.runtime import _endless, _ticket_field, shared_process
 from agents.runtime._pieces import record_read
@@ -41,6 +41,7 @@ from agents.runtime.protocol_run import CHECK, RunSpec
 from agents.runtime.shared_process import READS, SharedNode, SharedProcess, libc
 from agents.wire import HEADER_BYTES, MAX_DATAGRAM, Packet, Reason, decode
 from testbed.emulator.hosts import _path_delays
+from testbed.emulator.hosts._skip_command import Skip
 from topologies.parts import _tickets
 
 SLICE_NS = 100_000_000
@@ -54,21 +55,6 @@ NAP_S = 0.00005
 
 RUNS_A_COLLECTION = 50
 """A garbage collection after each run would take as long as a small run."""
-
-
-class Skip(NamedTuple):
-    """An order to move the clock. It ends at `until_ns`, after the instant at which its `goal` is
-    reached, or at an error. Only one run may be in progress if it has a goal."""
-
-    until_ns: int
-    before: bool = False
-    """Whether the events of the instant `until_ns` are left for the next skip."""
-    goal: str = ""
-    """"infected" or "settled": the `awaited` nodes have reported that. "quiet": no datagram is
-    under way, and no node will send one by itself."""
-    awaited: Sequence[int] = ()
-    pauses: bool = False
-    """Whether it also ends after each instant with an infection."""
 
 
 class SkippingNode(SharedNode):

@@ -38,8 +38,8 @@ from testbed.emulator.hosts._process_per_host import ProcessPerHost
 from testbed.emulator.hosts._program_findings import ProgramFindings
 from testbed.emulator.hosts._programs import Programs
 from testbed.emulator.hosts._shared_processes import SharedProcesses
+from testbed.emulator.hosts._skip_command import Skip
 from testbed.emulator.hosts._skipping_fleet import SkippingFleet
-from testbed.emulator.hosts._skipping_process import Skip
 from testbed.emulator.network import Network, _neighbours
 from testbed.emulator.network.detours import Detours
 from testbed.emulator.network.multicast import Multicast

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from math import inf
 
-from testbed.emulator.hosts._skipping_process import Skip
+from testbed.emulator.hosts._skip_command import Skip
 from testbed.emulator.hosts.fault_injector import FaultInjector
 from testbed.emulator.hosts.session import Session
 from testbed.experiment import _protocol_traits

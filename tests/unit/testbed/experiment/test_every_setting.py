@@ -41,6 +41,7 @@ TRIED = {
     "access_delay_ms": 3,
     "core_delay_ms": 3,
     "lan": "switched",
+    "grouping": "subnets",
     "links": "h1 delay_ms=7",
     "host_classes": "20% rate_mbit=5",
     "routing": "direct",
@@ -76,6 +77,8 @@ COMPANY = "loss_ratio=0.2,burst_packets=4,delay_ms=5,jitter_ms=1"
 @pytest.mark.parametrize("name", catalog.names())
 def test_each_parameter_of_a_topology_changes_the_network(name):
     for parameter in catalog.arguments(name):
+        if parameter.name == "grouping" and name not in ("chain", "fat_tree", "hierarchy"):
+            continue  # the others have no level between a subnet and all hosts
         base = {"loss_ratio": 0.1} | ({} if parameter.name == "hosts_per_subnet" else {"hosts": 40})
         changed = base | {parameter.name: TRIED[parameter.name]}
         assert catalog.build(name, **changed) != catalog.build(name, **base), parameter.name

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import math
 from typing import Any
 
 import pandas as pd
@@ -156,5 +157,5 @@ def test_half_of_the_packets_lost_on_each_link_is_not_half_of_the_packets_lost(t
 def test_a_single_size_has_no_exponent(tmp_path) -> None:
     small = {"nodes": 8, "repeats": 10, "seed": 1, "plots": False, "results": tmp_path}
     rows = claims.judge(["C8"], [testbed.simulate("in_step", **small).tables])
-    units = {row.unit for row in rows if row.part == "form"}
-    assert units == {"share of runs that reach every node"}
+    growth = [row for row in rows if row.part == "form"]
+    assert growth and all(row.verdict == "not run" and math.isnan(row.measured) for row in growth)
