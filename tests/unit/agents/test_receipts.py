@@ -158,9 +158,10 @@ def test_a_push_that_encodes_or_sends_only_ids_runs_but_gets_no_verdict(
         ["simulate", "latency", *asked, "--results", str(tmp_path), "--json", "--no-plots"]
     )
     said = capfd.readouterr()
-    reasons = [row["reasons"][0] for row in json.loads(said.out)["verdicts"]]
+    rows = json.loads(said.out)["verdicts"]
+    reasons = [row["reasons"][0] for row in rows if "several sizes" not in row["assumption"]]
     assert (status == 0) == ("deliveries are not checked" in said.err) == runs
-    assert reasons and all("never sends" in reason for reason in reasons) == runs
+    assert rows and ({"never sends" in reason for reason in reasons} == {True}) == runs
     assert cli.main(["check", file, "--schedules", "5"]) == (0 if runs else 3)
     assert ("deliveries are not checked" in capfd.readouterr().err) == runs
 

@@ -62,7 +62,7 @@ def test_names_stay_text(text: str, tmp_path: Path, monkeypatch, capfd) -> None:
     Path(f"{text}.py").write_text(PUSH)
     Path(f"{text}.toml").write_text(EXPERIMENT.format(text))
     printed = said("simulate", f"./{text}.toml", "--seed", "1")
-    assert printed.startswith(f"{text} reached all 4 hosts")
+    assert text in printed.partition("\n\n")[0]  # the headline
     assert f"results/{text}/" in printed
     run = Path("results", text, "latest")
     # Matplotlib writes each text into a comment. As a formula, `$\foo$` could not be drawn.

@@ -24,7 +24,7 @@ pytestmark = pytest.mark.long
 
 SMALLER = {
     "latency": {8: 100, 16: 60, 32: 40, 64: 25, 256: 12},
-    "in_step": {8: 100, 16: 60, 32: 30, 64: 15, 256: 10},
+    "in_step": {8: 100, 16: 60, 32: 50, 64: 40, 256: 30},
     "atomicity": {16: 150},
     "half_the_packets_die": {8: 350, 16: 170, 32: 70, 64: 25, 128: 10},
     "half_the_nodes_die": {32: 140, 64: 50},
@@ -77,7 +77,9 @@ def assert_parts_name_their_experiments(name: str, tables: dict, found: list[Fin
     module = claims.load(name)
     parts = module.CLAIM.parts
     for experiments in {part.experiments for part in parts.values()} - {()}:
-        alone = module.judge([tables[each] for each in experiments], {})
+        # The larger sizes continue `latency`, and a second look repeats them with it.
+        larger = ["larger_sizes"] * ("latency" in experiments and "larger_sizes" in tables)
+        alone = module.judge([tables[each] for each in (*experiments, *larger)], {})
         few, many = (
             [(f.part, f.runs) for f in findings if parts[f.part].experiments == experiments]
             for findings in (alone, [f for f in found if f.claim == name])
