@@ -79,7 +79,7 @@ def assert_parts_name_their_experiments(name: str, tables: dict, found: list[Fin
     for experiments in {part.experiments for part in parts.values()} - {()}:
         # The larger sizes continue `latency`, and a second look repeats them with it.
         larger = ["larger_sizes"] * ("latency" in experiments and "larger_sizes" in tables)
-        alone = module.judge([tables[each] for each in (*experiments, *larger)], {})
+        alone = claims.on_runs(name, [tables[each] for each in (*experiments, *larger)])
         few, many = (
             [(f.part, f.runs) for f in findings if parts[f.part].experiments == experiments]
             for findings in (alone, [f for f in found if f.claim == name])
