@@ -67,7 +67,7 @@ def cause_of_misses(row: Row, among: Sequence[Row], *, brief: bool) -> str:
 def waits_for_first_round(row: Row) -> bool:
     """Whether the sources sent only messages without a payload, and the timing gave the other hosts
     no round. A protocol in which these must ask, such as pull, then never spreads."""
-    if row["timing"] not in ("restart", "immediate") or figures.has_programs([row]):
+    if row.get("timing") not in ("restart", "immediate") or figures.has_programs([row]):
         return False
     if figures.STREAM.metric in row:
         return _mean("data_per_message", row) == 0 < _mean("control_per_message", row)
