@@ -13,18 +13,24 @@ FILE = "verdicts.json"
 
 
 def judge_claims(tables: RunTables) -> list[Verdict]:
-    """The verdicts that these runs give, or whose assumptions they break."""
-    named, fit = tables.manifest["experiment"].get("claims", []), tables
-    if named and tables.manifest.get("script", {}).get("only_loads"):
-        fit = select_runs(tables, [*tables.runs["run"][tables.runs["kind"] == "saturated"]])
-    chosen = claims.files(named) if named else []
-    found = [finding for name in chosen for finding in claims.on_experiment(name, fit)]
-    judged = claims.decide_claims([*found, *claims.of_programs([tables])])
+    """Judges the experiment's claims on these runs. A verdict without runs is kept only if it names
+    an assumption that the runs violate."""
+    claim_ids, usable_tables = tables.manifest["experiment"].get("claims", []), tables
+    if claim_ids and tables.manifest.get("script", {}).get("only_loads"):
+        usable_tables = select_runs(
+            tables, [*tables.runs["run"][tables.runs["kind"] == "saturated"]]
+        )
+    claim_files = claims.files(claim_ids) if claim_ids else []
+    findings = [
+        finding for name in claim_files for finding in claims.on_experiment(name, usable_tables)
+    ]
+    judged = claims.decide_claims([*findings, *claims.of_programs([tables])])
     return [row for row in judged if row.runs or row.assumption]
 
 
 def read_verdicts(run_dir: Path) -> list[Verdict]:
-    """The stored verdicts. If a script has not judged its last save yet, they are made here."""
+    """Returns the verdicts stored in a run directory. They are computed here if a script saved the
+    runs without judging them."""
     unjudged = run_directory.is_complete_run(run_dir) and not (run_dir / FILE).exists()
     if unjudged and "script" in schema_checks.document(run_dir / run_directory.MANIFEST):
         return judge_claims(run_directory.load(run_dir))

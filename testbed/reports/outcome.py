@@ -36,9 +36,10 @@ class Outcome:
     plots: dict[str, Path] = field(default_factory=dict)
     """The file of each plot, by the plot's name."""
     brief: bool = False
-    """Whether it is a validation, for which `show` leaves out the table of cells."""
+    """Whether this is the result of a validation, for which `show` leaves out the table of
+    cells."""
     tables: dict[str, list[list[str]]] = field(default_factory=dict)
-    """Further tables of single claims, by title: a head and rows."""
+    """Extra tables that claims provide, by title. The first row of each is its heading."""
     notes: tuple[str, ...] = ()
     """Remarks on the whole result."""
     engine: str = ""
@@ -46,27 +47,28 @@ class Outcome:
     details: bool = False
     """Whether `show` prints all parts of the claims of a validation."""
     shows_open: bool = False
-    """Whether `show` also prints the claims of an experiment that are still open."""
+    """Whether `show` also prints the claims that the experiment's runs cannot decide."""
 
     @property
     def headline(self) -> str:
-        """The answer to what was asked: by the runs, or for a validation by its verdicts."""
+        """Returns the short summary that is printed first: of the measurements, or for a validation
+        of its verdicts."""
         return headline.of([] if self.brief else self.summary, self.verdicts)
 
     @property
     def remarks(self) -> list[str]:
-        """Sentences that qualify the headline, and for which it has no room."""
+        """Returns the caveats to the headline, which are printed below the table."""
         has_table = self.summary and not self.brief
         return [*_answer.of(self.summary, self.verdicts).remarks] if has_table else []
 
     @property
     def bounds(self) -> list[Verdict]:
-        """The verdicts on the bounds that the experiment expects."""
+        """Returns the verdicts on the bounds in the experiment's table `[expect]`."""
         return [row for row in self.verdicts if row.claim == BOUND]
 
     @property
     def _shown_verdicts(self) -> Sequence[Verdict]:
-        """The user has asked for all claims of a validation, but an experiment shows only those
+        """Returns the verdicts to print: all for a validation, and for an experiment only those
         that its runs can judge."""
         return self.verdicts if self.brief or self.shows_open else wording.judgeable(self.verdicts)
 
@@ -89,13 +91,14 @@ class Outcome:
         }
 
     def show(self) -> None:
-        """Prints the answer, the tables, and the reasons below them. A validation has a line for
-        each claim in place of the tables, unless `details` are asked for."""
+        """Prints the headline, the tables, and the notes below them. A validation has a line for
+        each claim in place of the tables, unless `details` is set."""
         self._show_answer()
         self._show_rest()
 
     def _show_answer(self) -> None:
-        """Prints the headline and the table of cells. In an experiment, they need no claim."""
+        """Prints the headline and the table of cells. For an experiment, this can be done before
+        claims are judged."""
         console = Terminal()
         console.say(self.headline, style="bold")
         if not self.brief:
@@ -107,6 +110,7 @@ class Outcome:
                 console.say(" ".join(remarks))
 
     def _show_rest(self) -> None:
+        """Prints the verdicts, the warnings and notes, and the paths of the plots and results."""
         console = Terminal()
         one_screen = self.brief and not self.details
         if one_screen:
@@ -144,27 +148,27 @@ class Outcome:
             console.say(self.headline, style="bold")
 
     def _show_verdicts(self, console: Terminal) -> None:
-        asked = self._shown_verdicts
-        open_claims = [] if self.brief or self.shows_open else wording.undecided_claims(asked)
-        settled = [row for row in asked if row.claim == BOUND or row.claim not in open_claims]
-        run = _drop_repeated_checks([row for row in settled if row.verdict != NOT_RUN])
-        bounds = [row for row in run if row.claim == BOUND]
-        on_hosts = [row for row in run if row.evidence == "emulated" and row not in bounds]
-        in_simulation = [row for row in run if row.evidence != "emulated" and row not in bounds]
+        shown = self._shown_verdicts
+        open_claims = [] if self.brief or self.shows_open else wording.undecided_claims(shown)
+        decided = [row for row in shown if row.claim == BOUND or row.claim not in open_claims]
+        judged = _drop_repeated_checks([row for row in decided if row.verdict != NOT_RUN])
+        bounds = [row for row in judged if row.claim == BOUND]
+        on_hosts = [row for row in judged if row.evidence == "emulated" and row not in bounds]
+        in_simulation = [row for row in judged if row.evidence != "emulated" and row not in bounds]
         for title, rows in ((BOUNDS, bounds), (HOSTS, on_hosts), (MODEL, in_simulation)):
             if rows:
                 columns = text_tables.of_verdicts(title, rows)
                 console.print(text_tables.table(columns, console.width, STYLE))
         reasons: dict[str, dict[str, str]] = {}
-        for row in asked if self.brief else self.bounds:
+        for row in shown if self.brief else self.bounds:
             left_out = row.notes if row.claim == BOUND and row.verdict != REFUTED else ()
             for reason in () if row.assumption else (*row.reasons, *left_out):
-                reasons.setdefault(reason, {})[wording.name(row, asked)] = row.claim
+                reasons.setdefault(reason, {})[wording.name(row, shown)] = row.claim
         for reason, names in reasons.items():
             console.say(f"{', '.join(_shorten_names(names))}: {reason}")
-        for line in () if self.brief else _validation_screen.claim_lines(asked):
+        for line in () if self.brief else _validation_screen.claim_lines(shown):
             console.say(line.text, style=line.style, indent=line.indent)
-        for text in _validation_screen.outside_assumptions(asked):
+        for text in _validation_screen.outside_assumptions(shown):
             console.say(text)
 
     def _show_summary(self, console: Terminal) -> None:
@@ -182,8 +186,8 @@ class Outcome:
 
 
 def _drop_repeated_checks(rows: Sequence[Verdict]) -> list[Verdict]:
-    """Leaves out a check if an earlier claim has the same one, for the same runs and with the same
-    value."""
+    """Removes each sanity check that an earlier claim has already reported, with the same runs and
+    the same value."""
     distinct: dict[Any, Verdict] = {}
     for index, row in enumerate(rows):
         key = (row.part, str(row.conditions), row.measured) if row.check else index
@@ -192,5 +196,6 @@ def _drop_repeated_checks(rows: Sequence[Verdict]) -> list[Verdict]:
 
 
 def _shorten_names(rows: Mapping[str, str]) -> list[str]:
-    """Returns the names of rows, or only their claims if there are many."""
+    """Returns the names of some verdicts, or only the ids of their claims if there are more than
+    four. `rows` maps each name to its claim."""
     return list(rows) if len(rows) <= 4 else list(dict.fromkeys(rows.values()))

@@ -1,8 +1,8 @@
-"""The summary as a table in the terminal: a row for each cell, with its name and mean values.
+"""Formats results as tables in the terminal: a row for each cell, with its name and mean values.
 
 Nothing is cut off. If the terminal is too narrow, the columns first move closer, then names are
-folded between words, and then the table is split. A name whose longest word still does not fit
-stands below the table.
+wrapped between words, and then the table is split. A name whose longest word still does not fit
+becomes a footnote.
 """
 
 from __future__ import annotations
@@ -42,73 +42,81 @@ from testbed.errors import UsageError
 from testbed.records.fidelity._balance import NOT_CHECKED
 
 ABOUT = "~"
-"""Stands before a mean whose interval would be wider than the mean itself."""
-_MORE, _NOT_YET = ">", "not yet"
-"""Stand for a time that some runs were too short to show."""
-_PER_HOST = ("traffic", "sent_bytes")
+"""The prefix of a mean whose confidence interval is too wide to print: its half width exceeds the
+mean."""
+_MORE_THAN, _NOT_YET = ">", "not yet"
+"""The marks for a time that is unknown because runs ended before the event."""
+_PER_HOST_COSTS = ("traffic", "sent_bytes")
 """Costs that are divided by N, although dead hosts send nothing."""
-_PARTIAL = "*"
-"""Marks a cost that is no total: in the head if that holds for all rows, or else in the cell."""
-_SOME = re.compile(r" in \d+/\d+$")
-_SPREAD = (
+_PARTIAL_COST_MARK = "*"
+"""Marks a cost that was counted for only part of a run: in the heading if that holds for all rows,
+or else in the entry."""
+_IN_SOME_RUNS = re.compile(r" in \d+/\d+$")
+_SPREAD_TIMES = (
     *("rounds_to_half", "rounds_to_all", "seconds_to_half", "seconds_to_all"),
     *("seconds_to_p50", "seconds_to_p95", "seconds_to_p99"),
     *("seconds_to_reach", "rounds_to_reach"),
 )
 """Times that are infinite only if a multicast died out, or if its run was stopped."""
-_TO_LAST = ("t_last", "seconds_to_last", "median_to_last", "longest_to_last")
+_TIMES_TO_LAST = ("t_last", "seconds_to_last", "median_to_last", "longest_to_last")
 LEAST = 6
-"""The width at which a name is not folded further while other names are wider."""
+"""The width below which a column of names is narrowed only if no other one is wider."""
 MOST_ROWS = 24
-"""A longer table is cut down to the rows that the headline is about."""
+"""The maximum number of rows. A longer table shows only the rows that the headline compares."""
 EXACT = 1e-9
-"""An interval that is narrower than this share of its mean comes from rounding equal numbers."""
+"""A confidence interval narrower than this share of its mean is only rounding error, and is not
+printed."""
 
 
 @dataclass(frozen=True)
 class Column:
-    """A head and its cells. `folds` says whether they may be folded over several lines."""
+    """A table column: its heading, and the text of each row. `folds` says whether a text may wrap
+    over several lines."""
 
     head: str
     cells: Sequence[str]
     folds: bool = False
     key: bool = False
-    """Whether it tells the rows apart, so that each part of a split table has it."""
+    """Whether the column identifies the rows. If the table is split, each part repeats it."""
     note: str = ""
-    """Explains a sign in its cells."""
+    """A note below the table that explains a symbol in this column."""
     terms: str = ""
-    """Says how its numbers were counted. Several columns may share it."""
+    """A note below the table on how the numbers were measured. Several columns may share it."""
 
     @property
     def least(self) -> int:
-        """The width at which neither a cell nor a word of the head is broken."""
+        """Returns the smallest width at which no entry wraps, and no word of the heading is
+        broken."""
         return max(map(len, (*self.cells, *self.head.split())), default=0)
 
     @property
     def word(self) -> int:
-        """The width at which no word is broken."""
+        """Returns the length of the longest word in the column."""
         return max(
             (len(word) for text in (self.head, *self.cells) for word in text.split()), default=0
         )
 
     @property
-    def _needed(self) -> int:
+    def _min_width(self) -> int:
         return self.word if self.folds else self.least
 
 
 def answering(rows: Sequence[Mapping[str, Any]]) -> Sequence[Mapping[str, Any]]:
-    """The rows to show: if there are many, those that the headline compares."""
+    """Returns the rows to print: all of them, or if there are too many, those that the headline
+    compares."""
     if len(rows) <= MOST_ROWS:
         return rows
-    answered = {*map(id, _answer.of(rows).rows)}
-    return [row for row in rows if id(row) in answered] or rows
+    headline_rows = {*map(id, _answer.of(rows).rows)}
+    return [row for row in rows if id(row) in headline_rows] or rows
 
 
 def of_cells(rows: Sequence[Row], among: Sequence[Row] = ()) -> list[Column]:
-    """The columns of a summary: the conditions of each cell, and the mean values. If the rows are
-    only some, they get the figures of all rows that they are `among`, as in the headline."""
-    others = " and ".join(dict.fromkeys(t for row in rows for t in row.get("other_losses", ())))
-    notes = [f"+ stands for further loss by {others}"] if others else []
+    """Returns the columns of a summary table: the settings of each cell, and its mean values. If
+    `rows` are a selection, `among` are all rows, which decide the names and the metrics."""
+    other_losses = " and ".join(
+        dict.fromkeys(t for row in rows for t in row.get("other_losses", ()))
+    )
+    notes = [f"+ stands for further loss by {other_losses}"] if other_losses else []
     if any("weather" in row.get("fault_kinds", ()) and row.get("path_loss") for row in rows):
         notes.append("a weather may also lower the loss of links")
     note = "; ".join(notes)
@@ -119,19 +127,20 @@ def of_cells(rows: Sequence[Row], among: Sequence[Row] = ()) -> list[Column]:
     return [
         Column("protocol", labels, folds=True),
         Column("nodes", [str(row["nodes"]) for row in rows], key=True),
-        *_paired_columns(rows),
+        *_make_paired_columns(rows),
         Column("loss", [loss(row) for row in rows], key=True, note=note),
         *measured(rows, among),
     ]
 
 
-def _paired_columns(rows: Sequence[Row], but: Collection[str] = ()) -> list[Column]:
-    """A column for each setting that changes together with the size."""
+def _make_paired_columns(rows: Sequence[Row], excluded: Collection[str] = ()) -> list[Column]:
+    """Returns a column for each setting that has one value per group size, except those in
+    `excluded`."""
     settings = _settings.of(rows)
-    for row, own in zip(rows, settings, strict=True):
+    for row, row_settings in zip(rows, settings, strict=True):
         if row.get("given_round_s"):  # shown even if it changes no figure in rounds
-            own.setdefault("round_s", row["given_round_s"])
-    paired = [name for name in _settings.paired(settings) if name not in but]
+            row_settings.setdefault("round_s", row["given_round_s"])
+    paired = [name for name in _settings.paired(settings) if name not in excluded]
     if not paired:
         return []
     note = (
@@ -139,14 +148,18 @@ def _paired_columns(rows: Sequence[Row], but: Collection[str] = ()) -> list[Colu
         "for each size (`testbed sweep` tries all combinations)"
     )
     return [
-        Column(name, [_settings.value_words(own.get(name, "-")) for own in settings], note=note)
+        Column(
+            name,
+            [_settings.value_words(row_settings.get(name, "-")) for row_settings in settings],
+            note=note,
+        )
         for name in paired
     ]
 
 
 def compared(one: Group, other: Group, metrics: Sequence[str] = ()) -> Comparison:
-    """Compares two groups of runs in these metrics, or in those of the tables and the loads of the
-    network. Raises `UsageError` if nothing can be compared."""
+    """Compares two groups of runs in `metrics`. The default is the metrics of the summary table,
+    and the network's loads. Raises `UsageError` if nothing can be compared."""
     rows = [
         row
         for group in (one, other)
@@ -155,7 +168,7 @@ def compared(one: Group, other: Group, metrics: Sequence[str] = ()) -> Compariso
     ]
     if not metrics:
         shown, loads = (
-            [each.metric for each in _shown(rows)],
+            [each.metric for each in _choose_figures(rows)],
             differences.load_metrics((one, other), rows),
         )
         if "core_crossings_per_round" in loads:  # the same load, with an interval
@@ -171,7 +184,8 @@ def compared(one: Group, other: Group, metrics: Sequence[str] = ()) -> Compariso
 
 
 def of_differences(found: Comparison) -> list[Column]:
-    """The columns of a comparison. An open verdict says how many more runs would decide."""
+    """Returns the columns of a comparison table. An undecided row says how many more runs would
+    decide it."""
     rows, (first, second) = found.rows, found.labels
     names = [", ".join(filter(None, (row.label, row.conditions))) for row in rows]
     verdicts = [
@@ -192,8 +206,8 @@ def of_differences(found: Comparison) -> list[Column]:
 
 
 def difference_texts(row: differences.Difference) -> dict[str, str]:
-    """The numbers of a difference in the unit of its label. Where the first mean is 0, the
-    difference stands for the ratio, with its sign."""
+    """Formats the numbers of one row of a comparison. If the first mean is 0, the signed difference
+    is shown in place of the ratio."""
     factor = row.figure.factor
     low, gap, high = (figures.number(factor * x) for x in (row.low, row.difference, row.high))
     texts = {
@@ -216,36 +230,42 @@ def difference_texts(row: differences.Difference) -> dict[str, str]:
 
 
 def not_compared(found: Comparison) -> list[str]:
-    """A line for the cells, and for each metric, that a comparison leaves out; then the terms of
-    costs and of times in seconds."""
-    labels: dict[str, dict[str, None]] = {}
+    """Returns the notes below a comparison table: which cells and metrics were left out and why,
+    and how costs and times were measured."""
+    labels_by_note: dict[str, dict[str, None]] = {}
     for row in found.rows:
         note = row.note if row.comparable else f"no test where {row.note}"
         notes = [other.note for other in found.rows if other.label == row.label]
-        some = f" ({notes.count(row.note)} of {len(notes)} rows)" * (len(set(notes)) > 1)
-        labels.setdefault(note, {})[row.label + some] = None
-    alone = [f"{found.alone} cells have no counterpart, and are left out."] if found.alone else []
-    never = "not compared where a run ended before that time"
-    once = "no interval and no test where routers have one count for all runs of a cell"
-    ratio = "ratio: {1} over {0}".format(*found.labels)
+        row_count = f" ({notes.count(row.note)} of {len(notes)} rows)" * (len(set(notes)) > 1)
+        labels_by_note.setdefault(note, {})[row.label + row_count] = None
+    unmatched_note = (
+        [f"{found.alone} cells have no counterpart, and are left out."] if found.alone else []
+    )
+    unfinished_note = "not compared where a run ended before that time"
+    single_count_note = (
+        "no interval and no test where routers have one count for all runs of a cell"
+    )
+    ratio_note = "ratio: {1} over {0}".format(*found.labels)
     if any(math.isnan(row.ratio) and row.difference for row in found.rows):
-        ratio += f"; a number with a sign is a difference, because {found.labels[0]} has 0"
+        ratio_note += f"; a number with a sign is a difference, because {found.labels[0]} has 0"
     return [
         *found.remarks,
-        *alone,
+        *unmatched_note,
         *found._unmeasurable,
         *(f"{side}: hosts skipped their idle time (clock = skip)" for side in found._skipping),
-        *(f"{wording.metric(name)}: {never}" for name in found.never),
+        *(f"{wording.metric(name)}: {unfinished_note}" for name in found.never),
         *dict.fromkeys(
-            f"{row.label}: {once}" for row in found.rows if row.comparable and not row.tested
+            f"{row.label}: {single_count_note}"
+            for row in found.rows
+            if row.comparable and not row.tested
         ),
-        *(f"{', '.join(names)}: {note}" for note, names in labels.items() if note),
-        ratio,
+        *(f"{', '.join(names)}: {note}" for note, names in labels_by_note.items() if note),
+        ratio_note,
     ]
 
 
 def of_verdicts(title: str, rows: Sequence[Verdict]) -> list[Column]:
-    """A row for each part of a claim. Texts are folded between words."""
+    """Returns the columns of a table of verdicts, with a row for each part of a claim."""
     return [
         Column(title, [wording.name(row, rows) for row in rows], folds=True),
         Column("predicted", [wording.number(row.predicted) for row in rows]),
@@ -256,70 +276,81 @@ def of_verdicts(title: str, rows: Sequence[Verdict]) -> list[Column]:
 
 
 def loss(row: Mapping[str, Any]) -> str:
-    """The loss between two hosts. If it depends on the hosts, the smallest and the largest one."""
-    ends = row.get("path_loss") or [row["loss_ratio"]]
-    text = "-".join(dict.fromkeys(f"{round(each, 3):g}" for each in ends))
+    """Formats the packet loss between two hosts, as a range if it differs between pairs of hosts. A
+    "+" marks further causes of loss."""
+    loss_range = row.get("path_loss") or [row["loss_ratio"]]
+    text = "-".join(dict.fromkeys(f"{round(each, 3):g}" for each in loss_range))
     return f"{text}+" if row.get("other_losses") else text
 
 
 def of_trials(rows: Sequence[Row], keys: Sequence[str], among: Sequence[Row] = ()) -> list[Column]:
-    """The columns of a sweep: the swept keys, and the mean values. `among` is as in `of_cells`."""
+    """Returns the columns of a sweep's table: the swept `keys`, and the mean values. `among` is as
+    in `of_cells`."""
     # A trial may have several cells. The table shows the conditions in which they differ.
-    paired = _paired_columns(rows, but=[key.rpartition(".")[2] for key in keys])
+    paired = _make_paired_columns(rows, excluded=[key.rpartition(".")[2] for key in keys])
     rows = [
         {**row, "protocol": name} for row, name in zip(rows, names_in_trials(rows), strict=True)
     ]
-    more = [name for name in ("protocol", "nodes", "loss_ratio") if name not in keys]
-    heads = [*keys, *(name for name in more if len({row[name] for row in rows}) > 1)]
+    unswept = [name for name in ("protocol", "nodes", "loss_ratio") if name not in keys]
+    headings = [*keys, *(name for name in unswept if len({row[name] for row in rows}) > 1)]
     key_columns = [
-        Column(_key(name), [str(row.get(name, "")) for row in rows], folds=True, key=True)
-        for name in heads
+        Column(
+            _format_heading(name), [str(row.get(name, "")) for row in rows], folds=True, key=True
+        )
+        for name in headings
     ]
     return [*key_columns, *paired, *measured(rows, among)]
 
 
-def _key(key: str) -> str:
-    """A swept key as the head of a column, which can wrap between words: `protocol.push.fan_out`
-    becomes "push fan out"."""
+def _format_heading(key: str) -> str:
+    """Turns a swept key into a heading that can wrap: `protocol.push.fan_out` becomes "push fan
+    out"."""
     return key.removeprefix("protocol.").replace(".", " ").replace("_", " ")
 
 
 def measured(rows: Sequence[Row], among: Sequence[Row] = ()) -> list[Column]:
-    """The number of runs of each row, and its metrics."""
+    """Returns the columns with results: the number of runs, and each metric."""
     columns = [Column("runs", [runs(row) for row in rows])]
     if any(figures.stopped(row, rows) and "delivery_ratio" in row for row in rows):
         # The times of a stream are those of the hosts that it reached, so they look complete.
         columns.append(Column("runs stopped", [str(figures.stopped(row, rows)) for row in rows]))
-    shown = {figure.metric: figure for figure in _shown(among or rows)}
+    shown = {figure.metric: figure for figure in _choose_figures(among or rows)}
     for figure in _cheapest.bound_figures(among or rows):
         shown.setdefault(figure.metric, figure)
     for figure in shown.values():
-        if any(cells := [_cell(figure, row) for row in rows]):
-            partial = figure.metric in _TO_LAST and any(
+        if any(cells := [_format_entry(figure, row) for row in rows]):
+            lacks_deliveries = figure.metric in _TIMES_TO_LAST and any(
                 figures.figure("delivery_ratio").mean(row).value < 1 for row in rows
             )
-            note = "times to last leave out the deliveries that are missing" if partial else ""
+            note = (
+                "times to last leave out the deliveries that are missing"
+                if lacks_deliveries
+                else ""
+            )
             if figure.metric == "seconds_to_first_notice" and any(
                 figures.figure("noticed").mean(row).value < 1 for row in rows
             ):
                 note = "times to a notice leave out the reports that are missing"
-            if figure.metric in _PER_HOST and any(figures.hosts("dead", row) > 0 for row in rows):
+            if figure.metric in _PER_HOST_COSTS and any(
+                figures.hosts("dead", row) > 0 for row in rows
+            ):
                 note = "costs a host are means over all hosts, also the dead ones"
             if figure.metric in (_cheapest.MBIT, _cheapest.PEAK_MBIT):
                 note = "Mbit/s are of all directions together; the peak is a run's busiest round"
             if figure.metric.endswith("_lateness"):
                 note = "lateness is about the most that the testbed has added to a stable latency"
-            columns.append(_with_terms(Column(figure.head, cells, note=note), figure, rows))
+            columns.append(_annotate_column(Column(figure.head, cells, note=note), figure, rows))
     return columns
 
 
-def _with_terms(column: Column, figure: Figure, rows: Sequence[Row]) -> Column:
-    """Says how long a round was for a time in seconds, and until when a cost was counted."""
+def _annotate_column(column: Column, figure: Figure, rows: Sequence[Row]) -> Column:
+    """Returns the column with a note on how it was measured: the round length for a time in
+    seconds, or the end of the count for a cost."""
     if _equal_terms.in_seconds(figure.metric) or figure.metric == _cheapest.PEAK_MBIT:
         return replace(column, terms=_equal_terms.rounds_of(rows))
     if figure.metric == figures.LOAD and not figures.is_saturated(rows):
-        ends = {row.get("cost_until", "") for row in rows} - {"", _costs.UNTIL_LAST}
-        until = _costs.UNTIL_END if len(ends) > 1 else "".join(ends)
+        count_ends = {row.get("cost_until", "") for row in rows} - {"", _costs.UNTIL_LAST}
+        until = _costs.UNTIL_END if len(count_ends) > 1 else "".join(count_ends)
         if _equal_terms.mixes_windows(figure.metric, rows):
             until = f"{until or _costs.UNTIL_LAST}, or until the end of a protocol that stops"
             until += ", and these two cannot be compared"
@@ -334,32 +365,36 @@ def _with_terms(column: Column, figure: Figure, rows: Sequence[Row]) -> Column:
         words += " (linger_rounds adds the copies still under way)"
     elif any(row.get("runs_cut_short", 0) > row.get("stopped_runs", 0) for row in rows):
         words += " (the protocol had not stopped yet; see horizon_rounds)"
-    column = replace(column, terms=f"{_PARTIAL} marks a partial cost, counted {words}")
+    column = replace(column, terms=f"{_PARTIAL_COST_MARK} marks a partial cost, counted {words}")
     if not _equal_terms.mixes_costs(figure.metric, rows):
-        return replace(column, head=column.head + _PARTIAL)
-    marks = (_PARTIAL * bool(_equal_terms.counted_until(figure.metric, row)) for row in rows)
+        return replace(column, head=column.head + _PARTIAL_COST_MARK)
+    marks = (
+        _PARTIAL_COST_MARK * bool(_equal_terms.counted_until(figure.metric, row)) for row in rows
+    )
     return replace(column, cells=[*map(str.__add__, column.cells, marks)])
 
 
-def _kind_of_table(rows: Sequence[Row]) -> str:
-    """The place that a metric names in `shown_in` to get a column for these rows."""
-    streams = any("delivery_ratio" in row for row in rows)
+def _choose_table_kind(rows: Sequence[Row]) -> str:
+    """Returns the kind of table for these rows, such as "rounds" or "stream". A metric gets a
+    column if its `shown_in` names that kind."""
+    has_streams = any("delivery_ratio" in row for row in rows)
     results = [row for row in rows if figures.has_result(row)]
     if figures.has_detection_only(rows):
         return "detectors"
-    if streams and any("noticed" in row for row in rows):
+    if has_streams and any("noticed" in row for row in rows):
         return "members"
     if any("maelstrom_valid" in row for row in rows):
         return "maelstrom"
     if figures.has_programs(rows):
-        return "program_stream" if streams else "programs"
+        return "program_stream" if has_streams else "programs"
     if results and all(in_ms(row) and "outdated" not in row for row in results):
-        return "stream_at_once" if streams else "at_once"
-    return "stream" if streams else "rounds"
+        return "stream_at_once" if has_streams else "at_once"
+    return "stream" if has_streams else "rounds"
 
 
-def _shown(rows: Sequence[Row]) -> list[Figure]:
-    shown = list(shown_in(_kind_of_table(rows)))
+def _choose_figures(rows: Sequence[Row]) -> list[Figure]:
+    """Returns the metrics that get a column for these rows, each with its format."""
+    shown = list(shown_in(_choose_table_kind(rows)))
     if figures.is_saturated(rows):  # the traffic only says how long the runs were
         shown = [name for name in shown if name != "traffic"]
         if any(row.get("topology") != "two_subnets" for row in rows):
@@ -379,37 +414,48 @@ def _shown(rows: Sequence[Row]) -> list[Figure]:
     return figures.columns(rows, shown)
 
 
-def _cell(figure: Figure, row: Row) -> str:
+def _format_entry(figure: Figure, row: Row) -> str:
+    """Formats one metric of one row: its mean and interval, or a word such as "never"."""
     if _equal_terms.is_unmeasurable(figure.metric, row):
         return _added_load.NOT_MEASURABLE
     estimate = figure.mean(row)
-    is_alone = figure.metric in _SPREAD and estimate.value == 0 and not figures.has_receiver(row)
-    if math.isnan(estimate.value) or is_alone:
+    has_no_receiver = (
+        figure.metric in _SPREAD_TIMES and estimate.value == 0 and not figures.has_receiver(row)
+    )
+    if math.isnan(estimate.value) or has_no_receiver:
         return ""
     if any(figure.metric == each.metric for each in figures.HOSTS):
         return figures.part_of(estimate.value, row["nodes"])  # no intervals: they add up
     if math.isfinite(estimate.value):
-        ends = {"low": estimate.low, "high": estimate.high} if estimate.low <= estimate.high else {}
-        text = mean({"mean": estimate.value, "low": None, "high": None, **ends})
+        interval = (
+            {"low": estimate.low, "high": estimate.high} if estimate.low <= estimate.high else {}
+        )
+        text = mean({"mean": estimate.value, "low": None, "high": None, **interval})
         if _equal_terms.is_lower_bound(figure.metric, row):
-            text = _MORE + figures.number(estimate.value).replace(",", "")
-        fewer = estimate.runs < figures.healthy(row) and measures.load(figure.metric).OF == "run"
-        return f"{text} (n={estimate.runs})" if fewer else text
-    word = "never" if figure.metric in _SPREAD else _NOT_YET
-    if figure.metric in _SPREAD and row.get("stopped_runs"):
+            text = _MORE_THAN + figures.number(estimate.value).replace(",", "")
+        lacks_runs = (
+            estimate.runs < figures.healthy(row) and measures.load(figure.metric).OF == "run"
+        )
+        return f"{text} (n={estimate.runs})" if lacks_runs else text
+    word = "never" if figure.metric in _SPREAD_TIMES else _NOT_YET
+    if figure.metric in _SPREAD_TIMES and row.get("stopped_runs"):
         period = row["round_s"] * figure.factor if figure.metric.startswith("seconds") else 1
-        word = f"{_MORE}{figures.horizon(row, period)}"
-    infinite = row[figure.metric].get("infinite", estimate.runs)
+        word = f"{_MORE_THAN}{figures.horizon(row, period)}"
+    unfinished_runs = row[figure.metric].get("infinite", estimate.runs)
     if figure.metric == "rounds_to_agreement" and figures.figure("died_out").mean(row).value == 1:
         word = "never"
-    both = word.startswith(_MORE) and figures.figure("died_out").mean(row).value > 0
-    if both or (word == "never" and infinite < estimate.runs):
-        return f"{estimate.runs - infinite} of {estimate.runs} runs"
-    return word if infinite == estimate.runs else f"{word} in {infinite}/{estimate.runs}"
+    is_stopped_and_died_out = (
+        word.startswith(_MORE_THAN) and figures.figure("died_out").mean(row).value > 0
+    )
+    if is_stopped_and_died_out or (word == "never" and unfinished_runs < estimate.runs):
+        return f"{estimate.runs - unfinished_runs} of {estimate.runs} runs"
+    return (
+        word if unfinished_runs == estimate.runs else f"{word} in {unfinished_runs}/{estimate.runs}"
+    )
 
 
 def runs(row: Mapping[str, Any]) -> str:
-    """The number of healthy runs, and of all runs if some were voided."""
+    """Formats the number of valid runs, as in "58 of 60" if some are void."""
     healthy = row["runs"] - row["voided"]
     return f"{healthy} of {row['runs']}" if row["voided"] else str(healthy)
 
@@ -420,7 +466,8 @@ def health_remarks(health: Mapping[str, Any]) -> list[str]:
 
 
 def program_warnings(health: Sequence[Mapping[str, Any]]) -> list[str]:
-    """Warnings that differ only in their numbers, such as a host's, count as one."""
+    """Returns the warnings about external programs. Warnings that differ only in numbers, such as a
+    host's, are listed once."""
     texts: dict[tuple[str, str], str] = {}
     for text in (text for each in health for text in each.get("program_warnings", ())):
         program, _, finding = text.partition(": ")
@@ -429,7 +476,8 @@ def program_warnings(health: Sequence[Mapping[str, Any]]) -> list[str]:
 
 
 def repeated(health: Mapping[str, Any]) -> list[str]:
-    """A line on the runs that are in no table because they were late, if there are any."""
+    """Returns a line that says how many late runs were discarded and repeated, or no line if none
+    were."""
     why = "because the machine was late"
     if count := health.get("repeated_runs"):
         were = "runs were" if count > 1 else "run was"
@@ -440,137 +488,153 @@ def repeated(health: Mapping[str, Any]) -> list[str]:
 
 
 def mean(cell: Mapping[str, float | None] | None) -> str:
-    """The mean and half the width of its 95% interval, without a space between them."""
+    """Formats a mean with the half width of its 95% confidence interval, as in "5.2±0.3"."""
     if cell is None:
         return ""
     value, low, high = cell["mean"], cell["low"], cell["high"]
     if value is None:
         return "never"
-    half = 0.0 if low is None or high is None else (high - low) / 2
-    if half > abs(value) > 0:  # the runs are too few for an interval that says something
+    half_width = 0.0 if low is None or high is None else (high - low) / 2
+    if half_width > abs(value) > 0:  # the runs are too few for an interval that says something
         return f"{ABOUT}{figures.number(float(f'{value:.2g}')).replace(',', '')}"
-    almost = 0.99 < value < 1  # a share that must not look whole
-    if half <= EXACT * abs(value):
-        digits = max(3, len(figures.part_of(value, 1)) - 2) if almost else 3
+    is_almost_one = 0.99 < value < 1  # a share that must not look whole
+    if half_width <= EXACT * abs(value):
+        digits = max(3, len(figures.part_of(value, 1)) - 2) if is_almost_one else 3
         return figures.number(value, digits).replace(",", "")
     # Only as many decimals as show one digit of the half width, because a line has 80 characters.
-    places = max(0, min(4, -math.floor(math.log10(half))))
-    places = max(places, len(figures.part_of(value, 1)) - 2) if almost else places
-    return f"{value:.{places}f}±{half:.{places}f}"
+    decimals = max(0, min(4, -math.floor(math.log10(half_width))))
+    decimals = max(decimals, len(figures.part_of(value, 1)) - 2) if is_almost_one else decimals
+    return f"{value:.{decimals}f}±{half_width:.{decimals}f}"
 
 
 def explained(columns: Sequence[Column]) -> str:
-    """Explains the signs that the cells have; "" if they have none."""
+    """Returns a legend for the symbols in these columns, with their notes; "" if there are none."""
     meanings = {
         ABOUT: "stands for about: these runs are too few for an interval",
-        _MORE: "stands for more than: runs were stopped at that point",
+        _MORE_THAN: "stands for more than: runs were stopped at that point",
         _NOT_YET: "means that runs ended before it happened",
     }
     cells = [cell for column in columns for cell in column.cells]
     used = [sign for sign in meanings if any(cell.startswith(sign) for cell in cells)]
     legend = [f"{sign} {meanings[sign]}" for sign in used]
-    if some := next((cell.partition(" in ")[2] for cell in cells if _SOME.search(cell)), ""):
-        legend.append(f"{some} stands for {some.replace('/', ' of ')} runs")
-    if some := next((cell for cell in cells if re.fullmatch(r"\d+ of \d+ runs", cell)), ""):
-        legend.append(f"{some} means that only so many got that far")
+    if example := next(
+        (cell.partition(" in ")[2] for cell in cells if _IN_SOME_RUNS.search(cell)), ""
+    ):
+        legend.append(f"{example} stands for {example.replace('/', ' of ')} runs")
+    if example := next((cell for cell in cells if re.fullmatch(r"\d+ of \d+ runs", cell)), ""):
+        legend.append(f"{example} means that only so many got that far")
     notes = [*(each.note for each in columns), *(each.terms for each in columns)]
     return "; ".join([*legend, *dict.fromkeys(filter(None, notes))])
 
 
 def common(columns: Sequence[Column], width: float = math.inf) -> tuple[list[Column], str]:
-    """Takes out the columns in which all rows are equal. As long as the table is too wide, it also
-    takes out those that repeat another column.
+    """Removes the columns in which all rows are equal. While the table is too wide, it also removes
+    those that repeat another column.
 
-    Returns the columns that are left, and the others in words: `loss 0.1, runs 60, outdated the
+    Returns the remaining columns, and the removed ones as text: `loss 0.1, runs 60, outdated the
     same as residue`.
     """
-    left, shared = list(columns), []
+    remaining, removed = list(columns), []
 
-    def is_wide() -> bool:
-        return not _fits(left, width) and len(columns[0].cells) > 1
+    def is_too_wide() -> bool:
+        return not _fits(remaining, width) and len(columns[0].cells) > 1
 
     for column in columns[1:]:
         if len(column.cells) > 1 and len(set(column.cells)) == 1:
-            left.remove(column)
-            shared.append(f"{column.head} {column.cells[0]}")
-    for place, column in enumerate(columns):
-        first = next((each for each in columns[:place] if each.cells == column.cells), None)
-        if first is not None and is_wide() and first in left and column in left:
-            left.remove(column)
-            shared.append(f"{column.head} the same as {first.head}")
-    return left, ", ".join(shared)
+            remaining.remove(column)
+            removed.append(f"{column.head} {column.cells[0]}")
+    for index, column in enumerate(columns):
+        duplicate = next((each for each in columns[:index] if each.cells == column.cells), None)
+        if (
+            duplicate is not None
+            and is_too_wide()
+            and duplicate in remaining
+            and column in remaining
+        ):
+            remaining.remove(column)
+            removed.append(f"{column.head} the same as {duplicate.head}")
+    return remaining, ", ".join(removed)
 
 
 def table(
     columns: Sequence[Column], width: int, styles: Mapping[str, str] | None = None
 ) -> Table | Stacked:
-    """The table for a terminal of that width, in several parts if it is too wide. The first column
-    is aligned to the left, the others to the right. `styles` has colours for the words of the last
-    column."""
-    first, *more = (_drawn(part, width, styles) for part in _split(columns, width))
+    """Renders columns for a terminal of that width, as several tables if they are too wide. The
+    first column is aligned to the left, the others to the right. `styles` maps words of the last
+    column to colours."""
+    first, *more = (_render_table(part, width, styles) for part in _split_columns(columns, width))
     return Stacked(first, *more) if more else first
 
 
 def _fits(columns: Sequence[Column], width: float) -> bool:
-    return sum(each._needed for each in columns) + len(columns) + 1 <= width
+    return sum(each._min_width for each in columns) + len(columns) + 1 <= width
 
 
-def _split(columns: Sequence[Column], width: int) -> list[list[Column]]:
-    """The fewest parts of about equal length that fit. Each begins with the columns that name the
-    rows."""
-    keys = [each for place, each in enumerate(columns) if each.key or not place]
+def _split_columns(columns: Sequence[Column], width: int) -> list[list[Column]]:
+    """Splits columns into the fewest tables of about equal size that fit the width. Each table
+    begins with the columns that identify the rows."""
+    keys = [each for index, each in enumerate(columns) if each.key or not index]
     rest = [each for each in columns[1:] if not each.key]
     # A name of more than half a line, such as a path, is no reason to split: it gets a footnote.
-    short = [each if each._needed <= width / 2 else Column(each.head, ["(1)"]) for each in keys]
+    short_keys = [
+        each if each._min_width <= width / 2 else Column(each.head, ["(1)"]) for each in keys
+    ]
     for count in range(1, len(rest) + 1):
-        ends = [math.ceil(part * len(rest) / count) for part in range(count + 1)]
-        parts = [rest[start:end] for start, end in pairwise(ends)]
-        if count == len(rest) or all(_fits([*short, *part], width) for part in parts):
+        boundaries = [math.ceil(part * len(rest) / count) for part in range(count + 1)]
+        parts = [rest[start:end] for start, end in pairwise(boundaries)]
+        if count == len(rest) or all(_fits([*short_keys, *part], width) for part in parts):
             return [[*keys, *part] for part in parts] if count > 1 else [list(columns)]
     return [list(columns)]
 
 
-def _drawn(columns: Sequence[Column], width: int, styles: Mapping[str, str] | None) -> Table:
-    columns, footnotes = _with_footnotes(columns, width - len(columns) - 1)
-    least = [column.least for column in columns]
-    pad = 1 if sum(least) + 2 * len(least) + 1 <= width else 0
-    widths = fitted(columns, width - (1 + pad) * len(least) - 1)
-    drawn = Table(box=SIMPLE_HEAD, padding=(0, pad, 0, 0), caption_justify="left")
+def _render_table(columns: Sequence[Column], width: int, styles: Mapping[str, str] | None) -> Table:
+    columns, footnotes = _move_names_to_footnotes(columns, width - len(columns) - 1)
+    min_widths = [column.least for column in columns]
+    pad = 1 if sum(min_widths) + 2 * len(min_widths) + 1 <= width else 0
+    widths = fitted(columns, width - (1 + pad) * len(min_widths) - 1)
+    rendered = Table(box=SIMPLE_HEAD, padding=(0, pad, 0, 0), caption_justify="left")
     if footnotes:  # a caption is as wide as its table
-        drawn.caption, drawn.min_width = Text("\n".join(footnotes), style="none"), width
-    for place, (column, room) in enumerate(zip(columns, widths, strict=True)):
-        side: Any = "right" if place else "left"
-        drawn.add_column(Text(column.head), justify=side, width=room, overflow="fold")
+        rendered.caption, rendered.min_width = Text("\n".join(footnotes), style="none"), width
+    for index, (column, column_width) in enumerate(zip(columns, widths, strict=True)):
+        alignment: Any = "right" if index else "left"
+        rendered.add_column(
+            Text(column.head), justify=alignment, width=column_width, overflow="fold"
+        )
     for cells in zip(*(column.cells for column in columns), strict=True):
         last = Text(cells[-1], style=(styles or {}).get(cells[-1], ""))
-        drawn.add_row(*map(Text, cells[:-1]), last)
-    return drawn
+        rendered.add_row(*map(Text, cells[:-1]), last)
+    return rendered
 
 
-def _with_footnotes(columns: Sequence[Column], room: int) -> tuple[list[Column], list[str]]:
-    """Replaces the names with the longest words by numbers, until no word has to be broken."""
-    left, notes = list(columns), dict[str, str]()
-    while sum(each._needed for each in left) > room:
-        names = [cell for each in left if each.folds for cell in each.cells]
+def _move_names_to_footnotes(
+    columns: Sequence[Column], width: int
+) -> tuple[list[Column], list[str]]:
+    """Replaces the names with the longest words by footnote numbers, until no word has to be
+    broken. Returns the columns and the footnotes."""
+    shortened, notes = list(columns), dict[str, str]()
+    while sum(each._min_width for each in shortened) > width:
+        names = [cell for each in shortened if each.folds for cell in each.cells]
         longest = max(names, key=lambda cell: Column("", [cell]).word, default="")
         if Column("", [longest]).word <= LEAST:
             break
         notes[longest] = f"({len(notes) + 1})"
-        left = [
-            replace(each, cells=[notes.get(cell, cell) for cell in each.cells]) for each in left
+        shortened = [
+            replace(each, cells=[notes.get(cell, cell) for cell in each.cells])
+            for each in shortened
         ]
-    return left, [f" {mark} {name}" for name, mark in notes.items()]
+    return shortened, [f" {mark} {name}" for name, mark in notes.items()]
 
 
 def fitted(columns: Sequence[Column], room: int) -> list[int]:
-    """Widths that add up to `room` at most. Heads get as few lines as there is space for."""
+    """Returns a width for each column, so that the sum is at most `room`. Headings wrap over as few
+    lines as possible."""
     widths = [column.least for column in columns]
-    folding = [n for n, column in enumerate(columns) if column.folds]
+    wrappable = [n for n, column in enumerate(columns) if column.folds]
     while sum(widths) > room and max(widths) > 1:
         # Columns are folded between words first, then within words. Numbers are folded last.
-        between = [n for n in folding if widths[n] > columns[n].word]
-        names = between or [n for n in folding if widths[n] > LEAST]
-        widest = max(names or range(len(widths)), key=widths.__getitem__)
+        wider_than_word = [n for n in wrappable if widths[n] > columns[n].word]
+        candidates = wider_than_word or [n for n in wrappable if widths[n] > LEAST]
+        widest = max(candidates or range(len(widths)), key=widths.__getitem__)
         widths[widest] -= 1
     for lines in range(1, 5):
         wider = [_head_width(c.head, n, lines) for c, n in zip(columns, widths, strict=True)]
@@ -579,7 +643,10 @@ def fitted(columns: Sequence[Column], room: int) -> list[int]:
     return widths
 
 
-def _head_width(head: str, least: int, lines: int) -> int:
-    """The smallest width from `least` on at which a head has no more than so many lines."""
-    widths = range(max(least, 1), len(head))
-    return next((w for w in widths if len(textwrap.wrap(head, w)) <= lines), max(least, len(head)))
+def _head_width(head: str, min_width: int, max_lines: int) -> int:
+    """Returns the smallest width, from `min_width` up, at which a heading takes at most `max_lines`
+    lines."""
+    widths = range(max(min_width, 1), len(head))
+    return next(
+        (w for w in widths if len(textwrap.wrap(head, w)) <= max_lines), max(min_width, len(head))
+    )

@@ -53,9 +53,9 @@ FAULTS = {
     ),
     "a stopped run is called never": Fault(
         PUSH + "run.horizon_rounds = 1",
-        "analysis.queries.outcomes._counted",
-        "_died_out(tables, rounds) & short",
-        "short",
+        "analysis.queries.outcomes._compute_outcomes",
+        "_has_died_out(tables, rounds) & has_missed_hosts",
+        "has_missed_hosts",
         "table: .*never.* go on",
     ),
     "a winner is named without an interval": Fault(
@@ -102,7 +102,7 @@ FAULTS = {
     ),
     "the table hides a list that is paired with the sizes": Fault(
         PAIRED,
-        "reports.text_tables._paired_columns",
+        "reports.text_tables._make_paired_columns",
         "if not paired",
         "if True",
         "table: .*hides that it has check_ms",
@@ -145,9 +145,9 @@ FAULTS = {
     ),
     "a number is broken at the end of its column": Fault(
         PUSH,
-        "reports.text_tables._drawn",
-        "width=room",
-        "width=2 if '±' in column.cells[0] else room",
+        "reports.text_tables._render_table",
+        "width=column_width",
+        "width=2 if '±' in column.cells[0] else column_width",
         "table: a number is broken",
     ),
     "a sentence is new": Fault(

@@ -20,7 +20,8 @@ from testbed.records.tables import RunTables, cached_frame
 
 _PACKAGE = sys.modules[__package__]
 _EXPORTED = ("load", "names", "per_batch", "per_run")
-"""The package gets these names only after the metrics are read, so no metric may take them."""
+"""The package's function names, which no metric may use. They are listed here because the package
+imports them only after the metrics are read."""
 
 
 def names() -> list[str]:
@@ -35,61 +36,65 @@ def load(name: str) -> Metric:
 
 
 def display(name: str) -> Display:
-    """It is empty for a metric that is a whole file, and for any other column of a table."""
+    """Returns how a metric is labelled in tables and plots. A metric that is a whole file, or an
+    unknown name, gets the defaults."""
     return getattr(_METRICS.get(name), "_display", Metric._display)
 
 
 def shown_in(place: str) -> tuple[str, ...]:
-    """The metrics of one of `_display.PLACES`, from left to right."""
+    """Returns the metrics that one kind of table or plot shows, from left to right.
+    `_display.PLACES` lists the kinds."""
     shown = [name for name in names() if place in display(name).ranks]
     return tuple(sorted(shown, key=lambda name: display(name).ranks[place]))
 
 
 @cached_frame
 def per_run(tables: RunTables) -> pd.DataFrame:
-    """`tables.runs` with a column for each metric of a run. In a thin run directory, the columns
-    are already there."""
-    return _joined(tables, tables.runs, "run")
+    """Returns `tables.runs` with a column for each per-run metric. Metrics that the run directory
+    already stores are not computed again."""
+    return _add_metric_columns(tables, tables.runs, "run")
 
 
 @cached_frame
 def per_batch(tables: RunTables) -> pd.DataFrame:
     """`tables.batches` with the parameters of each cell and a column for each metric of a batch."""
-    of_runs = ["run", "seed", "boot", "start_ns", "stop_ns", "voided", "reasons", "causes"]
-    of_runs += ["pending", "quiet_ns"]
-    parameters = tables.runs.drop_duplicates("cell").drop(columns=of_runs, errors="ignore")
+    run_columns = ["run", "seed", "boot", "start_ns", "stop_ns", "voided", "reasons", "causes"]
+    run_columns += ["pending", "quiet_ns"]
+    parameters = tables.runs.drop_duplicates("cell").drop(columns=run_columns, errors="ignore")
     # A batch has its own count of runs, and may have its own rounds.
     clashing = [c for c in parameters if c in tables.batches and c != "cell"]
     batches = tables.batches.merge(parameters.drop(columns=clashing), on="cell", how="left")
     if "voided" not in batches:
         batches["voided"] = False
-    return _joined(tables, batches, "batch")
+    return _add_metric_columns(tables, batches, "batch")
 
 
-def _joined(tables: RunTables, frame: pd.DataFrame, of: str) -> pd.DataFrame:
-    """The frame with a column for each metric."""
-    columns = _computed.result(tables, f"metrics of {of}", lambda: _compute(tables, frame, of))
+def _add_metric_columns(tables: RunTables, frame: pd.DataFrame, level: str) -> pd.DataFrame:
+    """Returns the frame with a column for each metric of its `level`, "run" or "batch"."""
+    columns = _computed.result(
+        tables, f"metrics of {level}", lambda: _compute_metrics(tables, frame, level)
+    )
     # In one block: 65 single columns would make each selection of rows slow.
     return pd.concat([frame, pd.DataFrame(columns, index=frame.index, dtype=float)], axis=1)
 
 
-def _compute(tables: RunTables, frame: pd.DataFrame, of: str) -> dict[str, Any]:
-    """The columns that the frame lacks. If a metric raises an exception, it has no column, and a
-    warning names it."""
+def _compute_metrics(tables: RunTables, frame: pd.DataFrame, level: str) -> dict[str, Any]:
+    """Computes the metrics that the frame lacks. A metric that raises an exception gets no column,
+    and a warning names it."""
     columns: dict[str, Any] = {}
     applies = cache(lambda needs: len(frame) > 0 and needs(tables))
-    untold = program_runs.runs(tables) if of == "run" else program_runs.batches(tables)
-    some_untold = untold.any()
-    runs = pd.Index(frame["run"]) if of == "run" else None
+    is_untraced = program_runs.runs(tables) if level == "run" else program_runs.batches(tables)
+    has_untraced = is_untraced.any()
+    runs = pd.Index(frame["run"]) if level == "run" else None
     for name, metric in _METRICS.items():
-        if of == metric.OF and name not in frame:
+        if level == metric.OF and name not in frame:
             try:
                 if not applies(getattr(metric, "NEEDS", always)):
                     columns[name] = np.full(len(frame), np.nan)
                     continue
                 values = metric.compute(tables)
-                if some_untold and getattr(metric, "TRACED", False):
-                    values = values.where(~untold)
+                if has_untraced and getattr(metric, "TRACED", False):
+                    values = values.where(~is_untraced)
                 if runs is not None and not runs.equals(getattr(values, "index", None)):
                     values = frame["run"].map(values)
                 columns[name] = values.to_numpy(float, na_value=np.nan).reshape(len(frame))
@@ -98,8 +103,9 @@ def _compute(tables: RunTables, frame: pd.DataFrame, of: str) -> dict[str, Any]:
     return columns
 
 
-def _read(file: str) -> None:
-    """Adds the metrics of a file of this folder: its functions, or the file itself."""
+def _register_file(file: str) -> None:
+    """Registers the metrics in one file of this folder: its `@metric` functions, or the module
+    itself if it has `compute`."""
     is_public = not file.startswith("_")
     if is_public and (file in vars(_PACKAGE) or file in _EXPORTED):
         raise NameError(f"{__package__} has another {file}; rename the file")
@@ -119,7 +125,7 @@ _METRICS: dict[str, Metric] = {}
 for _file in pkgutil.iter_modules(_PACKAGE.__path__):
     if f"{__package__}.{_file.name}" != __name__:
         try:
-            _read(_file.name)
+            _register_file(_file.name)
         except Exception as _error:
             warn_plugin_failed(
                 f"metrics of {_file.name}.py are", _error, f"{_PACKAGE.__path__[0]}/{_file.name}.py"

@@ -28,8 +28,9 @@ from testbed.analysis.queries.spread import (
 from testbed.records.tables import RunTables
 
 
-def _has_time(tables: RunTables) -> pd.Series[bool]:
-    """A run without a multicast, or without a correct node, has nothing to wait for."""
+def _has_spread_time(tables: RunTables) -> pd.Series[bool]:
+    """Returns, for each run, whether a time to reach the nodes is defined: it needs a multicast and
+    a correct node."""
     return outcomes.has_multicast(tables) & (of_run(tables, "survivors") > 0)
 
 
@@ -44,7 +45,7 @@ def rounds_to_half(tables: RunTables) -> pd.Series[float]:
 
     Half of an odd number is rounded up. A restarted node counts from its first delivery.
     """
-    return in_periods(tables, periods_to(tables, 0.5)).where(_has_time(tables))
+    return in_periods(tables, periods_to(tables, 0.5)).where(_has_spread_time(tables))
 
 
 @metric(
@@ -59,7 +60,7 @@ def rounds_to_all(tables: RunTables) -> pd.Series[float]:
 
     `censored` says whether the run was stopped, and `died_out` whether the time is truly infinite.
     """
-    return in_periods(tables, periods_to(tables, 1.0)).where(_has_time(tables))
+    return in_periods(tables, periods_to(tables, 1.0)).where(_has_spread_time(tables))
 
 
 @metric(
@@ -72,7 +73,7 @@ def rounds_to_all(tables: RunTables) -> pd.Series[float]:
 )
 def seconds_to_half(tables: RunTables) -> pd.Series[float]:
     """The same as `rounds_to_half` in seconds; not every program has a period."""
-    return seconds_to(tables, 0.5).where(_has_time(tables))
+    return seconds_to(tables, 0.5).where(_has_spread_time(tables))
 
 
 @metric(
@@ -85,7 +86,7 @@ def seconds_to_half(tables: RunTables) -> pd.Series[float]:
 )
 def seconds_to_all(tables: RunTables) -> pd.Series[float]:
     """The same as `rounds_to_all` in seconds; not every program has a period."""
-    return seconds_to(tables, 1.0).where(_has_time(tables))
+    return seconds_to(tables, 1.0).where(_has_spread_time(tables))
 
 
 @metric(
@@ -161,27 +162,33 @@ def sends_to_last_infection(tables: RunTables) -> pd.Series[float]:
     last = last_infection_ns(tables)
     last = last.where(np.isfinite(last))
     run, time_ns, host, peer = events_of(tables, "send", "run", "time_ns", "host", "peer")
-    until = np.flatnonzero(time_ns <= by_row(last, run))
-    until = until[np.lexsort((time_ns[until], run[until]))]
-    run, host, peer = run[until], host[until], peer[until]
+    send_indexes = np.flatnonzero(time_ns <= by_row(last, run))
+    send_indexes = send_indexes[np.lexsort((time_ns[send_indexes], run[send_indexes]))]
+    run, host, peer = run[send_indexes], host[send_indexes], peer[send_indexes]
     receiver, sender = _last_receipts(tables, last)
     infecting = np.flatnonzero((peer == by_row(receiver, run)) & (host == by_row(sender, run)))
     nth = infecting - np.searchsorted(run, run[infecting]) + 1.0
-    counts = _latest(nth, run[infecting]).reindex(last.index).fillna(count_per_run(tables, run))
+    counts = (
+        _last_value_by_run(nth, run[infecting])
+        .reindex(last.index)
+        .fillna(count_per_run(tables, run))
+    )
     return counts.where(last.notna())
 
 
 def _last_receipts(
     tables: RunTables, last: pd.Series[float]
 ) -> tuple[pd.Series[float], pd.Series[float]]:
-    """By run, the receiver and the sender of the datagram that infected the last node, where one is
-    recorded."""
+    """Returns, by run, the receiver and the sender of the datagram that infected the last node, if
+    it is recorded."""
     run, time_ns, host, peer = events_of(tables, "receive", "run", "time_ns", "host", "peer")
-    then = time_ns == by_row(last, run)
-    return _latest(host[then], run[then]), _latest(peer[then], run[then])
+    is_last = time_ns == by_row(last, run)
+    return _last_value_by_run(host[is_last], run[is_last]), _last_value_by_run(
+        peer[is_last], run[is_last]
+    )
 
 
-def _latest(values: NDArray[Any], runs: NDArray[Any]) -> pd.Series[float]:
-    """The last of the values that each run has."""
-    distinct, places = np.unique(runs[::-1], return_index=True)
-    return pd.Series(values[::-1][places], distinct, float)
+def _last_value_by_run(values: NDArray[Any], runs: NDArray[Any]) -> pd.Series[float]:
+    """Returns the last of the `values` of each run. `runs` has the run number of each value."""
+    distinct, indexes = np.unique(runs[::-1], return_index=True)
+    return pd.Series(values[::-1][indexes], distinct, float)

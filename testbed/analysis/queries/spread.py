@@ -22,7 +22,7 @@ from testbed.records.tables import RunTables, cached_frame
 
 @cached_frame
 def single_source(tables: RunTables) -> pd.DataFrame:
-    """The runs with a single multicast, which one source sends."""
+    """Returns the runs in which one source sends one multicast."""
     runs = tables.runs
     return runs[(runs["sources"] != "all") & (runs["kind"] != "stream")]
 
@@ -34,58 +34,67 @@ def has_single_multicast(tables: RunTables) -> bool:
 
 @cached_frame
 def no_stream(tables: RunTables) -> pd.Series[bool]:
-    """Whether each run has a single multicast, by run."""
+    """Returns, for each run, whether it is not a stream."""
     return of_run(tables, "kind") != "stream"
 
 
 @cached_frame
-def _from_one(tables: RunTables) -> pd.Series[bool]:
-    """Whether each run is one of `single_source`, by run."""
+def _has_single_source(tables: RunTables) -> pd.Series[bool]:
+    """Returns, for each run, whether one source sends one multicast."""
     return no_stream(tables) & (of_run(tables, "sources") != "all")
 
 
 @cached_frame
 def _first_deliveries(tables: RunTables) -> pd.DataFrame:
-    """Columns run, host, time_ns: when each node first delivered a multicast, sorted by run and
-    host."""
-    return _earliest(tables, np.ones(len(tables.deliveries), bool))
+    """Returns the time of each node's first delivery in each run, as columns `run`, `host` and
+    `time_ns`, sorted by run and host."""
+    return _select_first_deliveries(tables, np.ones(len(tables.deliveries), bool))
 
 
 @cached_frame
 def lasting_deliveries(tables: RunTables) -> pd.DataFrame:
-    """The first deliveries, without those of a single multicast that a restart has undone."""
+    """Returns each node's first delivery, ignoring deliveries that the node later forgot in a
+    restart. Streams keep all first deliveries."""
     if not tables.manifest.get("timelines"):
         return _first_deliveries(tables)
-    run, host, time_ns, life = events_of(tables, "start", "run", "host", "time_ns", "round")
-    again = (life > 0) & (
+    run, host, time_ns, incarnation = events_of(tables, "start", "run", "host", "time_ns", "round")
+    is_forgetful_restart = (incarnation > 0) & (
         by_row((forgets_on_restart(tables) & no_stream(tables)).astype(float), run) > 0
     )
-    restarts = pd.Series(time_ns[again]).groupby(pair(run[again], host[again])).max()
-    got = tables.deliveries
-    restarted_ns = restarts.reindex(pair(got["run"], got["host"])).to_numpy(float)
-    return _earliest(tables, ~(got["time_ns"].to_numpy() < restarted_ns))
+    restarts = (
+        pd.Series(time_ns[is_forgetful_restart])
+        .groupby(pair(run[is_forgetful_restart], host[is_forgetful_restart]))
+        .max()
+    )
+    deliveries = tables.deliveries
+    restarted_ns = restarts.reindex(pair(deliveries["run"], deliveries["host"])).to_numpy(float)
+    return _select_first_deliveries(tables, ~(deliveries["time_ns"].to_numpy() < restarted_ns))
 
 
 def forgets_on_restart(tables: RunTables) -> pd.Series[bool]:
-    """By run, whether a restarted node is known to lack its earlier multicasts."""
+    """Returns, for each run, whether its protocol loses its multicasts when a node restarts."""
     memory = tables.manifest.get("memory", {})
     return of_run(tables, "protocol").isin([name for name in memory if memory[name]["forgets"]])
 
 
-def _earliest(tables: RunTables, counts: NDArray[np.bool_]) -> pd.DataFrame:
-    """Each node's first delivery among the rows of `deliveries` that count."""
-    got = tables.deliveries
-    sent = counts & ~unsent_deliveries.find(tables.events, got)
-    run, host, time_ns = (got[name].to_numpy()[sent] for name in ("run", "host", "time_ns"))
+def _select_first_deliveries(tables: RunTables, is_selected: NDArray[np.bool_]) -> pd.DataFrame:
+    """Returns each node's first delivery among the selected rows of `deliveries`."""
+    deliveries = tables.deliveries
+    is_valid = is_selected & ~unsent_deliveries.find(tables.events, deliveries)
+    run, host, time_ns = (
+        deliveries[name].to_numpy()[is_valid] for name in ("run", "host", "time_ns")
+    )
     order = np.lexsort((time_ns, host, run))
     run, host, time_ns = run[order], host[order], time_ns[order]
-    first = np.ones(len(order), bool)
-    first[1:] = (run[1:] != run[:-1]) | (host[1:] != host[:-1])
-    return pd.DataFrame({"run": run[first], "host": host[first], "time_ns": time_ns[first]})
+    is_first = np.ones(len(order), bool)
+    is_first[1:] = (run[1:] != run[:-1]) | (host[1:] != host[:-1])
+    return pd.DataFrame(
+        {"run": run[is_first], "host": host[is_first], "time_ns": time_ns[is_first]}
+    )
 
 
 def infections_ns(tables: RunTables, run: int) -> NDArray[np.int64]:
-    """When each node of one run first delivered a multicast."""
+    """Returns the time at which each node of one run first delivered a multicast."""
     first = _first_deliveries(tables)
     low, high = np.searchsorted(first["run"].to_numpy(), [run, run + 1])
     return first["time_ns"].to_numpy(np.int64)[low:high]
@@ -93,32 +102,36 @@ def infections_ns(tables: RunTables, run: int) -> NDArray[np.int64]:
 
 @cached_frame
 def delays(tables: RunTables) -> pd.DataFrame:
-    """Columns run, host, delay: periods from the multicast to a node's first delivery of it."""
-    return _in_periods(tables, _first_deliveries(tables))
+    """Returns the rounds from the multicast to each node's first delivery, as columns `run`, `host`
+    and `delay`."""
+    return _compute_delays(tables, _first_deliveries(tables))
 
 
 @cached_frame
 def lasting_delays(tables: RunTables) -> pd.DataFrame:
-    """As `delays`, but up to the delivery that no restart has undone."""
-    return _in_periods(tables, lasting_deliveries(tables))
+    """Returns the same as `delays`, but ignores deliveries that a node later forgot in a
+    restart."""
+    return _compute_delays(tables, lasting_deliveries(tables))
 
 
 @cached_frame
 def has_forgotten(tables: RunTables) -> pd.Series[bool]:
-    """By run, whether a correct node once had the multicast, and lacks it at the end."""
+    """Returns, for each run, whether a correct node once had the multicast and lacks it at the
+    end."""
     had = count_per_run(tables, of_correct(tables, _first_deliveries(tables))["run"])
     return had > reached(tables)
 
 
 @cached_frame
 def ends_with_second_delivery(tables: RunTables) -> pd.Series[bool]:
-    """By run, whether the time to all correct nodes is longer than to their first deliveries."""
+    """Returns, for each run, whether it was completed by a node that got the multicast a second
+    time, after forgetting it in a restart."""
     first = of_correct(tables, delays(tables)).groupby("run")["delay"].max().astype(float)
     to_all = periods_to(tables, 1.0)
     return (to_all > first.reindex(to_all.index)) & (to_all < math.inf)
 
 
-def _in_periods(tables: RunTables, first: pd.DataFrame) -> pd.DataFrame:
+def _compute_delays(tables: RunTables, first: pd.DataFrame) -> pd.DataFrame:
     selected = np.isin(first["run"].to_numpy(), single_source(tables)["run"].to_numpy())
     run, host, time_ns = (first[name].to_numpy()[selected] for name in ("run", "host", "time_ns"))
     _, starts, sizes = np.unique(run, return_index=True, return_counts=True)
@@ -132,10 +145,10 @@ def _in_periods(tables: RunTables, first: pd.DataFrame) -> pd.DataFrame:
 
 @cached_frame
 def curves(tables: RunTables) -> pd.DataFrame:
-    """Columns run, infected_at: an array of the times at which 1, 2, ... correct nodes had the
-    multicast, in periods; infinite for those that never had it.
+    """Returns the infection curve of each run, as columns `run` and `infected_at`.
 
-    Runs of which no delivery was recorded have no row.
+    `infected_at` is an array of the times, in rounds, at which 1, 2, ... correct nodes had the
+    multicast; infinite for nodes that never had it. Runs without any delivery have no row.
     """
     arrivals = of_correct(tables, delays(tables)).sort_values(["run", "delay"])
     runs, first = np.unique(arrivals["run"].to_numpy(), return_index=True)
@@ -149,8 +162,9 @@ def curves(tables: RunTables) -> pd.DataFrame:
 
 
 def of_correct(tables: RunTables, frame: pd.DataFrame) -> pd.DataFrame:
-    """The rows of a frame that belong to correct nodes. It must have the columns run and host."""
-    faulty = _faulty(tables)
+    """Returns the rows of a frame that belong to correct nodes. The frame must have the columns
+    `run` and `host`."""
+    faulty = _list_faulty_nodes(tables)
     if faulty.empty or frame.empty:
         return frame
     left_out = pd.MultiIndex.from_frame(faulty.astype("int64"))
@@ -159,8 +173,8 @@ def of_correct(tables: RunTables, frame: pd.DataFrame) -> pd.DataFrame:
 
 
 @cached_frame
-def _faulty(tables: RunTables) -> pd.DataFrame:
-    """Columns run, faulty: a row for each node that is not correct."""
+def _list_faulty_nodes(tables: RunTables) -> pd.DataFrame:
+    """Returns a row (`run`, `faulty`) for each node that is down or cut off at the end of a run."""
     return of_run(tables, "faulty").explode().dropna().reset_index()
 
 
@@ -171,33 +185,38 @@ def reached(tables: RunTables) -> pd.Series[float]:
 
 
 def ever_reached(tables: RunTables) -> pd.Series[float]:
-    """The number of nodes that ever had the multicast, also of nodes that failed later."""
+    """Returns the number of nodes that ever had the multicast in each run, including nodes that
+    failed later."""
     return count_per_run(tables, _first_deliveries(tables)["run"])
 
 
 @cached_frame
 def periods_to(tables: RunTables, share: float) -> pd.Series[float]:
-    """Periods until `share` (0..1) of the correct nodes are infected, their number rounded up."""
+    """Returns the rounds until `share` (0..1) of the correct nodes have the multicast. The number
+    of nodes is rounded up."""
     needed = np.ceil(share * of_run(tables, "survivors").to_numpy(float))
     arrivals = lasting_delays(tables) if share == 1 else delays(tables)
-    return _nth(tables, of_correct(tables, arrivals), "delay", needed)
+    return _select_nth_smallest(tables, of_correct(tables, arrivals), "delay", needed)
 
 
-def _nth(
-    tables: RunTables, rows: pd.DataFrame, column: str, places: NDArray[np.float64]
+def _select_nth_smallest(
+    tables: RunTables, rows: pd.DataFrame, column: str, ranks: NDArray[np.float64]
 ) -> pd.Series[float]:
-    """For each run, the value at its place among the sorted values of its rows, counted from 1.
+    """Returns, for each run, the n-th smallest value of `column` among its rows. `ranks` has each
+    run's n, counted from 1.
 
-    Infinite if the run has no such place, and NaN unless the run has a single source.
+    The result is infinite if the run has too few rows, and NaN unless it has a single source.
     """
-    from_one = _from_one(tables)
+    has_single_source = _has_single_source(tables)
     run, values = rows["run"].to_numpy(), rows[column].to_numpy(float)
     order = np.lexsort((values, run))
-    first, end = (np.searchsorted(run[order], from_one.index, side) for side in ("left", "right"))
-    there = (places >= 1) & (places <= end - first)
-    times = np.full(len(places), math.inf)
-    times[there] = values[order[first[there] + places[there].astype(int) - 1]]
-    return pd.Series(np.where(from_one, times, np.nan), from_one.index)
+    first, end = (
+        np.searchsorted(run[order], has_single_source.index, side) for side in ("left", "right")
+    )
+    has_rank = (ranks >= 1) & (ranks <= end - first)
+    times = np.full(len(ranks), math.inf)
+    times[has_rank] = values[order[first[has_rank] + ranks[has_rank].astype(int) - 1]]
+    return pd.Series(np.where(has_single_source, times, np.nan), has_single_source.index)
 
 
 def seconds_to(tables: RunTables, share: float) -> pd.Series[float]:
@@ -209,13 +228,15 @@ def seconds_to(tables: RunTables, share: float) -> pd.Series[float]:
 def last_infection_ns(tables: RunTables) -> pd.Series[float]:
     """When the last correct node was infected, on the run's clock; infinite if one never was."""
     survivors = of_run(tables, "survivors").to_numpy(float)
-    places = np.maximum(reached(tables).to_numpy(), survivors)
-    last = _nth(tables, of_correct(tables, lasting_deliveries(tables)), "time_ns", places)
-    return last.where(places > 0)
+    ranks = np.maximum(reached(tables).to_numpy(), survivors)
+    last = _select_nth_smallest(
+        tables, of_correct(tables, lasting_deliveries(tables)), "time_ns", ranks
+    )
+    return last.where(ranks > 0)
 
 
 def sends(tables: RunTables) -> pd.DataFrame:
-    """The send events of all runs, from their time 0 on."""
+    """Returns the send events of all runs, without those of the warm-up."""
     events = tables.events
     selected = (events["event"] == "send") & (events["time_ns"] >= 0)
     return events.loc[selected, ["run", "host", "time_ns", "type"]]
