@@ -6,11 +6,12 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 SPACING_NS = 10_000_000
-"""A node that is not busy reports its messages at most so often."""
+"""The minimum interval between two reports of a node that is not busy."""
 
 
 class ActivityReporter:
-    """The side of one node. It is busy if it will send without receiving anything."""
+    """Reports to the runner whether one node is *busy*: whether it will send again even if it
+    receives nothing."""
 
     __slots__ = ("_busy", "_last_ns", "_node", "_report", "_reported_ns", "_run")
 
@@ -20,7 +21,8 @@ class ActivityReporter:
         self._last_ns = self._reported_ns = 0
 
     def update(self, busy: bool, message_ns: int) -> None:
-        """`message_ns` is the time of a message that the node has sent or received."""
+        """Sends a report if the node became busy or quiet, or has handled a new message while
+        quiet. `message_ns` is the time of the last message that it sent or received."""
         last_ns = self._last_ns = max(self._last_ns, message_ns)
         if busy != self._busy or (not busy and last_ns > self._reported_ns + SPACING_NS):
             self._busy, self._reported_ns = busy, last_ns
@@ -29,13 +31,14 @@ class ActivityReporter:
 
 
 class Activity:
-    """The runner's side, for one run. Times are monotonic nanoseconds."""
+    """The runner's record of which nodes of one run are busy. Times are monotonic nanoseconds."""
 
     def __init__(self) -> None:
         self.busy: set[int] = set()
         self.last_message_ns = self.reported_ns = 0
 
     def take(self, report: Mapping[str, Any], now_ns: int) -> None:
+        """Updates the record from a node's report, which arrived at `now_ns`."""
         if report["is"] == "busy":
             self.busy.add(report["node"])
         else:

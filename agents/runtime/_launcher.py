@@ -12,7 +12,8 @@ from types import ModuleType
 
 
 def command(module: str) -> list[str]:
-    """The words that start a module. It is not imported here, because it may need Linux."""
+    """Returns the command line that starts a module. The module is not imported here, because it
+    may need Linux."""
     folder = os.path.dirname(sys.modules[module.partition(".")[0]].__path__[0])
     return [sys.executable, "-I", "-S", "-B", __file__, folder, module]
 

@@ -109,9 +109,9 @@ class ForkServer(SharedProcess):
             os.waitpid(child.pid, 0)
         super().close()
 
-    def _do(self, command: dict[str, Any], descriptors: Sequence[int]) -> None:
+    def _execute(self, command: dict[str, Any], descriptors: Sequence[int]) -> None:
         if command["do"] == "spawn":
-            super()._do(command, descriptors)
+            super()._execute(command, descriptors)
             return
         nodes, data = command["nodes"], json.dumps(command).encode()
         for node in sorted(self.children) if nodes is None else nodes:

@@ -1,7 +1,7 @@
 """One run at one node: a protocol object, its rounds, its timers and its trace.
 
-This half of the UDP driver keeps the promises of `agents.api`. The other half
-(`agents.runtime.udp_driver`) has the sockets and the clock, and is given to a run as a `DriverIO`.
+`ProtocolRun` calls the protocol as `agents.api` specifies, and carries out its actions. It does no
+I/O itself: sockets and timers come from a `DriverIO`, such as `agents.runtime.udp_driver`.
 """
 
 from __future__ import annotations
@@ -52,9 +52,9 @@ DUPLICATE, DELIVER, DROP = Event.duplicate, Event.deliver, Event.drop
 ROUND, OPENING, MULTICAST, CHECK = 0, 1, 2, 3
 
 EVERYBODYS = MessageId(0, 0)
-"""The multicast that all nodes hold at the start of a run with sources "all"."""
+"""The id of the multicast that all nodes hold at the start of a run with `sources = "all"`."""
 
-_serials = count()
+_timer_serials = count()
 
 
 class ProtocolError(Exception):
@@ -62,7 +62,7 @@ class ProtocolError(Exception):
 
 
 class DriverIO(Protocol):
-    """The functions that a run needs from its surroundings."""
+    """The network, timers and storage that a driver provides to a run."""
 
     trace: Trace
 
@@ -70,26 +70,27 @@ class DriverIO(Protocol):
         """Sends a datagram; returns 0 or the errno."""
 
     def cast(self, group: int, datagram: bytes, ttl: int | None) -> int:
-        """Sends a datagram to a group of `agents.groups`; returns 0 or the errno."""
+        """Sends a datagram to an IP multicast group of `agents.groups`; returns 0 or the errno."""
 
     def store(self, run: int, key: str, value: bytes) -> None:
         """Stores a value that survives the node's death."""
 
     def stored(self, run: int) -> Mapping[str, bytes]:
-        """The values that the node stored before it was restarted."""
+        """Returns the values that the node stored before it was restarted."""
 
     def settled(self, run: int) -> set[MessageId]:
-        """The multicasts that the node delivered or declared lost before it was restarted."""
+        """Returns the multicasts that the node delivered or declared lost before it was
+        restarted."""
 
     def wake(self, due_ns: int, serial: int, run: ProtocolRun, name: str | int) -> None:
-        """Asks for `run.fire(serial, name, ...)` at a time."""
+        """Schedules a call of `run.fire(serial, name, ...)` at the time `due_ns`."""
 
     def report(self, message: dict[str, Any]) -> None:
         """Sends a report to the runner."""
 
 
 class RunSpec(NamedTuple):
-    """The runner's order to start a run. `at_ns` is monotonic.
+    """The parameters of the runner's command to start a run at the monotonic time `at_ns`.
 
     Each of `sources` sends `messages` multicasts, the first one `warm_up_s` after the start, and
     the others `interval_s` apart. With "all", every node holds one multicast from the start.
@@ -123,7 +124,8 @@ class RunSpec(NamedTuple):
 
     @classmethod
     def of(cls, command: Mapping[str, Any]) -> RunSpec:
-        """Takes the fields from a command. Raises `OptionError` if one is missing."""
+        """Makes a `RunSpec` from the fields of a JSON command. Raises `OptionError` if one is
+        missing."""
         try:
             return cls(**{name: command[name] for name in cls._fields if name in command})
         except TypeError as error:
@@ -141,80 +143,95 @@ class ProtocolRun:
         outlet: DriverIO,
         enqueue: Callable[[Outgoing], None] | None = None,
     ) -> None:
-        """`enqueue` takes the messages of a run with large payloads."""
-        frozen = plugin.protocol.Options.__dataclass_params__.frozen
-        make_options = _shared_options if frozen else _checked_options
+        """`view` is the node's view of the group, and `outlet` its driver. If the run has large
+        payloads, messages are passed to `enqueue`, which sends them in fragments."""
+        has_frozen_options = plugin.protocol.Options.__dataclass_params__.frozen
+        make_options = _make_cached_options if has_frozen_options else _make_options
         options = make_options(plugin.protocol, view.nodes, **spec.options)
         me = view.me
-        listed = _read_overlay(spec.overlay, view.nodes)[me] if spec.overlay else None
-        view = View(me, view.groups, view.subnets, spec.seed, listed, spec.round_s)
+        neighbours = _read_overlay(spec.overlay, view.nodes)[me] if spec.overlay else None
+        view = View(me, view.groups, view.subnets, spec.seed, neighbours, spec.round_s)
         # After a restart, the node draws new random numbers.
-        life = f" {int(spec.again)}" if spec.again else ""
+        seed_suffix = f" {int(spec.again)}" if spec.again else ""
         self.spec = spec
         self.id = spec.run
         self.me = me
         self.nodes = view.nodes
         self.dialect = MessageTypes(plugin.number, plugin.messages)
-        self.protocol = plugin.protocol(view, options, derive(spec.seed, me, "targets" + life))
-        self.timing = Timing(spec.timing, spec.round_s, derive(spec.seed, me, "phase" + life))
+        """The protocol's message classes, by their type numbers on the wire."""
+        self.protocol = plugin.protocol(
+            view, options, derive(spec.seed, me, "targets" + seed_suffix)
+        )
+        self.timing = Timing(
+            spec.timing, spec.round_s, derive(spec.seed, me, "phase" + seed_suffix)
+        )
         self.stands_still = self.timing.stands_still(self.protocol)
         self.outlet = outlet
         self._enqueue = enqueue if spec.payload_bytes > MAX_SMALL else None
         self._check_ns = round(spec.check_ms * 1e6)
-        self._checking: deque[tuple[int, Packet, int, int]] = deque()
-        """The messages under check: when the check ends, the packet, its size and lag."""
+        self._awaiting_check: deque[tuple[int, Packet, int, int]] = deque()
+        """The received messages that wait for `check_ms` to pass, each as the end of the wait, the
+        packet, its size and its receive lag."""
         self.trace = outlet.trace
         self.put = outlet.trace.put
         self.encoded: tuple[Message | None, int, bytes] = None, 0, b""
-        """The latest message, its time and its datagram. Copies to several nodes share them."""
+        """The last message that was encoded, its time and its datagram. Sending it to several nodes
+        encodes it only once."""
         self.opening: Actions = ()
-        """The protocol's actions for the start, if there is a send among them."""
+        """The protocol's first actions, which are held back until the start if they include a
+        send."""
         self.listening = True
         self.drops = False
         """Whether a fault keeps the node from sending payloads."""
         self.over = False
         self.infected = False
         self.begun = 0
-        """Number of this node's multicasts that have been due so far, including those that were due
-        while it was dead."""
+        """The number of this node's multicasts that have been due so far, including those that were
+        due while it was dead."""
         self.mine = 0 if spec.sources == "all" or me not in spec.sources else spec.messages
+        """The number of multicasts that this node must send."""
         self.expected = spec.messages * len(spec.sources) if spec.settle else -1
         self.settled: set[MessageId] = set()
         """The multicasts that were delivered or declared lost."""
         self.delivered: set[MessageId] = set()
-        sent = spec.messages * len(spec.sources) if spec.checked and spec.sources != "all" else 0
-        parts = streams.fixed_parts(spec.payloads, spec.payload_bytes)
-        self.receipts = Receipts(plugin.protocol, me, parts, sent)
+        multicast_count = (
+            spec.messages * len(spec.sources) if spec.checked and spec.sources != "all" else 0
+        )
+        payload_parts = streams.fixed_parts(spec.payloads, spec.payload_bytes)
+        self.receipts = Receipts(plugin.protocol, me, payload_parts, multicast_count)
         self.zero_ns = spec.at_ns
         """The time at which the protocol's clock was at 0."""
         self.waiting: dict[str | int, int] = {}
-        """The serial of the latest wake-up asked for, by name or number."""
+        """The serial number of each pending timer, by its name. A timer that fires with another
+        serial number was replaced or cancelled."""
         self._activity = ActivityReporter(outlet.report, me, self.id) if spec.until_quiet else None
 
     def open(self, now_ns: int) -> None:
-        """Calls the protocol for the start of the run, usually some time before the start. The
-        protocol is given the time of the start nevertheless. If it returns a send, its actions wait
-        until the start. Otherwise they are done at once: if a thousand nodes all woke at the start,
-        they would delay each other's first rounds.
+        """Starts the protocol, usually some time before the run's start, which is the time that the
+        protocol sees.
+
+        If the protocol returns a send, its actions wait until the start. Otherwise they are carried
+        out at once: if a thousand nodes all woke at the start, they would delay each other's first
+        rounds.
         """
         spec = self.spec
         at_ns = max(now_ns, spec.at_ns)
         late_ns = 0 if spec.again else at_ns - spec.at_ns
         self.trace.write(Event.start, self.id, at_ns, value=late_ns, round=spec.again)
         if spec.again:
-            self.timing.resume(self._elapsed(at_ns))
+            self.timing.resume(self._elapsed_s(at_ns))
             self.settled |= self.outlet.settled(self.id) if spec.settle else set()
             elapsed_ns = at_ns - spec.at_ns
             self.begun = streams.due_by(elapsed_ns, spec.interval_s, self.mine, spec.warm_up_s)
         self._schedule_tick()
-        self._call(at_ns, None, self._open, at_ns, now_ns == spec.at_ns)
+        self._call(at_ns, None, self._start_protocol, at_ns, now_ns == spec.at_ns)
         if self.opening:
-            self._wake(OPENING, spec.at_ns)
+            self._set_timer(OPENING, spec.at_ns)
         else:
             self._schedule_multicast()
 
     def fire(self, serial: int, name: str | int, due_ns: int, now_ns: int) -> None:
-        """A wake-up is due. It is ignored if it was replaced or cancelled."""
+        """Handles a timer that is due, unless it was replaced or cancelled."""
         if self.waiting.get(name) != serial:
             return
         if name == ROUND:
@@ -222,11 +239,11 @@ class ProtocolRun:
             return
         del self.waiting[name]
         if isinstance(name, str):
-            self._call(now_ns, None, self.protocol.on_timer, name, self._seconds(now_ns))
+            self._call(now_ns, None, self.protocol.on_timer, name, self._protocol_time_s(now_ns))
         elif name == CHECK:
-            _, packet, size, lag_ns = self._checking.popleft()
-            if self._checking:
-                self._wake(CHECK, self._checking[0][0])
+            _, packet, size, lag_ns = self._awaiting_check.popleft()
+            if self._awaiting_check:
+                self._set_timer(CHECK, self._awaiting_check[0][0])
             self._receive(packet, size, lag_ns + now_ns - due_ns, now_ns, True)
         elif name == MULTICAST:
             self._call(now_ns, None, self._multicast, now_ns)
@@ -238,7 +255,8 @@ class ProtocolRun:
     def take(
         self, packet: Packet, size: int, lag_ns: int, now_ns: int, recorded: bool = False
     ) -> None:
-        """A message of this run arrived. Its datagrams may be `recorded` already."""
+        """Handles an arriving message of this run. `lag_ns` is how long it waited in the socket.
+        `recorded` says that the trace already counts its datagrams, as for a fragmented message."""
         message = packet.message
         if not self.listening:
             self.trace.write(
@@ -254,17 +272,17 @@ class ProtocolRun:
         elif self._check_ns and packet.sender != self.me and self.receipts.has_payload(message):
             if not recorded:  # the node may die during the check
                 record_read(self.trace, now_ns)
-            if not self._checking:
-                self._wake(CHECK, now_ns + self._check_ns)
-            self._checking.append((now_ns + self._check_ns, packet, size, lag_ns))
-            now = self._seconds(now_ns)
+            if not self._awaiting_check:
+                self._set_timer(CHECK, now_ns + self._check_ns)
+            self._awaiting_check.append((now_ns + self._check_ns, packet, size, lag_ns))
+            now = self._protocol_time_s(now_ns)
             self._call(now_ns, packet, self.protocol.on_arrival, message, packet.sender, now)
         else:
             self._receive(packet, size, lag_ns, now_ns, recorded)
 
     def _receive(self, packet: Packet, size: int, lag_ns: int, now_ns: int, recorded: bool) -> None:
         _, sender, _, message = packet
-        again = (message.origin, message.sequence) in self.delivered
+        is_duplicate = (message.origin, message.sequence) in self.delivered
         self.put(
             now_ns,
             lag_ns,
@@ -276,13 +294,13 @@ class ProtocolRun:
             message.round,
             message.hop,
             0 if recorded else size,
-            DUPLICATE if again else RECEIVE,
+            DUPLICATE if is_duplicate else RECEIVE,
             message.TYPE,
             0,
         )
         if self.receipts.searching:
             self.receipts.receive(message)
-        now = self._seconds(now_ns)
+        now = self._protocol_time_s(now_ns)
         self._call(now_ns, packet, self.protocol.on_message, message, sender, now)
 
     def stop(self, now_ns: int) -> None:
@@ -297,9 +315,9 @@ class ProtocolRun:
         self.zero_ns = self.spec.at_ns - round(ahead_s * 1e9)
 
     def leave(self, now_ns: int) -> None:
-        """Lets the protocol say goodbye. Then the node neither sends nor hears anything."""
+        """Calls the protocol's `on_leave`. After that, the node neither sends nor receives."""
         if not self.over:
-            self._call(now_ns, None, self.protocol.on_leave, self._seconds(now_ns))
+            self._call(now_ns, None, self.protocol.on_leave, self._protocol_time_s(now_ns))
             self.waiting.clear()
             self.listening = False
 
@@ -312,8 +330,8 @@ class ProtocolRun:
         self.protocol.flip(bit)
         return ()
 
-    def _open(self, at_ns: int, is_start: bool) -> Actions:
-        now = self._seconds(at_ns)
+    def _start_protocol(self, at_ns: int, is_start: bool) -> Actions:
+        now = self._protocol_time_s(at_ns)
         if self.spec.again:
             stored = self.outlet.stored(self.id).items()
             self.receipts.restore(stored)
@@ -322,7 +340,7 @@ class ProtocolRun:
             return self.protocol.on_start(now)
         actions = [*self.protocol.on_start(now)]
         if self.spec.sources == "all":
-            actions += self.protocol.hold(EVERYBODYS, self._payload(0, EVERYBODYS.origin), now)
+            actions += self.protocol.hold(EVERYBODYS, self._make_payload(0, EVERYBODYS.origin), now)
         elif self.mine and not self.spec.warm_up_s:
             actions += self._multicast(at_ns)
         if not is_start and any(isinstance(action, Send | Broadcast) for action in actions):
@@ -333,7 +351,7 @@ class ProtocolRun:
     def _multicast(self, now_ns: int) -> Actions:
         self.begun += 1
         actions = self.protocol.multicast(
-            self._payload(self.begun - 1, self.me), self._seconds(now_ns)
+            self._make_payload(self.begun - 1, self.me), self._protocol_time_s(now_ns)
         )
         origin, sequence = streams.named(self.me, actions)
         k = self.timing.k
@@ -341,32 +359,33 @@ class ProtocolRun:
         write(Event.multicast, self.id, now_ns, origin=origin, sequence=sequence, round=k)
         return actions
 
-    def _payload(self, index: int, source: int) -> bytes:
+    def _make_payload(self, index: int, source: int) -> bytes:
         return streams.payload(self.spec.payloads, self.spec.payload_bytes, index, source)
 
     def _schedule_multicast(self) -> None:
         if self.begun < self.mine and not self.over:
             due_ns = streams.due_ns(self.begun, self.spec.interval_s, self.spec.warm_up_s)
-            self._wake(MULTICAST, self.spec.at_ns + due_ns)
+            self._set_timer(MULTICAST, self.spec.at_ns + due_ns)
 
     def _tick(self, due_ns: int, now_ns: int) -> None:
         k = self.timing.begin()
         self.put(now_ns, now_ns - due_ns, self.id, 0, -1, -1, -1, k, 0, 0, TICK, 0, 0)
         self._schedule_tick()
-        now = self._seconds(now_ns)
+        now = self._protocol_time_s(now_ns)
         self._call(now_ns, None, self.protocol.on_round, k, now)
 
     def _call(
         self, now_ns: int, cause: Packet | None, method: Callable[..., Actions], *args: Any
     ) -> None:
-        """Calls the protocol and does its actions. An exception ends the run at this node only."""
+        """Calls a method of the protocol, and carries out the actions that it returns. An exception
+        ends the run at this node only."""
         try:
             actions = method(*args)
             for action in self.receipts.withhold(actions) if self.drops else actions:
                 if type(action) is Send:  # most are
                     self._send(action, now_ns)
                 else:
-                    self._do(action, now_ns, cause)
+                    self._perform_action(action, now_ns, cause)
             if self._activity is not None:
                 timers = len(self.waiting) - (ROUND in self.waiting)
                 busy = timers or self.begun < self.mine or is_gossiping(self.protocol)
@@ -377,13 +396,13 @@ class ProtocolRun:
             self.outlet.report({"is": "error", "node": self.me, "run": self.id, "text": reason})
             self.stop(now_ns)
 
-    def _do(self, action: Action, now_ns: int, cause: Packet | None) -> None:
+    def _perform_action(self, action: Action, now_ns: int, cause: Packet | None) -> None:
         if isinstance(action, Send):
             self._send(action, now_ns)
         elif isinstance(action, Deliver):
             self._deliver(action, now_ns, cause)
         elif isinstance(action, SetTimer):
-            self._wake(action.name, self.zero_ns + round(action.at * 1e9))
+            self._set_timer(action.name, self.zero_ns + round(action.at * 1e9))
         elif isinstance(action, CancelTimer):
             self.waiting.pop(action.name, None)
         elif isinstance(action, Note):
@@ -392,7 +411,7 @@ class ProtocolRun:
             origin, sequence = action.id
             k = self.timing.k
             self.trace.write(Event.lost, self.id, now_ns, origin=origin, sequence=sequence, round=k)
-            self._settle(action.id)
+            self._mark_settled(action.id)
         elif isinstance(action, Radio):
             self.listening = action.on
         elif isinstance(action, Broadcast):
@@ -408,19 +427,19 @@ class ProtocolRun:
             if self.dialect.messages.get(message.TYPE) is not type(message):
                 raise ProtocolError(f"{type(message).__name__} is not listed in MESSAGES")
             number = self.dialect.protocol
-            made = encode(message, run=self.id, protocol=number, sender=self.me, sent_ns=now_ns)
-            self.encoded = message, now_ns, made
+            datagram = encode(message, run=self.id, protocol=number, sender=self.me, sent_ns=now_ns)
+            self.encoded = message, now_ns, datagram
         datagram = self.encoded[2]
         queued_bytes = -1
         if self._enqueue is not None:  # small messages, too: they must not overtake large ones
-            peer, send = self._destination(action)
+            peer, send = self._resolve_destination(action)
             size = body_bytes(message, self.spec.payload_bytes, self.protocol.ENCODES)
             self._enqueue(Outgoing(self.id, datagram, size, send, now_ns))
             queued_bytes, errno = wire_bytes(size), 0
         elif type(action) is Send and type(to := action.to) is int and 0 <= to < self.nodes:
             peer, errno = to, self.outlet.send(to, datagram)  # as for most datagrams
         else:
-            peer, send = self._destination(action)
+            peer, send = self._resolve_destination(action)
             errno = send(datagram)
         self.put(
             now_ns,
@@ -438,8 +457,9 @@ class ProtocolRun:
             Reason.send_error if errno else 0,
         )
 
-    def _destination(self, action: Send | Broadcast) -> tuple[int, Callable[[bytes], int]]:
-        """The receiver as the trace records it, and a function that sends a datagram there."""
+    def _resolve_destination(self, action: Send | Broadcast) -> tuple[int, Callable[[bytes], int]]:
+        """Returns the receiver's number for the trace, and a function that sends a datagram
+        there."""
         to = action.to if isinstance(action, Send) else None
         if isinstance(to, int):
             if not 0 <= to < self.nodes:
@@ -453,8 +473,8 @@ class ProtocolRun:
         id, hop = action.id, action.hop
         if id in self.delivered:
             raise ProtocolError(f"{id} is delivered twice")
-        if unfounded := self.receipts.deliver(id):
-            raise ProtocolError(unfounded)
+        if error := self.receipts.deliver(id):
+            raise ProtocolError(error)
         self.delivered.add(id)
         if hop is None and cause is not None and cause.message.id == id:
             hop = cause.message.hop + 1
@@ -470,13 +490,13 @@ class ProtocolRun:
         )
         if not self.infected:
             self.infected = True
-            if self.timing.infect(self._elapsed(now_ns)):
+            if self.timing.infect(self._elapsed_s(now_ns)):
                 self._schedule_tick()
             self.outlet.report({"is": "infected", "node": self.me, "run": self.id, "at_ns": now_ns})
         if self.expected > 0:
-            self._settle(id)
+            self._mark_settled(id)
 
-    def _settle(self, id: MessageId) -> None:
+    def _mark_settled(self, id: MessageId) -> None:
         self.settled.add(id)
         if len(self.settled) == self.expected:
             self.expected = -1
@@ -484,32 +504,33 @@ class ProtocolRun:
 
     def _schedule_tick(self) -> None:
         if self.timing.due < inf:
-            self._wake(ROUND, self.spec.at_ns + round(self.timing.due * 1e9))
+            self._set_timer(ROUND, self.spec.at_ns + round(self.timing.due * 1e9))
 
-    def _wake(self, name: str | int, due_ns: int) -> None:
-        serial = next(_serials)
+    def _set_timer(self, name: str | int, due_ns: int) -> None:
+        serial = next(_timer_serials)
         self.waiting[name] = serial
         self.outlet.wake(due_ns, serial, self, name)
 
-    def _seconds(self, now_ns: int) -> float:
-        """The time as the protocol sees it."""
+    def _protocol_time_s(self, now_ns: int) -> float:
+        """Returns the time on the protocol's clock, in seconds."""
         if self.stands_still:
             return self.timing.began + (self.spec.at_ns - self.zero_ns) / 1e9
         return (now_ns - self.zero_ns) / 1e9
 
-    def _elapsed(self, now_ns: int) -> float:
-        """Seconds since the start of the run."""
+    def _elapsed_s(self, now_ns: int) -> float:
+        """Returns the seconds since the start of the run."""
         return (now_ns - self.spec.at_ns) / 1e9
 
 
-def _checked_options(protocol: type[api.Protocol], nodes: int, /, **values: Any) -> Any:
+def _make_options(protocol: type[api.Protocol], nodes: int, /, **values: Any) -> Any:
     options = make(protocol.Options, values)
     protocol.check(options, nodes)
     return options
 
 
-_shared_options: Callable[..., Any] = lru_cache(maxsize=16, typed=True)(_checked_options)
-"""For options that no node can change. Checking them is a quarter of the work to open a run."""
+_make_cached_options: Callable[..., Any] = lru_cache(maxsize=16, typed=True)(_make_options)
+"""Lets all nodes share one frozen options object. Checking the options is a quarter of the work to
+start a run."""
 
 
 @lru_cache(maxsize=4)
@@ -519,5 +540,5 @@ def _read_overlay(path: str, nodes: int) -> tuple[tuple[int, ...], ...]:
 
 
 def watch() -> Watchdog:
-    """Makes a watch that interrupts calls of protocols that hang."""
-    return Watchdog(ProtocolRun._call, ProtocolRun._do, ProtocolRun._send)
+    """Returns a watchdog that interrupts protocol calls that hang."""
+    return Watchdog(ProtocolRun._call, ProtocolRun._perform_action, ProtocolRun._send)

@@ -62,46 +62,50 @@ prctl = libc.prctl
 prctl.argtypes = [ctypes.c_int, ctypes.c_ulong]
 
 SLICE_NS = 700_000
-"""A process that wakes may interrupt one with longer turns (Linux's sched-eevdf.rst). Otherwise it
-may wait for the next tick of the kernel, up to 4 ms, even behind work of the lowest priority. Usual
-turns take 1.4 ms or more. With 0.1 ms, processes interrupt each other, and receipts are later."""
+"""The scheduler time slice that this process asks for.
+
+A waking process may preempt one with a longer slice (Linux's sched-eevdf.rst). Otherwise it may
+wait up to 4 ms for the next kernel tick, even behind work of the lowest priority. The default slice
+is 1.4 ms or more. With 0.1 ms, agent processes preempt each other, and receive later.
+"""
 
 FIRINGS = 64
-"""The most timers that fire before the process looks at the runner's socket again. They take 2 ms,
-so an order to kill or pause a node does not wait for the rounds of a thousand others."""
+"""The maximum number of timers that fire before the runner's socket is polled again. They take 2
+ms, so a command to kill or pause a node does not wait for the rounds of a thousand others."""
 
 READS = 256
-"""The most sockets that one look returns."""
+"""The maximum number of ready sockets that one call of epoll returns."""
 
 OPENINGS = 8
-"""The most runs that are opened between two looks at timers and sockets. They take half a
-millisecond. If many datagrams are waiting, more runs are opened: one for `DATAGRAMS` datagrams.
-Otherwise a backlog would delay the start of runs."""
+"""The maximum number of runs that are started between two polls of timers and sockets. They take
+half a millisecond."""
 DATAGRAMS = 4
+"""Under load, one run is started for this many ready sockets, if that is more than `OPENINGS`.
+Otherwise a backlog of datagrams would delay the start of runs."""
 
 PATIENCE = 50
-"""How often a process tries to set its niceness."""
+"""The number of attempts to set the niceness of the process's autogroup."""
 
 REPORT_NS = 5_000_000
 """Reports within this time are sent together, so that the runner reads one message instead of a
 thousand."""
 
-_EARLY_NS = 1_000_000
-"""A process that is awake sends its reports so much earlier, and need not wake up for them."""
+_REPORT_SLACK_NS = 1_000_000
+"""A process that is awake anyway sends its reports up to this much early, which saves a wake-up."""
 
 REPORTS = 500
-"""The most reports in one message. Each takes some 70 of the 200,000 bytes that the socket
-holds."""
+"""The maximum number of reports in one message. Each takes some 70 of the 200,000 bytes that the
+socket holds."""
 
 
 class Reader(Protocol):
-    """What a process calls when there is something to read."""
+    """An object whose `receive` is called when its socket is readable."""
 
     def receive(self) -> None: ...
 
 
 class SharedNode(UdpDriver):
-    """One node of a process: a driver whose timers, trace and reports go through the process."""
+    """The driver of one node in a `SharedProcess`, which keeps its timers, trace and reports."""
 
     # With over 30 attributes outside of slots, CPython gives each object a dictionary of its own,
     # and every call of a method searches it.
@@ -110,17 +114,18 @@ class SharedNode(UdpDriver):
     def __init__(self, crew: SharedProcess, node: int, udp: socket.socket) -> None:
         super().__init__(node, crew.hosts, udp)
         self.crew = crew
+        """The process that runs this node."""
         self.sockets = crew.sockets
         self.wakes = crew.wakes
         self.trace = NodeTrace(crew.journal, node)
         self.kept = StableStorage(f"{crew.folder}/{node}.kept")
         self.unopened: dict[int, RunSpec] = {}
-        """Runs that were ordered and are not opened yet."""
+        """The runs whose start command has arrived, but whose protocol object is not made yet."""
         self.paused = False
         self.inbox: list[dict[str, Any]] = []
         """Commands that arrived while the node was paused."""
         self.held: list[tuple[int, int, ProtocolRun, str | int]] = []
-        """Timers that were due while it was paused."""
+        """Timers that became due while the node was paused."""
 
     def report(self, message: dict[str, Any]) -> None:
         if message["is"] != "stopped":  # the process reports this once for all its nodes
@@ -144,7 +149,7 @@ class SharedNode(UdpDriver):
                 self.open(run)
         UdpDriver.receive(self)  # super() would be made anew for each datagram
 
-    def _reads(self) -> bool:
+    def _is_reading(self) -> bool:
         # While timers fire, a command may pause or kill the node, or order a run.
         return self.crew.readers.get(self.udp_fd) is self and not self.unopened
 
@@ -163,14 +168,15 @@ class SharedNode(UdpDriver):
             self.command(dict(command))
 
     def stop(self, id: int) -> None:
-        """Ends a run and breaks the cycles in its protocol, so that its memory is free at once."""
+        """Ends a run, and breaks the reference cycles of its protocol object, so that its memory is
+        freed without the garbage collector."""
         run = self.runs.get(id)
         super().stop(id)
         if run is not None:
             getattr(run.protocol, "__dict__", {}).clear()
 
     def open(self, run: int) -> None:
-        """Opens a run that was ordered, unless it was stopped or opened meanwhile."""
+        """Starts a run of `unopened`, unless the run was stopped or started meanwhile."""
         spec = None if self.paused else self.unopened.pop(run, None)
         if spec is None:
             return
@@ -192,7 +198,7 @@ class SharedNode(UdpDriver):
             self.order(command)
 
     def die(self) -> None:
-        """Ends at once, like a process by SIGKILL. Nothing more is recorded."""
+        """Ends the node at once, as SIGKILL would end a process. Nothing more is recorded."""
         for run in self.runs.values():
             run.over = True
             run.waiting.clear()
@@ -203,7 +209,7 @@ class SharedNode(UdpDriver):
 
 
 class SharedProcess:
-    """The process: its nodes, their common timers, and the connection to the runner."""
+    """The event loop of one process: its nodes, their timers, and the connection to the runner."""
 
     def __init__(
         self, channel: socket.socket, hosts: AddressTable, folder: str, number: int, stage: Stage
@@ -218,17 +224,22 @@ class SharedProcess:
         self.readers: dict[int, Reader] = {}
         """The nodes that read their sockets, by descriptor."""
         self.wakes: list[tuple[int, int, ProtocolRun, str | int]] = []
+        """The heap of all nodes' timers, each as due time, serial number, run and name."""
         self.openings: deque[tuple[SharedNode, int]] = deque()
+        """The queue of runs that nodes still have to start."""
         self.senders: deque[SharedNode] = deque()
         """The nodes with unsent messages. They take turns."""
         self.settled: dict[tuple[int, int], set[MessageId]] = {}
-        """By node and run, the multicasts that an earlier life delivered or declared lost."""
+        """By node and run, the multicasts that the node delivered or declared lost before it was
+        killed."""
         self.said: list[dict[str, Any]] = []
+        """The reports that wait to be sent to the runner."""
         self.said_ns = 0
-        """When the reports are sent."""
+        """The time at which the waiting reports are due."""
         self.exiting = False
         self.niced = 0
         self.home = os.open("/proc/self/ns/net", os.O_RDONLY | os.O_CLOEXEC)
+        """A descriptor of the process's own network namespace."""
         self.channel_fd = channel.fileno()
         self.epoll = epoll()
         self.epoll.register(self.channel_fd, EPOLLIN)
@@ -251,21 +262,22 @@ class SharedProcess:
         ready = poll(0 if self.openings or sent or self.exiting else None, READS)
         for fd, _ in ready:
             if fd == self.channel_fd:
-                self._obey()
+                self._handle_command()
             elif fd in readers:  # a command may have just ended or paused the node
                 readers[fd].receive()
         if self.openings:
             self._open_runs(max(OPENINGS, len(ready) // DATAGRAMS))
-        if self.said and monotonic_ns() >= self.said_ns - _EARLY_NS:
+        if self.said and monotonic_ns() >= self.said_ns - _REPORT_SLACK_NS:
             self._flush()
 
-    def _open_runs(self, most: int) -> None:
-        for _ in range(min(most, len(self.openings))):
+    def _open_runs(self, max_runs: int) -> None:
+        for _ in range(min(max_runs, len(self.openings))):
             member, run = self.openings.popleft()
             member.open(run)
 
     def _send_burst(self) -> bool:
-        """Lets the next node send whose socket has room. Returns whether there is one."""
+        """Lets the next node whose socket has room send some queued fragments. Returns whether any
+        node did."""
         for _ in range(len(self.senders)):
             member = self.senders.popleft()
             sent = member.unsent.send_burst(member.trace)
@@ -276,7 +288,7 @@ class SharedProcess:
         return False
 
     def _next_due_ns(self) -> int:
-        """The time of the next timer, report or attempt to send; 0 if there is none."""
+        """Returns the time of the next timer, report or retry of a send; 0 if there is none."""
         due_ns = self._next_timer_ns()
         if self.said:
             due_ns = min(due_ns, self.said_ns)
@@ -286,20 +298,21 @@ class SharedProcess:
         return 0 if due_ns >= _NEVER else due_ns if due_ns > 0 else 1
 
     def _next_timer_ns(self) -> int:
-        """Discards timers that were cancelled or replaced, or whose run is over: waking up for one
-        would take longer than a round's work. A few at a time, because datagrams may be waiting."""
-        wakes, left = self.wakes, FIRINGS
+        """Returns the time of the next timer, and discards the cancelled timers before it, which
+        would cause needless wake-ups. It discards only a few at a time, because datagrams may be
+        waiting."""
+        wakes, discards_left = self.wakes, FIRINGS
         while wakes:
             due_ns, serial, run, name = wakes[0]
-            if run.waiting.get(name) == serial or not left:
+            if run.waiting.get(name) == serial or not discards_left:
                 return due_ns
             heappop(wakes)
-            left -= 1
+            discards_left -= 1
         return _NEVER
 
     def fire(self, now_ns: int) -> None:
-        """Fires all timers that were due at `now_ns`. Each gets the time at which it really
-        fires."""
+        """Fires all timers that were due at `now_ns`. Each handler gets the actual time of its
+        call."""
         wakes = self.wakes
         # The number is limited, so that a timer that is always set in the past does not block other
         # nodes.
@@ -314,12 +327,12 @@ class SharedProcess:
             else:
                 run.fire(serial, name, due_ns, monotonic_ns())
             if not number % FIRINGS and select([self.channel_fd], [], [], 0)[0]:
-                self._obey()
+                self._handle_command()
 
     # The runner
 
     def report(self, message: dict[str, Any]) -> None:
-        """Queues a report. It is sent with all others of the next milliseconds."""
+        """Queues a report for the runner. Reports are sent in batches, see `REPORT_NS`."""
         if not self.said:
             self.said_ns = monotonic_ns() + REPORT_NS
         self.said.append(message)
@@ -337,7 +350,7 @@ class SharedProcess:
                 return
             del self.said[:REPORTS]
 
-    def _obey(self) -> None:
+    def _handle_command(self) -> None:
         """Carries out one command of the runner. Ends if the runner is gone."""
         try:
             data, descriptors, _, _ = socket.recv_fds(self.channel, COMMAND_BYTES, MAX_DESCRIPTORS)
@@ -349,7 +362,7 @@ class SharedProcess:
             self.exiting = True
             return
         try:
-            self._do(json.loads(data), descriptors)
+            self._execute(json.loads(data), descriptors)
         except Exception as error:
             text = f"{type(error).__name__}: {error}".splitlines()[0]
             self.report({"is": "error", "node": None, "run": None, "text": text})
@@ -357,30 +370,30 @@ class SharedProcess:
             for descriptor in descriptors:
                 os.close(descriptor)
 
-    def _do(self, command: dict[str, Any], descriptors: Sequence[int]) -> None:
-        do, nodes = command["do"], command.pop("nodes")
-        if do == "spawn":
+    def _execute(self, command: dict[str, Any], descriptors: Sequence[int]) -> None:
+        action, nodes = command["do"], command.pop("nodes")
+        if action == "spawn":
             self._spawn(nodes, descriptors, command["nice"])
             return
-        if do == "start":
+        if action == "start":
             runs = command.pop("runs")
-            command["runs"] = [RunSpec.of({**command, **one}) for one in runs]
+            command["runs"] = [RunSpec.of({**command, **run_fields}) for run_fields in runs]
         for node in sorted(self.members) if nodes is None else nodes:
             member = self.members.get(node)
             if member is None:
                 continue
-            if do == "signal":
-                self._signal(member, command["number"])
+            if action == "signal":
+                self._signal_node(member, command["number"])
             else:
                 member.order(command)
                 if member.exiting:
-                    self._leave(member)
-        if do == "stop":
+                    self._remove_node(member)
+        if action == "stop":
             for run in command["runs"]:
                 self.report({"is": "stopped", "node": None, "run": run})
             if not any(member.runs for member in self.members.values()):
                 self._collect_garbage()
-        if do == "exit" and not self.members:
+        if action == "exit" and not self.members:
             self.exiting = True
 
     def _collect_garbage(self) -> None:
@@ -405,36 +418,36 @@ class SharedProcess:
 
     def join(self, node: int, udp: socket.socket) -> None:
         """Starts a node with this socket."""
-        self._add(SharedNode(self, node, udp))
+        self._add_node(SharedNode(self, node, udp))
 
-    def _add(self, member: SharedNode) -> None:
+    def _add_node(self, member: SharedNode) -> None:
         self.members[member.node] = member
-        self._listen(member)
+        self._start_reading(member)
         self.report({"is": "ready", "node": member.node})
 
-    def _signal(self, member: SharedNode, number: int) -> None:
+    def _signal_node(self, member: SharedNode, number: int) -> None:
         if number == signal.SIGSTOP and not member.paused:
-            self._ignore(member)
+            self._stop_reading(member)
             member.paused = True
         elif number == signal.SIGCONT and member.paused:
-            self._listen(member)
+            self._start_reading(member)
             member.resume()
         elif number == signal.SIGKILL:
-            self._ignore(member)
+            self._stop_reading(member)
             del self.members[member.node]
             member.die()
             self.report({"is": "died", "node": member.node, "status": -number})
 
-    def _listen(self, member: SharedNode) -> None:
+    def _start_reading(self, member: SharedNode) -> None:
         self.readers[member.udp_fd] = member
         self.epoll.register(member.udp_fd, EPOLLIN)
 
-    def _ignore(self, member: SharedNode) -> None:
+    def _stop_reading(self, member: SharedNode) -> None:
         if self.readers.pop(member.udp_fd, None) is not None:
             self.epoll.unregister(member.udp_fd)
 
-    def _leave(self, member: SharedNode) -> None:
-        self._ignore(member)
+    def _remove_node(self, member: SharedNode) -> None:
+        self._stop_reading(member)
         del self.members[member.node]
         member.leave()
         member.udp.close()
@@ -447,8 +460,9 @@ class SharedProcess:
 
 
 def set_autogroup_nice(niceness: int) -> None:
-    """Gives the session of this process the niceness of the process. If the kernel divides the
-    processors among sessions, a process is only nice to others of its own session."""
+    """Sets the niceness of this process's autogroup, see sched(7). With autogroups, the kernel
+    divides the processors among sessions first, so a process's own niceness counts only within its
+    session."""
     for _ in range(PATIENCE if niceness else 0):
         try:
             Path("/proc/self/autogroup").write_text(str(niceness))
@@ -460,12 +474,14 @@ def set_autogroup_nice(niceness: int) -> None:
 
 
 def ask_for_short_turns() -> None:
-    """Asks the kernel for turns of `SLICE_NS`. This needs no privilege, and gives no more processor
-    time. Kernels before 6.12 ignore it, and if it is refused, agents are only later."""
-    number = SCHED_SETATTR.get(os.uname().machine)
-    if number and sys.maxsize > 2**32 and os.sched_getscheduler(0) == os.SCHED_OTHER:
-        asked = SCHED_ATTR.pack(SCHED_ATTR.size, os.SCHED_OTHER, 0, os.nice(0), 0, SLICE_NS, 0, 0)
-        libc.syscall(number, 0, asked, 0)
+    """Asks the scheduler for time slices of `SLICE_NS`. This needs no privilege, and gives no more
+    processor time. Kernels before 6.12 ignore it; a refusal only makes agents a little later."""
+    syscall_number = SCHED_SETATTR.get(os.uname().machine)
+    if syscall_number and sys.maxsize > 2**32 and os.sched_getscheduler(0) == os.SCHED_OTHER:
+        attributes = SCHED_ATTR.pack(
+            SCHED_ATTR.size, os.SCHED_OTHER, 0, os.nice(0), 0, SLICE_NS, 0, 0
+        )
+        libc.syscall(syscall_number, 0, attributes, 0)
 
 
 def enter(namespace: int) -> None:
@@ -488,8 +504,8 @@ def main(arguments: list[str], kind: type[SharedProcess] = SharedProcess) -> int
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is for the runner, which ends us
     set_autogroup_nice(os.nice(0))
     ask_for_short_turns()
-    _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    _, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (hard_limit, hard_limit))
     for name in options.protocols:
         registry.load(name)
     stage = Stage(options.protocols)

@@ -25,8 +25,8 @@ CHUNK_BYTES = RECORD.size * mmap.PAGESIZE * 20
 mapped. It holds 80,000 records, which a process writes in a few seconds."""
 
 POPULATE = getattr(mmap, "MAP_POPULATE", 0)
-"""Has Linux map all pages at once. If it mapped each page at the first write, that would take twice
-as long as packing the records."""
+"""The flag that makes Linux map all pages at once. A page fault at each first write would take
+twice as long as packing the records."""
 
 
 class SharedTrace:
@@ -36,13 +36,13 @@ class SharedTrace:
         self._fd = os.open(path, os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o644)
         self._size = 0
         self.at = 0
-        """Where the next record goes in the map."""
-        self.map = self._mapped()
+        """The offset of the next record in the memory map."""
+        self.map = self._map_next_chunk()
 
     def turn(self) -> None:
         """Maps the next part of the file when the present one is full."""
         self.map.close()
-        self.map = self._mapped()
+        self.map = self._map_next_chunk()
         self.at = 0
 
     def close(self) -> None:
@@ -51,7 +51,7 @@ class SharedTrace:
         os.ftruncate(self._fd, self._size - CHUNK_BYTES + self.at)
         os.close(self._fd)
 
-    def _mapped(self) -> mmap.mmap:
+    def _map_next_chunk(self) -> mmap.mmap:
         # Space is reserved first. If the disk were full, writing to the map would end the process
         # by SIGBUS.
         os.posix_fallocate(self._fd, self._size, CHUNK_BYTES)
@@ -63,7 +63,7 @@ class NodeTrace(trace.Trace):
     """The trace of one node in the shared trace of its process."""
 
     def __init__(self, journal: SharedTrace, node: int) -> None:
-        self._journal = journal
+        self._shared_trace = journal
         self._node = node
 
     def put(
@@ -82,7 +82,7 @@ class NodeTrace(trace.Trace):
         type: int,
         reason: int,
     ) -> None:
-        journal = self._journal
+        journal = self._shared_trace
         at = journal.at
         if at == CHUNK_BYTES:
             journal.turn()
@@ -97,8 +97,8 @@ class NodeTrace(trace.Trace):
 
     def note(self, run: int, time_ns: int, name: str, value: float) -> None:
         self.put(time_ns, value, run, 0, 0, 0, 0, 0, 0, 0, Event.note, 0, 0)
-        start = self._journal.at - RECORD.size + trace.NAME_OFFSET
-        trace.NAME.pack_into(self._journal.map, start, name.encode()[: trace.NAME.size])
+        start = self._shared_trace.at - RECORD.size + trace.NAME_OFFSET
+        trace.NAME.pack_into(self._shared_trace.map, start, name.encode()[: trace.NAME.size])
 
     def close(self) -> None:
         """Does nothing, because the shared trace belongs to all nodes."""

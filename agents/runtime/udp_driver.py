@@ -51,18 +51,21 @@ SO_RXQ_OVFL = 40
 STAMP = Struct("qq")
 DROPS = Struct("I")
 ANCILLARY_BYTES = socket.CMSG_SPACE(STAMP.size) + socket.CMSG_SPACE(DROPS.size)
-FIRINGS = 4096  # the most wake-ups in a row, so that a timer in the past blocks nothing
-GOODBYE_S = (
-    5.0  # how long the last report may wait for room in the runner's queue; no other report waits
-)
+FIRINGS = 4096
+"""The maximum number of timers that fire in a row, so that a timer that is always set in the past
+cannot block the loop."""
+GOODBYE_S = 5.0
+"""The timeout for sending the last report if the runner's queue is full. No other report waits."""
 COMMAND_BYTES = 1 << 18
-IN_A_ROW = 4 * _pieces.BURST  # the most datagrams read at once; reading must outpace sending
-BEHIND_NS = 5_000_000  # after a datagram that has waited so long, more are probably waiting
+IN_A_ROW = 4 * _pieces.BURST
+"""The maximum number of datagrams that are read in a row. Reading must outpace sending."""
+BEHIND_NS = 5_000_000
+"""If a datagram has waited this long in the socket, more are probably waiting."""
 NO_LIMIT = 255  # the highest TTL, for a multicast without a limit
 
 LARGE_BUFFER_BYTES = 32 << 20
 """The socket buffer to ask for in a run with large messages. Linux grants twice as much, or twice
-net.core.rmem_max if that is less. A piece takes 2,304 bytes of it."""
+net.core.rmem_max if that is less. A fragment takes 2,304 bytes of it."""
 
 
 def open_udp(address: str, port: int, member_of: Sequence[int] = ()) -> socket.socket:
@@ -77,7 +80,7 @@ def open_udp(address: str, port: int, member_of: Sequence[int] = ()) -> socket.s
         # A socket with a unicast address receives no packets for groups, so this one has none.
         udp.bind(("" if member_of else address, port))
         if member_of:
-            _join(udp, address, member_of)
+            _join_groups(udp, address, member_of)
     except OSError as error:
         udp.close()
         hint = "give an address of this machine (or namespace) and a free port"
@@ -85,15 +88,17 @@ def open_udp(address: str, port: int, member_of: Sequence[int] = ()) -> socket.s
     return udp
 
 
-def _join(udp: socket.socket, address: str, member_of: Sequence[int]) -> None:
-    """Makes the interface of that address receive packets for groups, but not those of this
-    socket."""
-    own = socket.inet_aton(address)
+def _join_groups(udp: socket.socket, address: str, member_of: Sequence[int]) -> None:
+    """Joins IP multicast groups on the interface with this address, without looping the socket's
+    own packets back to it."""
+    interface_address = socket.inet_aton(address)
     udp.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_LOOP, 0)
-    udp.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_IF, own)
+    udp.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_IF, interface_address)
     for group in member_of:
-        there = socket.inet_aton(groups.address(group))
-        udp.setsockopt(socket.IPPROTO_IP, socket.IP_ADD_MEMBERSHIP, there + own)
+        group_address = socket.inet_aton(groups.address(group))
+        udp.setsockopt(
+            socket.IPPROTO_IP, socket.IP_ADD_MEMBERSHIP, group_address + interface_address
+        )
 
 
 class UdpDriver:
@@ -120,7 +125,9 @@ class UdpDriver:
         self.sources = [fd for fd in (self.control_fd, self.udp_fd) if fd >= 0]
         self.runs: dict[int, ProtocolRun] = {}
         self.dialects: dict[int, MessageTypes] = {}
+        """The message classes of each run's protocol, for decoding datagrams."""
         self.wakes: list[tuple[int, int, ProtocolRun, str | int]] = []
+        """The heap of timers, each as due time, serial number, run and name."""
         self.outbox: deque[bytes] = deque()
         self.exiting = False
         self.read_count = 0
@@ -133,15 +140,15 @@ class UdpDriver:
         """Seconds by which the clock of the protocols is ahead."""
         self.drops = False
         self.unsent = _pieces.SendQueue()
-        self._incomplete = _pieces.Reassembly()
-        self._usual_buffer = 0
+        self._reassembly = _pieces.Reassembly()
+        self._default_buffer_bytes = 0
         """The size of the socket's buffer before it grew for large messages; otherwise 0."""
 
     def _now_ns(self) -> int:
-        """Returns the time of a command. A driver with another clock replaces this."""
+        """Returns the current time. A driver with virtual time overrides this."""
         return monotonic_ns()
 
-    # Outlet, for the runs
+    # The methods of `DriverIO`, which runs call
 
     def send(self, node: int, datagram: bytes) -> int:
         """Sends a datagram; returns 0 or the errno (full queue, no route, refused by a filter)."""
@@ -152,7 +159,7 @@ class UdpDriver:
         return 0
 
     def cast(self, group: int, datagram: bytes, ttl: int | None) -> int:
-        """Sends a datagram to a group; returns 0 or the errno."""
+        """Sends a datagram to an IP multicast group; returns 0 or the errno."""
         ttl = ttl or NO_LIMIT
         try:
             if ttl != self.ttl:
@@ -171,15 +178,15 @@ class UdpDriver:
         self.kept.store(run, key, value)
 
     def stored(self, run: int) -> Mapping[str, bytes]:
-        """The values that an earlier process of this node stored."""
+        """Returns the values that this node stored before it was restarted."""
         values = self.kept.of(run)
         if self.kept.torn_bytes:
             self.trace.note(run, self._now_ns(), "torn value", self.kept.torn_bytes)
         return values
 
     def settled(self, run: int) -> set[MessageId]:
-        """The multicasts that an earlier process of this node delivered or declared lost, from its
-        trace."""
+        """Returns the multicasts that this node delivered or declared lost before it was restarted.
+        They are read from its trace."""
         return {
             MessageId(record.origin, record.sequence)
             for record in read(self.trace.path)
@@ -210,61 +217,61 @@ class UdpDriver:
     def step(self) -> None:
         """Waits for the next event, and handles it."""
         self.fire(monotonic_ns())
-        patience = self._patience()
+        timeout_s = self._time_to_next_timer_s()
         if self.unsent.messages:
-            patience = 0.0 if self.unsent.send_burst(self.trace) else _pieces.RETRY_NS / 1e9
-        blocked = self.sources[:1] if self.outbox else []
-        readable, writable, _ = select(self.sources, blocked, [], patience)
+            timeout_s = 0.0 if self.unsent.send_burst(self.trace) else _pieces.RETRY_NS / 1e9
+        awaiting_write = self.sources[:1] if self.outbox else []
+        readable, writable, _ = select(self.sources, awaiting_write, [], timeout_s)
         if writable:
             self._flush()
         if self.control_fd in readable:  # first: a start must come before its messages
-            self._obey()
+            self._handle_commands()
         if self.udp_fd in readable:
             self.receive()
 
     def start(self, spec: RunSpec) -> None:
-        """Starts a run. Raises `OptionError` for a wrong order."""
+        """Starts a run. Raises `OptionError` if its number is taken or its options are wrong."""
         if spec.run in self.runs:
             raise OptionError(f"run {spec.run} exists; choose another number")
         run = ProtocolRun(spec, registry.load(spec.protocol), self.view, self, self.enqueue)
-        self._fit_buffer(spec.payload_bytes > MAX_SMALL)
+        self._resize_receive_buffer(spec.payload_bytes > MAX_SMALL)
         run.set_clock(self.ahead_s)
         run.drops = self.drops
         self.runs[spec.run] = run
         self.dialects[spec.run] = run.dialect
         run.open(self._now_ns())
 
-    def _fit_buffer(self, large: bool) -> None:
-        """Only runs with large messages get a large buffer, because its size decides how many
-        datagrams a paused node loses."""
+    def _resize_receive_buffer(self, large: bool) -> None:
+        """Enlarges the socket's receive buffer for a run with `large` messages, and restores it
+        otherwise. The size matters, because it decides how many datagrams a paused node loses."""
         option = socket.SOL_SOCKET, socket.SO_RCVBUF
-        if large and not self._usual_buffer:
-            self._usual_buffer = self.udp.getsockopt(*option)
+        if large and not self._default_buffer_bytes:
+            self._default_buffer_bytes = self.udp.getsockopt(*option)
             self.udp.setsockopt(*option, LARGE_BUFFER_BYTES)
-        elif self._usual_buffer and not large:
-            self.udp.setsockopt(*option, self._usual_buffer // 2)  # Linux doubles it
-            self._usual_buffer = 0
+        elif self._default_buffer_bytes and not large:
+            self.udp.setsockopt(*option, self._default_buffer_bytes // 2)  # Linux doubles it
+            self._default_buffer_bytes = 0
 
     def stop(self, id: int) -> None:
-        """Ends a run. Its later messages count as messages of another run."""
+        """Ends a run. Its datagrams that arrive later are dropped with the reason `other_run`."""
         run = self.runs.pop(id, None)
         if run is not None:
             del self.dialects[id]
-            self._incomplete.forget(id)
+            self._reassembly.forget(id)
             if not run.over:
                 run.stop(self._now_ns())
         self.report({"is": "stopped", "node": self.node, "run": id})
 
-    def _patience(self) -> float | None:
-        """Seconds until the next wake-up. select(2) counts in microseconds, epoll only in
-        milliseconds."""
+    def _time_to_next_timer_s(self) -> float | None:
+        """Returns the seconds until the next timer, or None if there is none. This is the timeout
+        for select(2), which counts in microseconds where epoll has only milliseconds."""
         if not self.wakes:
             return None
         return max(0.0, (self.wakes[0][0] - monotonic_ns()) / 1e9)
 
     def fire(self, now_ns: int) -> None:
-        """Fires all timers that were due at `now_ns`. Each gets the time at which it really
-        fires."""
+        """Fires all timers that were due at `now_ns`. Each handler gets the actual time of its
+        call."""
         for _ in range(FIRINGS):
             if not self.wakes or self.wakes[0][0] > now_ns:
                 return
@@ -272,14 +279,17 @@ class UdpDriver:
             run.fire(serial, name, due_ns, monotonic_ns())
 
     def receive(self) -> None:
-        """Reads one datagram, and more if more are likely: reading from an empty socket raises an
-        exception, which is slow. If a busy process always read one datagram from each socket, the
-        nodes with the most datagrams would be several times as late as the others."""
-        left = IN_A_ROW
-        while self._read() and left and self._reads():
-            left -= 1
+        """Reads one datagram, and goes on while more are probably waiting.
 
-    def _reads(self) -> bool:
+        It does not read until the socket is empty, because that raises an exception, which is slow.
+        Nor does it always stop after one, because the nodes with the most datagrams would then fall
+        behind.
+        """
+        reads_left = IN_A_ROW
+        while self._read() and reads_left and self._is_reading():
+            reads_left -= 1
+
+    def _is_reading(self) -> bool:
         """Whether the node still reads its socket."""
         return True
 
@@ -295,18 +305,18 @@ class UdpDriver:
             return False
         now_ns = monotonic_ns()
         self.read_count += 1
-        lag_ns = self._lag(ancillary)
+        lag_ns = self._parse_ancillary(ancillary)
         size = len(datagram)
-        large = size >= HEADER_BYTES and datagram[1] in _pieces.VERSIONS
-        if large:
+        is_fragment = size >= HEADER_BYTES and datagram[1] in _pieces.VERSIONS
+        if is_fragment:
             _pieces.record_read(self.trace, now_ns)
-            joined = self._incomplete.add(datagram)
-            if joined is None:
+            reassembled = self._reassembly.add(datagram)
+            if reassembled is None:
                 return True
-            if isinstance(joined, Reason):
-                self._drop(joined, datagram, now_ns, 0, size)
+            if isinstance(reassembled, Reason):
+                self._record_drop(reassembled, datagram, now_ns, 0, size)
                 return False
-            datagram, size, waited_ns = joined
+            datagram, size, waited_ns = reassembled
             lag_ns += waited_ns
         # A round that is due begins before the message is handled, even if it is late. So all nodes
         # of a `sync` round act on their state at its start.
@@ -316,18 +326,18 @@ class UdpDriver:
             lag_ns += fired_ns - now_ns
             now_ns = fired_ns
         packet = decode(datagram, self.dialects)
-        recorded_bytes = size if large else -1
+        recorded_bytes = size if is_fragment else -1
         if not isinstance(packet, Packet):
-            self._drop(packet, datagram, now_ns, 0, recorded_bytes)
+            self._record_drop(packet, datagram, now_ns, 0, recorded_bytes)
         elif packet.sender >= self.nodes or self.sockets[packet.sender][0] != source[0]:
-            self._drop(Reason.unknown_sender, datagram, now_ns, packet.run, recorded_bytes)
+            self._record_drop(Reason.unknown_sender, datagram, now_ns, packet.run, recorded_bytes)
         elif (run := self.runs[packet.run]).over:
-            self._drop(Reason.other_run, datagram, now_ns, packet.run, recorded_bytes)
+            self._record_drop(Reason.other_run, datagram, now_ns, packet.run, recorded_bytes)
         else:
-            run.take(packet, size, lag_ns, now_ns, large)
-        return large or lag_ns > BEHIND_NS
+            run.take(packet, size, lag_ns, now_ns, is_fragment)
+        return is_fragment or lag_ns > BEHIND_NS
 
-    def _drop(
+    def _record_drop(
         self, reason: Reason, datagram: bytes, now_ns: int, run: int, recorded_bytes: int
     ) -> None:
         kind = datagram[0] if datagram else 0
@@ -336,8 +346,9 @@ class UdpDriver:
             Event.drop, run, now_ns, type=kind, bytes=size, parent=recorded_bytes, reason=reason
         )
 
-    def _lag(self, ancillary: list[tuple[int, int, bytes]]) -> int:
-        """Nanoseconds since the kernel received the datagram. Also notes overflows."""
+    def _parse_ancillary(self, ancillary: list[tuple[int, int, bytes]]) -> int:
+        """Returns the nanoseconds since the kernel received a datagram, and updates the count of
+        socket overflows."""
         lag_ns = 0
         for _, kind, data in ancillary:
             if kind == SO_TIMESTAMPNS:
@@ -347,7 +358,7 @@ class UdpDriver:
                 (self.overflows,) = DROPS.unpack(data)
         return lag_ns
 
-    def _obey(self) -> None:
+    def _handle_commands(self) -> None:
         """Carries out the runner's commands. If one fails, it reports an error."""
         assert self.control is not None
         while not self.exiting:
@@ -363,31 +374,33 @@ class UdpDriver:
 
     def command(self, command: dict[str, Any]) -> None:
         """Carries out one command. Raises `OptionError` for a wrong command."""
-        do = command.pop("do")
-        if do == "start":
-            for one in command.pop("runs", [{}]):
-                self.start(RunSpec.of({**command, **one}))
-        elif do == "stop":
+        action = command.pop("do")
+        if action == "start":
+            for run_fields in command.pop("runs", [{}]):
+                self.start(RunSpec.of({**command, **run_fields}))
+        elif action == "stop":
             for id in command.get("runs", [command.get("run")]):
                 self.stop(id)
-        elif do == "clock":
+        elif action == "clock":
             self.ahead_s = command["ahead_s"]
             for run in self.runs.values():
                 run.set_clock(self.ahead_s)
-        elif do == "flip":
+        elif action == "flip":
             for run in self.runs.values():
                 run.flip(command["bit"], self._now_ns())
-        elif do == "drop":
+        elif action == "drop":
             self.drops = command["on"]
             for run in self.runs.values():
                 run.drops = self.drops
-        elif do == "leave":
+        elif action == "leave":
             for run in self.runs.values():
                 run.leave(self._now_ns())
-        elif do == "exit":
+        elif action == "exit":
             self.exiting = True
         else:
-            raise OptionError(f"command {do!r}; choose start, stop, clock, flip, drop, leave, exit")
+            raise OptionError(
+                f"command {action!r}; choose start, stop, clock, flip, drop, leave, exit"
+            )
 
     def _flush(self) -> None:
         while self.outbox and self.control is not None:
@@ -410,7 +423,7 @@ class UdpDriver:
                 _, ancillary, _, _ = self.udp.recvmsg(1, ANCILLARY_BYTES)
             except BlockingIOError:
                 break
-            self._lag(ancillary)
+            self._parse_ancillary(ancillary)
             self.unread_count += 1
         self.trace.write(
             Event.exit,

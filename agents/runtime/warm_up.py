@@ -36,7 +36,7 @@ START = {
 
 
 class LoopbackSocket:
-    """Stands for a UDP socket. Every datagram comes back to its sender."""
+    """A fake UDP socket that returns every datagram to its sender."""
 
     def __init__(self) -> None:
         self.queue: deque[bytes] = deque()
@@ -59,7 +59,8 @@ class LoopbackSocket:
 
 
 class Stage:
-    """The protocols and the hosts of a rehearsal, made once before the agents are forked."""
+    """A dummy node that runs each protocol once, to warm up the interpreter. It is made before the
+    agents are forked."""
 
     def __init__(self, protocols: Sequence[str]) -> None:
         self.protocols = protocols
@@ -68,19 +69,19 @@ class Stage:
         self.runner = UdpDriver(0, hosts, cast(socket.socket, self.network))
         self.runner.trace = Trace("/dev/null")
         self.casts = any(registry.load(name).protocol.GROUPS for name in protocols)
-        """Whether any of the protocols sends to groups."""
+        """Whether any of the protocols uses IP multicast."""
 
     def play(self, rounds: int = ROUNDS) -> None:
-        """Plays one node's part in a run of each protocol. Nothing is sent and nothing is kept."""
-        runner = self.runner
+        """Runs each protocol for some rounds at the dummy node. Nothing is sent or recorded."""
+        driver = self.runner
         for number, name in enumerate(self.protocols):
             at_ns = monotonic_ns() - rounds * ROUND_NS
             start = {**START, "run": number, "protocol": name, "at_ns": at_ns}
-            runner.command(json.loads(json.dumps(start)))
+            driver.command(json.loads(json.dumps(start)))
             for _ in range(rounds):
-                runner.fire(monotonic_ns())
-                runner.receive()
-            runner.command({"do": "stop", "run": number})
+                driver.fire(monotonic_ns())
+                driver.receive()
+            driver.command({"do": "stop", "run": number})
         self.network.queue.clear()
-        runner.outbox.clear()
-        runner.wakes.clear()
+        driver.outbox.clear()
+        driver.wakes.clear()

@@ -1,8 +1,8 @@
-"""Interrupts a call of a protocol that hangs, so that other nodes and runs of the process go on.
+"""Interrupts a protocol call that hangs, so that the other nodes and runs of the process go on.
 
-A timer looks twice a second at what the process is doing. If it sees the same call `LOOKS` times,
-it raises `Hung` there, and the driver treats that like any other exception of the protocol. The
-driver's own work is never interrupted, because a send that stopped halfway could not be accounted
+A timer signal samples the call stack twice a second. If it finds the same call `LOOKS` times, it
+raises `Hung` there, and the driver treats that like any other exception of the protocol. The
+driver's own code is never interrupted, because a send that stopped halfway could not be accounted
 for. A single long step of Python's interpreter, such as one huge multiplication, cannot be
 interrupted.
 """
@@ -13,13 +13,15 @@ import signal
 from types import FrameType
 
 LOOK_S = 0.5
+"""The interval between two samples of the call stack."""
 LOOKS = 4
-"""The timer follows the clock, so it also ends a call that sleeps. A process that has no processor
-misses looks, so a pause of the machine counts as one."""
+"""The number of further samples in the same call after which it counts as hung. The timer uses real
+time, so it also ends a call that sleeps. A pause of the machine, however long, counts as one
+sample."""
 
-_AGAIN_S = 0.001
-"""The time to the next look if an overdue call is in the driver's own work. A protocol that sends
-without end is there most of the time."""
+_RETRY_S = 0.001
+"""The delay until the next sample if a hung call is inside the driver's code, which must not be
+interrupted. A protocol that sends without end is there most of the time."""
 
 
 class Hung(BaseException):
@@ -28,32 +30,32 @@ class Hung(BaseException):
 
 
 class Watchdog:
-    """Watches the calls that one function makes. In the functions `driver` and `others`, the driver
-    does its own work."""
+    """Raises `Hung` in a call of `function` that takes too long. `driver` and `others` are the
+    functions called from there that must not be interrupted."""
 
     def __init__(self, function: object, driver: object, *others: object) -> None:
-        self._call = getattr(function, "__code__", None)
-        self._driver = [getattr(each, "__code__", None) for each in (driver, *others)]
-        self._seen: FrameType | None = None
-        self._looks = 0
+        self._watched_code = getattr(function, "__code__", None)
+        self._driver_code = [getattr(each, "__code__", None) for each in (driver, *others)]
+        self._last_call_frame: FrameType | None = None
+        self._samples_in_call = 0
 
     def start(self) -> None:
         """Starts the timer. A forked process must start its own."""
-        signal.signal(signal.SIGALRM, self._look)
+        signal.signal(signal.SIGALRM, self._sample_stack)
         signal.setitimer(signal.ITIMER_REAL, LOOK_S, LOOK_S)
 
-    def _look(self, _: int, frame: FrameType | None) -> None:
+    def _sample_stack(self, _: int, frame: FrameType | None) -> None:
         inner = None
-        while frame is not None and frame.f_code is not self._call:
+        while frame is not None and frame.f_code is not self._watched_code:
             inner, frame = frame, frame.f_back
-        if frame is None or frame is not self._seen:
-            self._seen, self._looks = frame, 0
+        if frame is None or frame is not self._last_call_frame:
+            self._last_call_frame, self._samples_in_call = frame, 0
             return
-        self._looks += 1
-        if self._looks < LOOKS:
+        self._samples_in_call += 1
+        if self._samples_in_call < LOOKS:
             return
-        if inner is not None and inner.f_code in self._driver:
-            signal.setitimer(signal.ITIMER_REAL, _AGAIN_S, LOOK_S)
+        if inner is not None and inner.f_code in self._driver_code:
+            signal.setitimer(signal.ITIMER_REAL, _RETRY_S, LOOK_S)
         else:
-            self._seen = None
+            self._last_call_frame = None
             raise Hung(f"one call took over {LOOK_S * LOOKS:.0f} s; return sooner")

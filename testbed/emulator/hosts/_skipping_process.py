@@ -123,7 +123,7 @@ class SkippingNode(SharedNode):
         crew = self.crew
         sender = crew.nodes_by_address.get(address)
         if sender is None or len(datagram) < HEADER_BYTES:
-            self._drop(Reason.unknown_sender, datagram, crew.now_ns, 0, -1)
+            self._record_drop(Reason.unknown_sender, datagram, crew.now_ns, 0, -1)
             return False
         (ticket,) = _ticket_field.FIELD.unpack_from(datagram, _ticket_field.OFFSET)
         if ticket != crew.ticket:
@@ -140,9 +140,9 @@ class SkippingNode(SharedNode):
         """Hands a datagram that is due to its run."""
         packet = decode(datagram, self.dialects)
         if not isinstance(packet, Packet):
-            self._drop(packet, datagram, now_ns, 0, -1)
+            self._record_drop(packet, datagram, now_ns, 0, -1)
         elif (run := self.runs[packet.run]).over or self.has_left:
-            self._drop(Reason.other_run, datagram, now_ns, packet.run, -1)
+            self._record_drop(Reason.other_run, datagram, now_ns, packet.run, -1)
         else:
             if run.listening:
                 self.crew.last_message_ns = now_ns
@@ -183,22 +183,22 @@ class SkippingProcess(SharedProcess):
     # The nodes
 
     def join(self, node: int, udp: socket.socket) -> None:
-        self._add(SkippingNode(self, node, udp))
+        self._add_node(SkippingNode(self, node, udp))
 
-    def _signal(self, member: SharedNode, number: int) -> None:
+    def _signal_node(self, member: SharedNode, number: int) -> None:
         """A killed node keeps a socket, because it may be back before a datagram is due."""
         assert number == signal.SIGKILL and isinstance(member, SkippingNode)
         udp = member.udp.dup()
-        super()._signal(member, number)
+        super()._signal_node(member, number)
         member.udp, member.udp_fd = udp, udp.fileno()
-        self._listen(member)
+        self._start_reading(member)
         self._dead[member.node] = member
         self.busy.discard(member.node)
 
     def _spawn(self, nodes: Sequence[int], namespaces: Sequence[int], nice: int) -> None:
         for node in nodes:
             if dead := self._dead.pop(node, None):
-                self._ignore(dead)
+                self._stop_reading(dead)
                 dead.udp.close()
         super()._spawn(nodes, namespaces, nice)
 
@@ -232,7 +232,7 @@ class SkippingProcess(SharedProcess):
         timeout_s = 0 if self._skip else 0.001 if self.said else None
         for fd, _ in self.epoll.poll(timeout_s, READS):
             if fd == self.channel_fd:
-                self._obey()
+                self._handle_command()
             elif fd in self.readers:
                 self.readers[fd].receive()
         if skip := self._skip:
@@ -246,7 +246,7 @@ class SkippingProcess(SharedProcess):
             self.said.append(answer)
         self._flush()
 
-    def _do(self, command: dict[str, Any], descriptors: Sequence[int]) -> None:
+    def _execute(self, command: dict[str, Any], descriptors: Sequence[int]) -> None:
         do = command["do"]
         if do == "skip":
             self._begin_skip(Skip(**command["skip"]))
@@ -255,7 +255,7 @@ class SkippingProcess(SharedProcess):
         else:
             if do == "stop":
                 self._discard_flights(command["runs"])
-            super()._do(command, descriptors)
+            super()._execute(command, descriptors)
             self._open_runs(len(self.openings))
 
     def _discard_flights(self, runs: Sequence[int]) -> None:

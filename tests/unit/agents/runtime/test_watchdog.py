@@ -18,13 +18,13 @@ def test_an_overdue_call_is_interrupted_after_its_send(tmp_path, monkeypatch):
         def send(self, node, datagram):
             errno = super().send(node, datagram)
             for _ in range(LOOKS + 1):
-                watchdog._look(signal.SIGALRM, sys._getframe())
+                watchdog._sample_stack(signal.SIGALRM, sys._getframe())
             return errno
 
     def actions():
         for _ in range(3):
             yield Send(1, Word(0, 0))
-            watchdog._look(signal.SIGALRM, sys._getframe())
+            watchdog._sample_stack(signal.SIGALRM, sys._getframe())
 
     world = SlowSocket(tmp_path / "trace")
     world.protocol.answers["round"] = actions
