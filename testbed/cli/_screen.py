@@ -1,4 +1,5 @@
-"""What `run` and `simulate` show, in this order: progress, the answer, verdicts and plots."""
+"""Prints the output of `run` and `simulate`: progress, then the summary, then verdicts and
+plots."""
 
 from __future__ import annotations
 
@@ -17,7 +18,8 @@ if TYPE_CHECKING:
 
 @dataclass
 class Screen:
-    """Claims and plots may take longer than the runs, so the answer does not wait for them."""
+    """Prints a result in two steps, so that the summary does not wait for the slower claims and
+    plots."""
 
     as_json: bool
     plots: bool
@@ -27,7 +29,8 @@ class Screen:
     def present(
         self, work: Callable[[Progress], Outcome], display: AbstractContextManager[Progress]
     ) -> int:
-        """Does the work, which calls `answer`, and prints the rest. Returns the exit status."""
+        """Runs `work` under a progress display, prints the verdicts and the paths of the results,
+        and returns the exit status. `work` prints the summary earlier, by calling `answer`."""
         with self._display:
             outcome = work(self._display.enter_context(display))
         if self.as_json:
@@ -36,7 +39,8 @@ class Screen:
         return exits._status(outcome, self.junit)
 
     def answer(self, outcome: Outcome) -> None:
-        """Prints the figures as soon as the runs have ended, and starts a new progress bar."""
+        """Prints the headline and the summary table as soon as the runs have ended, and starts a
+        new progress bar."""
         if not self.as_json:
             self._display.close()
             with suppress(OSError):  # the rest fails too, but only after the files are complete

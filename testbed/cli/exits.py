@@ -29,10 +29,10 @@ _BEFORE_BLOCK = ":\n\n    "
 
 
 def in_lab(work: Callable[[], int], runs: Path | None = None, *, kept: str = "") -> int:
-    """Does the work in a lab. Errors are printed there. If the lab is killed, this says so, and
-    what is `kept`: if not given, that is looked up in `runs`, the folder of the experiment.
+    """Calls `work` in a new lab (private namespaces), and returns its exit status.
 
-    Raises LabRefused if no lab can be made.
+    If the lab is killed, a message says so, and which results survive: the text `kept`, or else a
+    description of the experiment's folder `runs`. Raises `LabRefused` if no lab can be made.
     """
     from testbed.emulator import lab
     from testbed.runner import _plugin_exit
@@ -49,15 +49,16 @@ def in_lab(work: Callable[[], int], runs: Path | None = None, *, kept: str = "")
 
 
 def _describe_remains(runs: Path, since_s: float) -> str:
-    """Says what a killed command has left in the folder of its experiment."""
+    """Returns a hint on how to resume or open the results of a killed command, or "" if it left
+    none."""
     from testbed.records import unfinished
 
     for path in unfinished.newest_first(runs):
         with unfinished.may_end(path):
             if any(file.stat().st_mtime >= since_s for file in path.iterdir()):  # else another's
                 return unfinished.resume_hint(path)
-    whole = [path.parent for path in runs.glob("[0-9]*/manifest.json")]
-    latest = max(whole, key=lambda path: path.stat().st_mtime, default=None)
+    complete_runs = [path.parent for path in runs.glob("[0-9]*/manifest.json")]
+    latest = max(complete_runs, key=lambda path: path.stat().st_mtime, default=None)
     if latest is None or latest.stat().st_mtime < since_s:
         return ""
     return f"the run itself is complete: testbed plot {latest}"
@@ -73,9 +74,10 @@ def present(
 ) -> int:
     """Prints the result, and writes the verdicts into the file `junit`. Returns the exit status.
 
-    An experiment's bounds decide it, see `exit_code`, and cells without a result, see `status_of`.
-    A validation gives `registered`, and then the standings of its claims decide it. If the user has
-    `named` them, each one must have been judged.
+    For an experiment, `registered` is None, and the status follows from its bounds (`exit_code`)
+    and from cells without a result (`status_of`). For a validation it follows from the verdicts on
+    the claims; with `registered`, they are compared with the expected verdicts. `named` says that
+    the user listed the claims, so each one must have been judged.
     """
     if as_json:
         print_json(outcome.document())
@@ -127,7 +129,7 @@ def _validation_status(
 
 
 def exit_code(verdicts: Sequence[Any], *, registered: bool) -> int:
-    """0 all supported, 3 some refuted, 4 some inconclusive; 3 beats 4.
+    """Returns 3 if a verdict is "refuted", or else 4 if one is "inconclusive", or else 0.
 
     With `registered`, a verdict counts as 0 if its claim expects it; any other definite verdict
     counts as 3. "Verified (model)" counts as supported. Claims that were not run do not count, but
@@ -145,7 +147,7 @@ def exit_code(verdicts: Sequence[Any], *, registered: bool) -> int:
 
 
 def status_of(rows: Iterable[Mapping[str, Any]]) -> int:
-    """1 if all runs of a cell are voided, because then it has no result; otherwise 0."""
+    """Returns 1 if some cell has no result, because all its runs are void; otherwise 0."""
     return int(any(row["runs"] == row["voided"] for row in rows))
 
 
@@ -154,9 +156,10 @@ def print_json(document: dict[str, Any]) -> None:
 
 
 def catch_user_errors(work: Callable[[], Any]) -> int:
-    """Does the work. Turns an error that the user can correct into one line and an exit code.
+    """Calls `work`, and returns its exit status. An error that the user can correct is printed as
+    one line.
 
-    A `SystemExit` passes. Commands and the Python functions make an error of a plug-in's exit.
+    `SystemExit` is not caught: the callers turn a plug-in's exit into an error themselves.
     """
     from agents.options import OptionError
     from topologies.graph import GraphError
@@ -188,8 +191,8 @@ def catch_user_errors(work: Callable[[], Any]) -> int:
 
 
 def _add_notes(text: str, error: BaseException) -> str:
-    """Adds the notes of an error, which say what is kept. If an option was pasted with the dash of
-    a text, says that, too."""
+    """Appends an exception's notes, such as how to resume, to its message. Also adds a hint if an
+    option was typed with a typographic dash."""
     notes = [*getattr(error, "__notes__", ())]
     if dashed := re.search(r"(?<!\w)[\u2010-\u2015\u2212]+(\w[\w-]*)", text):
         notes.append(f"{dashed[0]} begins with a typographic dash; type --{dashed[1]}")
@@ -211,7 +214,7 @@ def _suggest_setting(error: click.ClickException) -> str:
 def say_warning(
     show: Callable[..., None], message: Warning | str, category: type[Warning], *place: Any
 ) -> None:
-    """Prints a notice like an error. `show` prints all other warnings."""
+    """Prints a `Notice` as one line on standard error, and passes all other warnings to `show`."""
     if issubclass(category, Notice):
         say(str(message), 0)
     else:
@@ -219,7 +222,8 @@ def say_warning(
 
 
 def say(message: str, status: int) -> int:
-    """Prints a message as one line. An indented block after it is for copying, and stays."""
+    """Prints a message as one line on standard error, and returns `status`. An indented block at
+    its end, such as a command to copy, keeps its line breaks."""
     text, gap, block = message.partition(_BEFORE_BLOCK)
     click.echo(f"testbed: {' '.join(text.split())}{gap}{block}", err=True)
     return status

@@ -40,12 +40,13 @@ class Batch:
         return replace(self, replicates=fresh)
 
     def source(self, replicate: Replicate) -> int:
-        """The first source of a run. A node that it cannot reach is not correct."""
+        """Returns the first source of a run. Nodes that are cut off from it do not count as
+        missed."""
         sources = replicate.order.sources
         return sources[0] if isinstance(sources, list) else self.timeline.sources[0]
 
     def facts(self) -> dict[str, Any]:
-        """The faults that were drawn, for the manifest."""
+        """Returns the batch's planned faults as an entry for the manifest."""
         sides = {
             str(fault): [sorted(side) for side in sides]
             for fault, sides in self.timeline.sides.items()
@@ -68,13 +69,15 @@ class Batch:
 
 
 def of_saturation(cell: Cell, mine: list[Replicate]) -> Batch:
-    """Makes the batch of a saturated cell. Its faults are permanent, and not random."""
+    """Returns the runs `mine` of a saturated cell as one batch. Its faults are permanent, and not
+    random."""
     return Batch(FaultSampler(cell.faults, cell.graph(), 1.0, 1.0).draw(0), mine)
 
 
 SETTLED = 2
-"""Number of batches if no fault happens after the start. Each batch draws other nodes to fail, and
-lasts as long as its slowest run. One batch would be enough for the statistics."""
+"""The number of batches of a cell whose faults all begin before the runs start. Each batch draws a
+new set of failed nodes, and lasts as long as its slowest run. One batch would be enough for the
+statistics."""
 
 
 def batches(

@@ -42,24 +42,26 @@ class Cell:
     overlay: str = ""
     """The text of the file that `run.overlay` names."""
     checked: bool = True
-    """Whether a delivery needs its payload, see `agents.receipts`. If not, no claim can hold."""
+    """Whether a node must have received a payload before it may deliver it, see `agents.receipts`.
+    Without that check, no claim can be supported."""
     impairment_rule: int = _rule_version.LATEST
     """For the manifest: the version of the rule by which impairments of one link combine."""
     left_out: tuple[str, ...] = ()
-    """The parts of a script's network that the experiment lacks."""
+    """The features of a user's Mininet script that the experiment does not reproduce."""
     first_repeat: int = 0
     """The number of its first repeat, from which seeds are derived. Above 0 if the cell adds runs
     to a stored result."""
 
     def graph(self) -> Graph:
-        """The network of this cell; equal cells share one object."""
+        """Returns the network of this cell. Cells with the same network share one object."""
         if self.network:
             return manifest_json.from_text(self.network)
         parameters = tuple(sorted(self.parameters.items()))
         return build_graph(self.topology, self.nodes, self.loss_ratio, parameters)
 
     def losses(self) -> set[float]:
-        """The shares of packets above 0 that single links and faults lose or corrupt."""
+        """Returns the distinct non-zero probabilities with which a link or a fault loses or
+        corrupts a packet."""
         impairments = self.graph().impairments()
         for fault in self.faults:
             if fault.profile is not None:
@@ -80,7 +82,7 @@ class Experiment:
     description: str
     claims: tuple[str, ...]
     variants: tuple[str, ...]
-    """The versions of `testbed validate` that run it on hosts."""
+    """The variants of `testbed validate`, such as "quick", that run this experiment on hosts."""
     variant: str
     cells: tuple[Cell, ...]
     expect: tuple[Bound, ...] = ()
@@ -89,12 +91,12 @@ class Experiment:
     by_size: tuple[str, ...] = field(default=(), compare=False)
     """The settings of `[run]` that have a value for each size."""
     sources: Sources = field(default_factory=Sources, compare=False, repr=False)
-    """Copies of the user's files that it has read."""
+    """Copies of the user's files that were read to load the experiment."""
     origin: Mapping[str, Any] = field(default_factory=dict, compare=False, repr=False)
     """Entries for the run's manifest: the command's arguments, and the run that it extends."""
 
     def manifest(self) -> dict[str, Any]:
-        """Every parameter with its defaults filled in, as plain values."""
+        """Returns every parameter, with defaults filled in, as plain values for the manifest."""
         values = asdict(replace(self, sources=Sources(), origin={}))
         for cell in values["cells"]:
             del cell["first_repeat"]
@@ -105,18 +107,19 @@ def build_graph(
     topology: str, nodes: int, loss_ratio: float, parameters: tuple[tuple[str, Any], ...]
 ) -> Graph:
     """Builds a topology; equal arguments share one object."""
-    return _built(topology, catalog.reading(topology), nodes, loss_ratio, parameters)
+    return _build_cached(topology, catalog.reading(topology), nodes, loss_ratio, parameters)
 
 
 @lru_cache(maxsize=64)
-def _built(
+def _build_cached(
     topology: str,
-    _reading: int,
+    _file_version: int,
     nodes: int,
     loss_ratio: float,
     parameters: tuple[tuple[str, Any], ...],
 ) -> Graph:
-    """`_reading` is only a key of the cache, so that an edited file is built again."""
+    """Builds a topology. `_file_version` is only part of the cache key, so that an edited file is
+    built again."""
     values = dict(parameters)
     with nullcontext() if catalog.is_file(topology) else _rule_version.as_stored(values):
         return catalog.build(topology, hosts=nodes, loss_ratio=loss_ratio, **values)

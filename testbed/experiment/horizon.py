@@ -1,9 +1,9 @@
-"""When a run that has not reached every node is stopped, on hosts and in the simulator alike.
+"""The time limit (horizon) of a run that has not reached every node, on hosts and in the simulator.
 
-At its horizon, a run continues for as long again if the multicast still spreads, up to
-`max_horizon_rounds`. It still spreads if a further node was done in the second half of the time so
-far, if nodes gossip forever and only loss delays them, if a protocol that stops by itself has not
-stopped yet, or if simulated TCP is still transferring.
+If the multicast still spreads at the horizon, the horizon doubles, up to `max_horizon_rounds`. It
+still spreads if a further node was reached in the second half of the time so far, if nodes gossip
+forever and only loss delays them, if a protocol that stops by itself has not stopped yet, or if
+simulated TCP is still transferring.
 """
 
 from __future__ import annotations
@@ -24,41 +24,47 @@ class Horizon:
     def __init__(self, cell: Cell, round_s: float) -> None:
         self._cell, self._round_s = cell, round_s
         self._rounds = cell.run.horizon_rounds
-        drawn_s = cell.run.sending_s() + self._rounds * round_s
+        first_horizon_s = cell.run.sending_s() + self._rounds * round_s
         # Faults are drawn up to the first horizon. Later steps would be left out in silence.
-        grows = all(_is_over(fault, round_s, drawn_s) for fault in cell.faults)
-        self._most_rounds = cell.run.longest_rounds if grows else self._rounds
+        can_grow = all(_ends_before(fault, round_s, first_horizon_s) for fault in cell.faults)
+        self._max_rounds = cell.run.longest_rounds if can_grow else self._rounds
         self._done_at_half: int | None = None
 
     @property
     def end_ns(self) -> int:
-        """The horizon as it is now."""
-        return self._ns(self._rounds)
+        """Returns the current time limit, which `check` may extend."""
+        return self._rounds_to_ns(self._rounds)
 
     @property
     def longest_ns(self) -> int:
-        """Up to this time, a complete run may wait for its protocol to stop."""
-        return self._ns(self._most_rounds)
+        """Returns the largest possible time limit. A run that has reached all nodes may wait this
+        long for its protocol to stop."""
+        return self._rounds_to_ns(self._max_rounds)
 
     @property
     def next_ns(self) -> int:
-        halfway = self._done_at_half is None and self._rounds < self._most_rounds
-        return self._ns(self._rounds / 2) if halfway else self.end_ns
+        """Returns the time at which `check` must be called next."""
+        halfway = self._done_at_half is None and self._rounds < self._max_rounds
+        return self._rounds_to_ns(self._rounds / 2) if halfway else self.end_ns
 
     def check(self, done: int, faults: State | None = None, transferring: bool = False) -> bool:
-        """Whether the run continues. `done` counts the nodes that have everything so far.
-        `transferring` says that TCP, or a protocol that will stop, is still at work."""
-        if self._rounds == self._most_rounds:
+        """Returns whether the run continues, and doubles the horizon if the multicast still
+        spreads.
+
+        `done` is the number of nodes that have all multicasts. `transferring` says that TCP, or a
+        protocol that will stop by itself, is still sending.
+        """
+        if self._rounds == self._max_rounds:
             return False
         before, self._done_at_half = self._done_at_half, done
         if before is None:
             return True
-        if done <= before and not transferring and not self._only_delayed(done, faults):
+        if done <= before and not transferring and not self._is_only_delayed_by_loss(done, faults):
             return False
-        self._rounds = min(2 * self._rounds, self._most_rounds)
+        self._rounds = min(2 * self._rounds, self._max_rounds)
         return True
 
-    def _only_delayed(self, done: int, faults: State | None) -> bool:
+    def _is_only_delayed_by_loss(self, done: int, faults: State | None) -> bool:
         cell = self._cell
         if not gossips_forever(cell.protocol, cell.options):
             return False
@@ -69,12 +75,12 @@ class Horizon:
         losses = cell.losses()
         return bool(losses) and max(losses) < 1
 
-    def _ns(self, rounds: float) -> int:
+    def _rounds_to_ns(self, rounds: float) -> int:
         return int((self._cell.run.sending_s() + rounds * self._round_s) * 1e9)
 
 
-def _is_over(fault: Fault, round_s: float, horizon_s: float) -> bool:
-    """Whether a fault has no steps after a time."""
+def _ends_before(fault: Fault, round_s: float, horizon_s: float) -> bool:
+    """Returns whether the last step of a fault comes before `horizon_s`."""
     if fault.record.course not in (lasting, leaving) or fault.each_round is not None:
         return False
     rounds = (fault.between_rounds or (fault.at_round or 0,))[-1] + (fault.for_rounds or 0)

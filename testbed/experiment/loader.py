@@ -61,14 +61,15 @@ def load(
     network: bool = True,
     reread: bool = True,
 ) -> Experiment:
-    """Loads an experiment by its name, or from the path of a TOML file.
+    """Loads an experiment by its name, or from the path of a TOML file. Raises `UsageError`.
 
     `settings` are strings `key=value`. `protocols` replace those of the grid, and may be paths of
-    files. If all of them are programs, the first protocol of the grid stays beside them, for
-    comparison. Then `stand_ins` replaces single protocols by others, which keep the options that
-    both have. Without `network`, no network is made or checked. That is for engines without a
-    network, and for sizes that no network can have. Without `reread`, users' protocols,
-    programs and topologies are as the last call found them. Raises `UsageError`.
+    files. If all of them are external programs, the grid's first protocol stays as a baseline.
+    `stand_ins` maps a protocol to its replacement, which keeps the options that both have.
+
+    With `network=False`, no network is built or checked; the models of rounds need none. With
+    `reread=False`, the user's protocols, programs and topologies come from the cache of the last
+    call.
     """
     if reread:
         forget_files()
@@ -76,20 +77,24 @@ def load(
         tables = experiment_file.read(name, variant)
     except (OptionError, GraphError) as error:
         raise UsageError(f"{name}: {error}") from error
-    shipped = dict(tables.run) if tables.folder == experiment_file.FOLDER else {}
+    shipped_settings = dict(tables.run) if tables.folder == experiment_file.FOLDER else {}
     try:
-        compared = (
+        grid_protocols = (
             [*_add_baseline_protocol(protocols, tables.names("protocol")[0])] if protocols else []
         )
-        if compared:
-            _use_protocols(tables, compared)
+        if grid_protocols:
+            _use_protocols(tables, grid_protocols)
         for setting in settings:
             tables._choose(*_parse_setting(tables, setting))
         if repeats is not None:
             tables.assign("run.repeats", repeats)
-        asked = {key: value for key, value in tables.run.items() if value != shipped.get(key)}
-        _program_settings.replace_saturation(tables, asked)
-        has_baseline = len(compared) > len(protocols) and tables.names("protocol") == compared
+        user_settings = {
+            key: value for key, value in tables.run.items() if value != shipped_settings.get(key)
+        }
+        _program_settings.replace_saturation(tables, user_settings)
+        has_baseline = (
+            len(grid_protocols) > len(protocols) and tables.names("protocol") == grid_protocols
+        )
         tables.pair_lists()
         _use_topology_sizes(tables, settings)
         for old, new in stand_ins.items():
@@ -100,13 +105,13 @@ def load(
             raise UsageError(f"{name}: [run] repeats: 0 for every protocol and size; raise one")
         _check_names(cells)
         _check_topologies(tables.names("topology"))
-        _warn_of_unused_length(tables.name, cells, asked)
+        _warn_of_unused_length(tables.name, cells, user_settings)
         grid = {key: value for key, value in tables.grid.items() if not tables.is_default(key)}
-        _engines.check_experiment(cells, asked)
-        _program_settings.warn_of_unused(cells, asked | grid)
+        _engines.check_experiment(cells, user_settings)
+        _program_settings.warn_of_unused(cells, user_settings | grid)
         _tcp_settings.warn_of_unused(cells)
         if network:
-            _warn_of_unused_times(tables.name, cells, asked)
+            _warn_of_unused_times(tables.name, cells, user_settings)
             _warn_of_unused_impairments(cells, tables.names("topology"))
             link_state.warn(cells)
             _large_payloads.warn(
@@ -141,19 +146,21 @@ def _parse_setting(tables: Document, setting: str) -> tuple[str, Any]:
 
 
 def forget_files() -> None:
-    """Forgets users' protocols, programs and topologies, because their files may be edited."""
+    """Clears the caches of the user's protocols, programs and topologies, whose files may have been
+    edited."""
     programs.forget_edited()
     catalog.forget_files()
 
 
 def _explain_decimal_comma(tables: Document, settings: Sequence[str], error: Exception) -> str:
-    """For an error about a setting such as 0,5: says that this is a list."""
+    """Returns a hint if the error is about a value such as 0,5, which is read as a list; otherwise
+    ""."""
     for setting in settings:
         key, _, value = (part.strip() for part in setting.partition("="))
-        listed = re.fullmatch(r"[-+]?\d+,\d+", value)
-        if listed and key.rpartition(".")[2] in str(error) and tables.kind(key) is float:
-            one = value.replace(",", ".")
-            return f"; {key}={value} is a list of two values, write {one} for one"
+        has_comma = re.fullmatch(r"[-+]?\d+,\d+", value)
+        if has_comma and key.rpartition(".")[2] in str(error) and tables.kind(key) is float:
+            decimal = value.replace(",", ".")
+            return f"; {key}={value} is a list of two values, write {decimal} for one"
     return ""
 
 
@@ -173,7 +180,7 @@ def _check_topologies(names: Sequence[str]) -> None:
     """Refuses two topologies of one name: the tables could not tell their runs apart."""
     sources: dict[str, str] = {}
     for name in names:
-        stem = _short_name(name)
+        stem = _shorten_name(name)
         if (other := sources.setdefault(stem, name)) != name:
             raise GraphError(f"topologies {other} and {name} are both called {stem}; rename a file")
 
@@ -198,23 +205,28 @@ _OPTIONAL_TIMES: tuple[tuple[str, str, Callable[[Cell], bool]], ...] = (
 and a test of whether a cell ignores the setting."""
 
 
-def _warn_of_unused_times(name: str, cells: Sequence[Cell], asked: Mapping[str, Any]) -> None:
-    """Warns of times that no cell uses. For the models of rounds, `_engines` does that."""
+def _warn_of_unused_times(
+    name: str, cells: Sequence[Cell], user_settings: Mapping[str, Any]
+) -> None:
+    """Warns of timing settings that the user gave and no cell uses. For the models of rounds,
+    `_engines` does that."""
     for key, why, is_unused in _OPTIONAL_TIMES:
-        if asked.get(key) and all(map(is_unused, cells)):
+        if user_settings.get(key) and all(map(is_unused, cells)):
             remark = f"warning: {key} is left out of {name}, because {why}"
             warnings.warn(remark, Notice, stacklevel=2)
 
 
-def _warn_of_unused_length(name: str, cells: Sequence[Cell], asked: Mapping[str, Any]) -> None:
+def _warn_of_unused_length(
+    name: str, cells: Sequence[Cell], user_settings: Mapping[str, Any]
+) -> None:
     """Warns if the user gave `repeats` to saturated runs, `rounds` to other runs, a horizon
     beside `duration_s`, or settings of multicasts to runs without any."""
     for key in ("payload_bytes", "payloads", "interval_s", "sources"):
-        if key in asked and not any(cell.run.messages for cell in cells):
+        if key in user_settings and not any(cell.run.messages for cell in cells):
             remark = f"warning: {key} is left out of {name}, because messages = 0"
             warnings.warn(remark, Notice, stacklevel=2)
     for key in ("horizon_rounds", "max_horizon_rounds", "linger_rounds"):
-        if key in asked and all(cell.run.duration_s for cell in cells):
+        if key in user_settings and all(cell.run.duration_s for cell in cells):
             remark = f"warning: {key} is left out of {name}, because duration_s sets the length"
             warnings.warn(remark, Notice, stacklevel=2)
     saturated = {cell.run.kind == "saturated" for cell in cells}
@@ -225,8 +237,8 @@ def _warn_of_unused_length(name: str, cells: Sequence[Cell], asked: Mapping[str,
         option = _spelling.either("--repeats N", "repeats=N")
         key, why = "rounds", f"its runs are not saturated; give {option} or set horizon_rounds"
     # A table of repeats has an effect: a 0 in it leaves cells out.
-    if len(saturated) == 1 and isinstance(asked.get(key), int | list):
-        message = f"warning: {key} = {asked[key]} is left out of {name}, because {why}"
+    if len(saturated) == 1 and isinstance(user_settings.get(key), int | list):
+        message = f"warning: {key} = {user_settings[key]} is left out of {name}, because {why}"
         warnings.warn(message, Notice, stacklevel=2)
 
 
@@ -243,7 +255,7 @@ def _warn_of_unused_impairments(cells: Sequence[Cell], topologies: Sequence[str]
         impaired_cells = [
             cell
             for cell in sorted(cells, key=lambda cell: cell.nodes)
-            if cell.topology == _short_name(name) and cell.parameters.get(key)
+            if cell.topology == _shorten_name(name) and cell.parameters.get(key)
         ]
         if key == "core":
             impaired_cells = [
@@ -265,7 +277,8 @@ def _warn_of_unused_impairments(cells: Sequence[Cell], topologies: Sequence[str]
 
 
 def _warn_of_repeated_field(key: str, value: str) -> None:
-    """In other settings commas make a list of cells. Here they join the fields of one link."""
+    """Warns if an impairment sets a field twice, as in `delay_ms=1,delay_ms=5`. The user probably
+    meant two cells, but here a comma joins the fields of one link."""
     if repeated := re.search(r"\b(\w+) *=[^;]*, *\1 *=[^,;]*", value):
         name, head, tail = repeated[1], value[: repeated.start()], value[repeated.end() :]
         entries = re.split(rf", *(?={name} *=)", repeated[0])
@@ -290,7 +303,8 @@ def _has_effect(topology: str, cell: Cell, key: str) -> bool:
 
 
 def installed(loaded: Experiment) -> Experiment:
-    """Leaves out programs that this machine lacks, as `without` does.
+    """Returns the experiment without the external programs that are not installed, and warns of
+    each.
 
     This is for programs that the experiment file names. If the user names a missing program, that
     is an error instead.
@@ -336,8 +350,8 @@ def _use_topology_sizes(tables: Document, settings: Sequence[str]) -> None:
             _defaults.pool_rounds(tables)
 
 
-def _short_name(topology: str) -> str:
-    """`./nets/geant.gml.gz` is geant."""
+def _shorten_name(topology: str) -> str:
+    """Returns a topology's name without folder and suffixes: "geant" for `./nets/geant.gml.gz`."""
     return text.unpacked_name(topology).stem
 
 
@@ -389,11 +403,11 @@ def _make_cells(tables: Document, network: bool) -> Iterator[Cell]:
     for point in itertools.product(*(axes[axis] for axis in axis_names)):
         protocol, topology = point[:2]
         inner_axes = (
-            _product(option_axes["protocol", protocol]),
-            _product(option_axes["topology", topology]),
+            _combine_values(option_axes["protocol", protocol]),
+            _combine_values(option_axes["topology", topology]),
             fault_sets,
         )
-        made = []
+        seen = []
         for options, given_parameters, fault_set in itertools.product(*inner_axes):
             parameters = _defaults.parameters(tables, topology, given_parameters)
             for nodes in _defaults.sizes(tables, protocol, options, topology, parameters, network):
@@ -402,14 +416,14 @@ def _make_cells(tables: Document, network: bool) -> Iterator[Cell]:
                 )
                 if experiment_file.left_out(tables, protocol, nodes):
                     continue
-                fitted_options = _defaults.options(tables, grid, options)
+                adjusted_options = _defaults.options(tables, grid, options)
                 if (
-                    fitted_options == options
-                    or (fitted_options, parameters, fault_set, nodes) not in made
+                    adjusted_options == options
+                    or (adjusted_options, parameters, fault_set, nodes) not in seen
                 ):
-                    made.append((fitted_options, parameters, fault_set, nodes))
+                    seen.append((adjusted_options, parameters, fault_set, nodes))
                     yield _make_cell(
-                        tables, next(index), grid, fitted_options, parameters, fault_set, network
+                        tables, next(index), grid, adjusted_options, parameters, fault_set, network
                     )
 
 
@@ -420,21 +434,24 @@ def _check_cell_count(
 ) -> None:
     """Refuses more cells than `MOST_CELLS` before one of them is made."""
     pairs = itertools.product(axes["protocol"], axes["topology"])
-    inner = (
+    option_counts = (
         math.prod(
             map(
                 len,
-                (*option_axes["protocol", one].values(), *option_axes["topology", other].values()),
+                (
+                    *option_axes["protocol", protocol].values(),
+                    *option_axes["topology", topology].values(),
+                ),
             )
         )
-        for one, other in pairs
+        for protocol, topology in pairs
     )
-    shared = math.prod(len(axes[axis]) for axis in ("loss_ratio", "timing", "nodes"))
-    number = sum(inner) * shared * faults.number_of(tables.faults)
-    if number > MOST_CELLS:
+    grid_count = math.prod(len(axes[axis]) for axis in ("loss_ratio", "timing", "nodes"))
+    cell_count = sum(option_counts) * grid_count * faults.number_of(tables.faults)
+    if cell_count > MOST_CELLS:
         raise UsageError(
-            f"{tables.source}: {number:,} cells, one for each combination of the values in lists; "
-            f"choose at most {MOST_CELLS:,}"
+            f"{tables.source}: {cell_count:,} cells, one for each combination of the values in "
+            f"lists; choose at most {MOST_CELLS:,}"
         )
 
 
@@ -457,14 +474,15 @@ def _collect_axes(tables: Document, kind: str, name: str) -> dict[str, list[Any]
 def _resolve_cores(
     topology: str, known: Collection[str], axes: Mapping[str, list[Any]]
 ) -> list[str]:
-    """Turns a list of names into values of `core`. Several routers are one core. In a network of
-    Mininet, routers that cannot be one core get a cell each."""
+    """Returns the values of the parameter `core` for a list of router names. Normally all names
+    form one core. If the routers of a Mininet topology cannot, each becomes the core of a separate
+    cell."""
     names, joined = axes["core"], ",".join(axes["core"])
     if "core_up" in known or len(names) == 1:
         return [joined]
     if "loops" not in known:  # a user's `build`, in which `core` may mean anything
         return names
-    for parameters in _product({**axes, "core": [joined]}):
+    for parameters in _combine_values({**axes, "core": [joined]}):
         try:
             catalog.build(topology, **parameters)
         except GraphError as error:
@@ -476,15 +494,15 @@ def _resolve_cores(
     return [joined]
 
 
-def _product(axes: Mapping[str, Sequence[Any]]) -> Iterator[dict[str, Any]]:
+def _combine_values(axes: Mapping[str, Sequence[Any]]) -> Iterator[dict[str, Any]]:
     """Yields every combination of the values."""
     for combination in itertools.product(*axes.values()):
         yield dict(zip(axes, combination, strict=True))
 
 
 def _make_axis(kind: type, value: Any) -> list[Any]:
-    """If a parameter is itself a list, such as the sizes of subnets, its axis is a list of
-    lists."""
+    """Returns the list of values that a parameter takes in the grid. For a parameter that is itself
+    a list, such as the sizes of subnets, that is a list of lists."""
     if kind is tuple and not (isinstance(value, list) and value and isinstance(value[0], list)):
         return [value]
     return as_list(value)
@@ -536,7 +554,7 @@ def _make_cell(
         protocol=plugin.name,
         protocol_source=grid.protocol if shipped else source,
         options=asdict(filled_options),
-        topology=_short_name(name),
+        topology=_shorten_name(name),
         parameters=filled_parameters,
         nodes=grid.nodes,
         loss_ratio=grid.loss_ratio,

@@ -1,4 +1,4 @@
-"""The order that starts a run on all agents, and the report on a session after its end."""
+"""The command that starts a run on all agents, and the final report of a session."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from testbed.experiment.settings import RunSettings
 
 @dataclass(frozen=True, slots=True)
 class Order:
-    """The order that starts a run. `sources` are node numbers, or "all"."""
+    """The parameters of the command that starts a run. `sources` are node numbers, or "all"."""
 
     run: int
     seed: int
@@ -34,11 +34,11 @@ class Order:
     check_ms: float = 0.0
     """How long a received payload waits, see `agents.api.Protocol.on_arrival`."""
     checked: bool = True
-    """See `Cell.checked`."""
+    """Whether a node must have received a payload before it may deliver it."""
     until_quiet: bool = False
     """Whether the run waits for its protocol to stop, see `agents.api.Protocol.stops_by_itself`."""
     settings: RunSettings = field(default_factory=RunSettings)
-    """All of `[run]`, so that a new setting needs no field here."""
+    """The experiment's whole table `[run]`, so that a new setting needs no field here."""
 
     @property
     def first_ns(self) -> int:
@@ -47,8 +47,8 @@ class Order:
         return due_ns(0, self.interval_s, self.warm_up_s)
 
     def _arguments(self, names: Iterable[str]) -> dict[str, Any]:
-        """The values for a driver that takes these names. A field of the order wins over the
-        setting of its name; names of neither are left to the caller."""
+        """Returns the value of each name, from this order or else from its `settings`. Names that
+        neither has are left out."""
         return {
             name: getattr(record, name)
             for name in names
@@ -59,8 +59,8 @@ class Order:
 
 @dataclass(frozen=True, slots=True)
 class SessionReport:
-    """The report on a session whose agents have ended: complaints against all its runs, and
-    facts."""
+    """The final report of a session. `complaints` are errors that void all its runs, and `facts`
+    are its entries for the manifest."""
 
     complaints: list[str]
     facts: dict[str, Any]

@@ -1,4 +1,4 @@
-"""The runs of an experiment, for emulation and simulation alike.
+"""Plans the runs of a cell: their seeds, sources and spacing. Emulator and simulator both use this.
 
 Seeds and sources depend only on the experiment's seed, the cell and the repeat. So a run has the
 same ones on hosts and in the simulator.
@@ -39,6 +39,7 @@ class Replicate:
     order: Order
     cell: Cell
     boot: int
+    """The serial number of its network within the experiment."""
     start_ns: int = 0
     """When its first multicast is due: after the protocol's warm-up."""
     stop_ns: int = 0
@@ -47,20 +48,24 @@ class Replicate:
     faulty: frozenset[int] = frozenset()
     """Nodes that are dead, stopped or cut off from the source when the run ends."""
     reasons: list[str] = field(default_factory=list)
+    """The reasons why the run is void; empty for a valid run."""
     pending: str = ""
-    """`Simulation.pending` at the end of the run. Hosts know only "nothing"."""
+    """The work that was left when the run ended, as in `Simulation.pending`. On hosts it is
+    "nothing" if the protocol had stopped, and otherwise empty."""
     quiet_ns: int = -1
-    """The time of the last message, if the protocol had stopped by the end of the run. For a
-    program it is `stop_ns`, if the traffic was idle again by the end of the count."""
+    """The time of the last message if the protocol stopped during the run, and otherwise -1. For an
+    external program it is `stop_ns`, if its traffic returned to the idle rate."""
     until_idle: bool = False
-    """Whether a program's packets were counted beyond the end of the run."""
+    """Whether an external program's packets were counted past the end of the run, until its traffic
+    was idle."""
 
     def note_quiet(self, last_message_ns: int) -> None:
         self.quiet_ns, self.pending = max(self.start_ns, last_message_ns), "nothing"
 
     @property
     def window_ns(self) -> int:
-        """The time over which rates are taken. The silence after a single multicast is no part."""
+        """Returns the duration over which rates are computed. For a single multicast, it ends with
+        the protocol's last message."""
         ended = self.quiet_ns >= 0 and self.cell.run.kind != "stream"
         return (self.quiet_ns if ended else self.stop_ns) - self.start_ns
 
@@ -86,13 +91,16 @@ class Replicate:
 
 
 COMMON = ("fan_out", "replacement", "retention")
-"""Options with a column of their own, because claims about several protocols use them."""
+"""The protocol options that have their own column in `runs`, because claims about several protocols
+use them."""
 
 
 def cell_columns(cell: Cell, subnets: int | None = None) -> dict[str, Any]:
-    """The parameters of a cell, as columns. Options that a protocol does not have are missing. All
-    options other than `COMMON` share one column, as JSON sorted by name, and so do the topology's
-    parameters. `subnets` are counted in the cell's network if None.
+    """Returns a cell's settings as columns of the table `runs`.
+
+    An option in `COMMON` is None if the protocol lacks it. The other options share one JSON column,
+    and so do the topology's parameters. If `subnets` is None, the subnets of the cell's network are
+    counted.
     """
     other_options = {name: value for name, value in cell.options.items() if name not in COMMON}
     return {
@@ -114,7 +122,7 @@ def cell_columns(cell: Cell, subnets: int | None = None) -> dict[str, Any]:
 
 
 def concurrency(cell: Cell, round_s: float) -> int:
-    """How many multicasts can spread at the same time without more than `datagrams_per_s`; at least
+    """Returns how many multicasts can spread at once without exceeding `datagrams_per_s`; at least
     one."""
     if fixed := link_state.fixed_concurrency(cell):
         return fixed
@@ -126,24 +134,27 @@ def concurrency(cell: Cell, round_s: float) -> int:
         1, int(cell.run.datagrams_per_s * round_s / (datagrams_per_round * active_share))
     )
     if cell.run.kind == "saturated" and cell.run.clock == "skip":
-        return min(max_runs, ceil(cell.run.rounds / _SKIPPED_PERIODS))
+        return min(max_runs, ceil(cell.run.rounds / _SATURATED_PERIODS_WHEN_SKIPPING))
     return max_runs
 
 
-_SKIPPED_PERIODS = 30
-"""Periods of a saturated run with `clock = "skip"`. More runs at once save no time there, and each
-of them needs a warm-up."""
+_SATURATED_PERIODS_WHEN_SKIPPING = 30
+"""With `clock = "skip"`, a saturated cell runs few multicasts at once, for about this many periods.
+More at once would save no time, and each of them needs a warm-up."""
 
 
 SPARE = 4 / 3
-"""Room for protocols that send more than push: topology-aware choice sends 1.3 times as much."""
+"""A safety factor on push's number of datagrams, for protocols that send more: topology-aware
+gossip sends 1.3 times as many."""
 
 
 def spacing_s(cell: Cell) -> float:
-    """Time between the starts of two successive disseminations. A program's description may say it.
-    Otherwise all together send `datagrams_per_s` on average. Like a coupon collector, push needs
-    (N-1) H(N-1) datagrams to reach everybody. It sends few of them in the first rounds, so many
-    disseminations can overlap. Nodes that stop after R rounds send N b R datagrams in all.
+    """Returns the seconds between the starts of two successive multicasts.
+
+    An external program's description may set it. Otherwise it is chosen so that all multicasts
+    together send `datagrams_per_s` on average. Like a coupon collector, push needs (N-1) H(N-1)
+    datagrams to reach N nodes. Nodes with fan-out b that stop after R rounds send N b R datagrams
+    in all.
     """
     program = catalog.find(cell.protocol_source)
     if program is not None and program.apart_s is not None:
@@ -157,7 +168,8 @@ def spacing_s(cell: Cell) -> float:
 
 
 def warm_up_s(cell: Cell) -> float:
-    """Seconds that the protocol runs before the first multicast of a stream; 0 for other runs."""
+    """Returns the seconds that the protocol runs before the first multicast of a stream; 0 for
+    other runs."""
     if cell.run.kind != "stream":
         return 0.0
     protocol = catalog.load(cell.protocol_source).protocol
@@ -178,9 +190,10 @@ def replicates(
     first: int = 0,
     among: Sequence[int] | None = None,
 ) -> Iterator[Replicate]:
-    """`count` runs of a cell, from its repeat `first` on; their sources are drawn from `among`.
+    """Yields `count` runs of a cell, beginning with repeat number `first`.
 
-    `numbers` has the run numbers of the run directory.
+    Each run takes its number from `numbers`. Its sources are drawn from the nodes in `among`, or
+    from all nodes.
     """
     warm_up_time_s, until_quiet = warm_up_s(cell), runs_until_quiet(cell)
     for repeat in range(first, first + count):

@@ -35,12 +35,13 @@ BATCH_COLUMNS = (
 
 
 def records_of(data: bytes) -> tuple[npt.NDArray[Any], int]:
-    """The records of one trace, and how many others are torn or of an unknown event."""
+    """Parses one trace. Returns its valid records, and the number of records that are incomplete or
+    of an unknown event."""
     size = len(data) // RECORD.itemsize
-    whole = np.frombuffer(data, dtype=RECORD, count=size)
-    known = whole["event"] - np.uint8(1) < len(EVENTS)  # 0 becomes 255
-    unknown = size - int(np.count_nonzero(known))
-    return whole[known] if unknown else whole, (len(data) % RECORD.itemsize != 0) + unknown
+    records = np.frombuffer(data, dtype=RECORD, count=size)
+    is_known = records["event"] - np.uint8(1) < len(EVENTS)  # 0 becomes 255
+    unknown = size - int(np.count_nonzero(is_known))
+    return records[is_known] if unknown else records, (len(data) % RECORD.itemsize != 0) + unknown
 
 
 Piece: TypeAlias = tuple[npt.NDArray[Any], npt.NDArray[np.int32], int]
@@ -48,11 +49,12 @@ Piece: TypeAlias = tuple[npt.NDArray[Any], npt.NDArray[np.int32], int]
 that were torn (written only in part) or of an unknown event."""
 
 PIECE = 1_000_000
-"""Records of a shared trace that are read at a time: 50 MB."""
+"""The number of records that are read from a shared trace at a time: 50 MB."""
 
 
 def read_traces(folder: Path) -> Piece:
-    """All records below a folder, the host of each, and how many records were torn.
+    """Reads all traces in a folder. Returns the records, the host of each, and the number of torn
+    (incomplete) records.
 
     The records of each host are in the order in which they were written. An agent that is killed
     while it writes tears its last record. If a host has more torn records, look at the disk.
@@ -62,10 +64,11 @@ def read_traces(folder: Path) -> Piece:
 
 
 def pieces(folder: Path, read: dict[Path, int] | None = None, most: int = 0) -> Iterator[Piece]:
-    """The records below a folder, piece by piece.
+    """Yields the trace records in a folder in chunks.
 
-    `read` has the number of bytes read from each file, and is updated. So a second call continues
-    where the first one ended, while the agents continue to write. `most` replaces `PIECE`.
+    `read` holds the number of bytes already read from each file, and is updated. So a second call
+    continues where the first one ended, while the agents still write. `most` is the maximum number
+    of records in a chunk; with 0, it is `PIECE`.
     """
     read = {} if read is None else read
     for path in sorted(folder.glob("*.trace"), key=lambda path: int(path.stem)):
@@ -88,11 +91,13 @@ def _read_shared_trace(
     path: Path, start: int, max_records: int
 ) -> tuple[npt.NDArray[Any], npt.NDArray[np.int32]]:
     """Reads the next records in the shared trace of a process, and the node of each."""
-    whole = np.fromfile(path, JOURNAL, max_records, offset=start)
-    whole = whole[: np.count_nonzero(whole["event"])]  # the rest is not written yet
-    table = whole.view(np.uint8).reshape(len(whole), JOURNAL.itemsize)
-    records = np.ascontiguousarray(table[:, : RECORD.itemsize]).view(RECORD).reshape(-1)
-    return records, whole["node"].astype(np.int32)
+    tagged_records = np.fromfile(path, JOURNAL, max_records, offset=start)
+    tagged_records = tagged_records[
+        : np.count_nonzero(tagged_records["event"])
+    ]  # the rest is not written yet
+    raw_bytes = tagged_records.view(np.uint8).reshape(len(tagged_records), JOURNAL.itemsize)
+    records = np.ascontiguousarray(raw_bytes[:, : RECORD.itemsize]).view(RECORD).reshape(-1)
+    return records, tagged_records["node"].astype(np.int32)
 
 
 def join_pieces(pieces: Iterable[Piece]) -> Piece:
@@ -111,7 +116,7 @@ def end_to_end(parts: Iterable[npt.NDArray[Any]]) -> npt.NDArray[Any]:
 
 
 def joined(traces: Iterable[tuple[int, bytes]]) -> Piece:
-    """Like `read_traces`, for pairs of a host and its trace."""
+    """Returns the same as `read_traces`, from pairs of a host number and the bytes of its trace."""
     return join_pieces(
         (records, np.full(len(records), host, dtype=np.int32), torn)
         for host, (records, torn) in ((host, records_of(data)) for host, data in traces)
@@ -121,9 +126,9 @@ def joined(traces: Iterable[tuple[int, bytes]]) -> Piece:
 def read_events(
     folder: Path, runs: pd.DataFrame, read: dict[Path, int] | None = None
 ) -> tuple[pd.DataFrame, int]:
-    """The table `events` of the traces below a folder, and the number of torn records.
+    """Reads the traces in a folder. Returns the table `events`, and the number of torn records.
 
-    `read` is as in `pieces`.
+    `read` holds the number of bytes already read from each file, and is updated.
 
     Times count from the start of the run. A record that belongs to no run, such as a datagram of
     another program, has run 0 and the time of the monotonic clock.
@@ -140,14 +145,14 @@ def read_events(
 
 
 def deliveries(events: pd.DataFrame) -> pd.DataFrame:
-    """All deliveries, including those of the sources. If the run is not a stream, these are the
-    first receipts."""
+    """Returns the table `deliveries`: the events in which a node, or the source itself, delivered a
+    multicast to its application."""
     delivered = events[events["event"] == "deliver"]
     return delivered[list(COLUMNS["deliveries"])].reset_index(drop=True)
 
 
 def agent_counts(folder: Path, kills: Mapping[int, int]) -> dict[int, AgentCounts]:
-    """The number of datagrams that each agent sent and read, by node, from its own trace."""
+    """Counts the datagrams that each node's agent sent and read, from the traces in a folder."""
     sent, received = np.zeros(0, np.int64), np.zeros(0, np.int64)
     for records, hosts, _ in pieces(folder):
         counts = terms_of(records, hosts, {})
@@ -164,24 +169,28 @@ def agent_counts(folder: Path, kills: Mapping[int, int]) -> dict[int, AgentCount
 def terms_of(
     records: npt.NDArray[Any], hosts: npt.NDArray[np.int32], kills: Mapping[int, int]
 ) -> dict[int, AgentCounts]:
-    """As `agent_counts`, from records and the host of each."""
+    """Counts the datagrams that each node sent and read, from trace records and the host of each
+    record."""
     sends, reads = select_datagrams(records)
     nodes = int(hosts.max(initial=-1)) + 1
     sent = np.bincount(hosts[sends], minlength=nodes)
     received = np.bincount(hosts[reads], minlength=nodes)
     exits = records["event"] == Event.exit
     # Datagrams that were read after the end of the runs. The trace has only their number.
-    late = np.bincount(hosts[exits], weights=records["sequence"][exits], minlength=nodes)
+    read_at_exit = np.bincount(hosts[exits], weights=records["sequence"][exits], minlength=nodes)
     return {
-        node: AgentCounts(int(sent[node]), int(received[node] + late[node]), kills.get(node, 0))
+        node: AgentCounts(
+            int(sent[node]), int(received[node] + read_at_exit[node]), kills.get(node, 0)
+        )
         for node in range(nodes)
     }
 
 
 def sample_rows(samples: Sequence[tuple[int, Sequence[Count]]], batch: int) -> list[dict[str, Any]]:
-    """The table `counters` of a batch: the packets that the core router had forwarded at some
-    times. If a kind of packet first appears at a later time, it also gets a row with 0 at the first
-    time, so that one can subtract any two times.
+    """Returns the rows of the table `counters` for one batch, from readings of the core's counters.
+
+    A counter that first appears in a later reading also gets a row with 0 at the first reading, so
+    that any two readings can be subtracted.
     """
     (first_ns, first), *later = samples
     key = attrgetter("router", "input", "output", "type")
@@ -208,7 +217,7 @@ def sample_rows(samples: Sequence[tuple[int, Sequence[Count]]], batch: int) -> l
 
 
 def host_rows(graph: Graph) -> pd.DataFrame:
-    """The table `hosts` of a network."""
+    """Returns the table `hosts` of a network."""
     return pd.DataFrame(
         {
             "node": [host.node for host in graph.hosts],
@@ -228,7 +237,7 @@ def frame(
 
 
 def no_events() -> pd.DataFrame:
-    """The table `events` of runs that never began."""
+    """Returns an empty table `events`, with all its columns."""
     return frame(np.empty(0, RECORD), np.empty(0, np.int32), pd.Series(dtype=np.int64))
 
 

@@ -31,7 +31,8 @@ from testbed.runner import _message_types, _repetition, background, fast_imports
 from testbed.simulator.sandbox import captured_output
 
 Answer = Callable[[Outcome], None]
-"""Gets the figures and bounds of an experiment, before claims are judged and plots are drawn."""
+"""A callback that gets the summary and the verdicts on `[expect]` bounds, before claims are judged
+and plots are drawn."""
 
 
 def plan(
@@ -40,7 +41,7 @@ def plan(
     """Returns the entries of the manifest that are known before the first run.
 
     `evidence` says whether the runs are emulated or simulated, and `engine` by which engine.
-    `asked` are options that change the contents of the run directory.
+    `asked` are flags, such as `pcap`, that change the contents of the run directory.
     """
     catalog.forget_edited()  # the hash is that of the files, so the runs must use them as they are
     sources = {cell.protocol_source for cell in experiment.cells}
@@ -65,30 +66,30 @@ def plan(
     return planned
 
 
-def keep_sources(parts: Checkpoints, experiment: Experiment) -> None:
+def keep_sources(checkpoints: Checkpoints, experiment: Experiment) -> None:
     """Writes the user's files into the folder `sources` of the run directory."""
     for name, content in experiment.sources.contents.items():
-        parts.add_file(f"{_sources.FOLDER}/{name}", content)
+        checkpoints.add_file(f"{_sources.FOLDER}/{name}", content)
         if name in experiment.sources.executable:
-            _repetition.make_executable(parts.files / _sources.FOLDER / name)
-    for source in {cell.protocol_source for cell in experiment.cells}:  # of cells made by hand
+            _repetition.make_executable(checkpoints.files / _sources.FOLDER / name)
+    for source in {cell.protocol_source for cell in experiment.cells}:  # cells made in Python
         name = Path(source).name
         if source.endswith(".py") and not (
             name in experiment.sources.contents or catalog.find(source)
         ):
-            parts.add_file(f"{_sources.FOLDER}/{name}", Path(source).read_bytes())
+            checkpoints.add_file(f"{_sources.FOLDER}/{name}", Path(source).read_bytes())
 
 
-def write(parts: Checkpoints, folder: Path) -> Path:
-    """Makes the run directory of a run that is complete, below `folder`. Returns its path.
+def write(checkpoints: Checkpoints, folder: Path) -> Path:
+    """Assembles the final run directory below `folder` from the checkpoints. Returns its path.
 
     Raises `KeptElsewhere` if the directory had to be written elsewhere, see `write_run`.
     """
-    manifest = unfinished.manifest(parts)
-    health = unfinished.health(parts, parts.table("runs"))
+    manifest = unfinished.manifest(checkpoints)
+    health = unfinished.health(checkpoints, checkpoints.table("runs"))
 
     def fill(directory: RunDirectory) -> None:
-        parts.save(directory.partial)
+        checkpoints.save(directory.partial)
         full_manifest, full_health = manifest, health
         if "extends" in manifest:
             full_manifest, full_health = merge_stored_run(directory, manifest, health)
@@ -96,27 +97,27 @@ def write(parts: Checkpoints, folder: Path) -> Path:
         directory.write_json("health.json", full_health)
         directory.write_json(run_directory.MANIFEST, {**full_manifest, "command": command})
 
-    name = unfinished.final_name(parts)
+    name = unfinished.final_name(checkpoints)
     with run_directory.new_run(
         folder, manifest["experiment"]["name"], manifest["seed"], name
     ) as run:
         try:
-            final = run_directory.write_run(run, fill)
+            run_dir = run_directory.write_run(run, fill)
         except KeptElsewhere:
-            unfinished.remove(parts)
+            unfinished.remove(checkpoints)
             raise
-    unfinished.remove(parts)
-    return final
+    unfinished.remove(checkpoints)
+    return run_dir
 
 
 def _describe_programs(experiment: Experiment) -> dict[str, Any]:
-    """The descriptions of the programs that were nodes, by name."""
+    """Returns the description of each external program of the experiment, by name."""
     found = map(catalog.find, {cell.protocol_source for cell in experiment.cells})
     return {program.name: asdict(program) for program in found if program is not None}
 
 
 def _list_failure_detectors(experiment: Experiment) -> list[str]:
-    """The names of the protocols that declare `REPORTS_FAILURES`."""
+    """Returns the names of the protocols that declare `REPORTS_FAILURES`."""
     sources = {cell.protocol: cell.protocol_source for cell in experiment.cells}
     return sorted(
         name for name, source in sources.items() if catalog.load(source).protocol.REPORTS_FAILURES
@@ -124,8 +125,8 @@ def _list_failure_detectors(experiment: Experiment) -> list[str]:
 
 
 def message_types(experiment: Experiment) -> dict[str, Any]:
-    """For the manifest: the name of each message type by its decimal number, the numbers of types
-    with data, and how the receivers of a type are drawn."""
+    """Returns the manifest's entries on message types: the name of each type number, the types that
+    carry payloads, and how the receivers of each type are chosen."""
     sources = sorted({cell.protocol_source for cell in experiment.cells})
     messages = _message_types.classes(experiment)
     program_types: dict[str, str] = {}
@@ -146,51 +147,52 @@ def message_types(experiment: Experiment) -> dict[str, Any]:
 
 
 def conclude(
-    final: Path, engine: str = "", *, draws: bool = True, answer: Answer | None = None
+    run_dir: Path, engine: str = "", *, draws: bool = True, answer: Answer | None = None
 ) -> Outcome:
-    """Judges the claims that an experiment names and `draws` its plots, from a complete run
-    directory.
+    """Judges the claims of a complete run directory, and draws its plots if `draws` is true.
 
     A claim that also needs runs of other experiments gets no verdict here. If this is interrupted,
     or lacks memory or room on the disk, the error says that the run itself is complete.
     """
-    reader = _spelling.either(f"testbed plot {final}", f'testbed.load("{final}")')
-    complete = f"the run itself is complete: {reader}"
+    open_command = _spelling.either(f"testbed plot {run_dir}", f'testbed.load("{run_dir}")')
+    hint = f"the run itself is complete: {open_command}"
     try:
-        return _judge_and_draw(final, engine, draws, answer)
+        return _judge_and_draw(run_dir, engine, draws, answer)
     except ResultsError as error:
-        raise error.keeping(complete) from error
+        raise error.keeping(hint) from error
     except (KeyboardInterrupt, MemoryError) as error:
-        error.add_note(complete)
+        error.add_note(hint)
         raise
 
 
-def _judge_and_draw(final: Path, engine: str, draws: bool, answer: Answer | None) -> Outcome:
-    tables = run_directory.load(final)
-    measured = _measure(final, tables, engine)
-    if measured.bounds:  # a user who has the answer may press Ctrl-C
-        _write_verdicts(measured)
-    if answer:
-        answer(measured)
+def _judge_and_draw(run_dir: Path, engine: str, draws: bool, on_answer: Answer | None) -> Outcome:
+    tables = run_directory.load(run_dir)
+    summary = _summarize_runs(run_dir, tables, engine)
+    if summary.bounds:  # a user who has the answer may press Ctrl-C
+        _write_verdicts(summary)
+    if on_answer:
+        on_answer(summary)
     pending_plots: list[plots.PendingPlot] = []
-    with background.in_background(partial(_add_claim_verdicts, measured, tables)) as judged:
+    with background.in_background(
+        partial(_add_claim_verdicts, summary, tables)
+    ) as wait_for_verdicts:
         if draws:
             fast_imports.import_matplotlib()
             pending_plots += plots.sketches([tables])
-        outcome = judged()
+        outcome = wait_for_verdicts()
     _write_verdicts(outcome)
     if draws:  # after the verdicts, because plots might take the last room on the disk
-        with atomic_files.plots_lock(final / "plots"):
-            drawn = plots.write(pending_plots, final / "plots", background.in_background)
+        with atomic_files.plots_lock(run_dir / "plots"):
+            drawn = plots.write(pending_plots, run_dir / "plots", background.in_background)
         outcome = replace(outcome, plots=drawn)
-    run_directory.keep_headline(final, outcome.headline)
-    _analysis_cache.save(final, tables)
+    run_directory.keep_headline(run_dir, outcome.headline)
+    _analysis_cache.save(run_dir, tables)
     return outcome
 
 
-def judge_tables(final: Path, tables: RunTables) -> Outcome:
-    """As `conclude`, but it draws and writes nothing."""
-    return _add_claim_verdicts(_measure(final, tables), tables)
+def judge_tables(run_dir: Path, tables: RunTables) -> Outcome:
+    """Returns the summary and the verdicts of some tables, without drawing or writing anything."""
+    return _add_claim_verdicts(_summarize_runs(run_dir, tables), tables)
 
 
 def store_answer(outcome: Outcome) -> None:
@@ -199,10 +201,11 @@ def store_answer(outcome: Outcome) -> None:
     run_directory.keep_headline(outcome.run_dir, outcome.headline)
 
 
-def _measure(final: Path, tables: RunTables, engine: str = "") -> Outcome:
-    """Computes the figures, and judges the bounds."""
+def _summarize_runs(run_dir: Path, tables: RunTables, engine: str = "") -> Outcome:
+    """Returns an outcome with the summary of each cell, and the verdicts on the bounds in
+    `[expect]`."""
     return Outcome(
-        run_dir=final,
+        run_dir=run_dir,
         experiment=tables.manifest["experiment"]["name"],
         seed=tables.manifest["seed"],
         health=dict(tables.health),
@@ -217,18 +220,19 @@ def _write_verdicts(outcome: Outcome) -> None:
     atomic_files.write_atomically(outcome.run_dir / "verdicts.json", f"{text}\n")
 
 
-def _add_claim_verdicts(measured: Outcome, tables: RunTables) -> Outcome:
-    """Adds the verdicts on claims, and the notes."""
-    final, experiment = measured.run_dir, tables.manifest["experiment"]
-    named = experiment.get("claims", [])
-    chosen = claims.files(named) if named else []
+def _add_claim_verdicts(outcome: Outcome, tables: RunTables) -> Outcome:
+    """Returns the outcome with the verdicts on its claims, and the notes that are printed below
+    them."""
+    run_dir, experiment = outcome.run_dir, tables.manifest["experiment"]
+    claim_ids = experiment.get("claims", [])
+    claim_files = claims.files(claim_ids) if claim_ids else []
     too_few_runs, script = [], tables.manifest.get("script", {})
-    if chosen and script.get("only_loads"):
+    if claim_files and script.get("only_loads"):
         too_few_runs = [f"only loads are judged; times need {LEAST_RUNS} multicasts at each size"]
-    verdicts = [*judge_claims(tables), *measured.bounds]
-    unjudged_notes = unjudged(experiment["cells"], chosen, {row.claim for row in verdicts})
+    verdicts = [*judge_claims(tables), *outcome.bounds]
+    unjudged_notes = unjudged(experiment["cells"], claim_files, {row.claim for row in verdicts})
     return replace(
-        measured,
+        outcome,
         verdicts=verdicts,
         tables=claims.tables(verdicts),
         notes=(
@@ -238,14 +242,14 @@ def _add_claim_verdicts(measured: Outcome, tables: RunTables) -> Outcome:
             *unjudged_notes,
             *(too_few_runs if tables.runs["nodes"].nunique() > 1 or script.get("claims") else ()),
             *user_protocols.compared([tables]),
-            *_describe_printed_output(final),
+            *_describe_printed_output(run_dir),
             *_describe_program_counts(tables),
             *_describe_program_events(tables),
             *_describe_access_loads(tables),
             *_describe_unknown_hosts(tables),
             *_describe_failed_requests(tables),
             *tables.health.get("captures", ()),
-            *_describe_stale_latest(final.parent),
+            *_describe_stale_latest(run_dir.parent),
         ),
     )
 
@@ -253,7 +257,8 @@ def _add_claim_verdicts(measured: Outcome, tables: RunTables) -> Outcome:
 def unjudged(
     cells: Sequence[Mapping[str, Any]], chosen: Sequence[str], judged: Collection[str]
 ) -> Iterator[str]:
-    """Lists the assumptions of the claims without a verdict, if the network is the user's own.
+    """Yields notes for a network from a user's file: the assumptions of each claim that got no
+    verdict, and the sizes of the subnets.
 
     Shipped experiments have networks that fit their claims. A claim about protocols that did not
     run is not named.
@@ -285,7 +290,8 @@ def unjudged(
 
 
 def _describe_access_loads(tables: RunTables) -> Iterator[str]:
-    """Names the busiest links of hosts in a network of one switch, which has no other links."""
+    """Yields a note on the busiest host links, if the network is a single switch and so has no
+    other links."""
     cells = tables.manifest["experiment"]["cells"]
     graphs = (networks.graph(cell) if cell.get("network") else None for cell in cells)
     if not all(graph and not (graph.links or graph.cores) for graph in graphs):
@@ -299,28 +305,28 @@ def _describe_access_loads(tables: RunTables) -> Iterator[str]:
         yield f"busiest links with {protocol}, in packets a round: {shown}"
 
 
-def _describe_printed_output(final: Path) -> Iterator[str]:
+def _describe_printed_output(run_dir: Path) -> Iterator[str]:
     """Names the files with the protocols' printed output."""
-    for path in sorted((final / "logs").rglob(captured_output.NAME)):
+    for path in sorted((run_dir / "logs").rglob(captured_output.NAME)):
         with path.open("rb") as file:
             lines = sum(1 for _ in file)
-        yield f"the protocols printed {lines:,} lines: {path.relative_to(final)} in the results"
+        yield f"the protocols printed {lines:,} lines: {path.relative_to(run_dir)} in the results"
 
 
 def _describe_program_counts(tables: RunTables) -> Iterator[str]:
     """Lists the totals that programs counted themselves, in a line for each network."""
     for boot in tables.manifest.get("boots", ()):
         if counts := boot.get("counts"):
-            named = ", ".join(f"{count:,} {name}" for name, count in counts.items())
-            if late := boot.get("discarded_runs"):
-                named += (
-                    f"; this includes {late} late run{'s' * (late > 1)} that had to be repeated"
-                )
-            yield f"network {boot['boot']}, {boot['nodes']} nodes: {named}"
+            totals = ", ".join(f"{count:,} {name}" for name, count in counts.items())
+            if late_runs := boot.get("discarded_runs"):
+                plural = "s" * (late_runs > 1)
+                totals += f"; this includes {late_runs} late run{plural} that had to be repeated"
+            yield f"network {boot['boot']}, {boot['nodes']} nodes: {totals}"
 
 
 def _describe_program_events(tables: RunTables) -> Iterator[str]:
-    """Says how often programs reported the events that their descriptions name, and when."""
+    """Yields a note for each custom event of an external program: how often it occurred, and
+    when."""
     events = program_runs.own_events(tables)
     rows = cell_summary.rows(tables) if len(events) else []
     for cell_name, row in zip(cell_summary.names(rows), rows, strict=True):
@@ -333,7 +339,7 @@ def _describe_program_events(tables: RunTables) -> Iterator[str]:
 
 
 def _describe_unknown_hosts(tables: RunTables) -> Iterator[str]:
-    """Totals the failure reports that no metric counts, for each program."""
+    """Yields a note for each external program whose failure reports name no known host."""
     if not program_runs.programs(tables):
         return
     counts = notes.total(tables, note_names.UNKNOWN_HOST)
@@ -359,8 +365,8 @@ def _describe_failed_requests(tables: RunTables) -> Iterator[str]:
         "values that a node listed and then forgot": notes.total(tables, note_names.FORGOTTEN),
     }
     for name, numbers in runs.groupby("protocol")["run"]:
-        totals = {what: each[numbers].sum() for what, each in counts.items()}
-        if failures := "; ".join(f"{what}: {n:,.0f}" for what, n in totals.items() if n > 0):
+        totals = {problem: each[numbers].sum() for problem, each in counts.items()}
+        if failures := "; ".join(f"{problem}: {n:,.0f}" for problem, n in totals.items() if n > 0):
             total = sent[numbers].sum()
             yield f"{name} got {total:,.0f} broadcasts; {failures}; see the folder `logs`"
 

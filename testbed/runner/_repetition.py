@@ -1,4 +1,5 @@
-"""The entries of a manifest that repeat its result: the arguments, and the words of commands."""
+"""Builds the manifest's entries from which a result can be reproduced: arguments and command
+lines."""
 
 from __future__ import annotations
 
@@ -24,8 +25,9 @@ _MODULE_PATH = f"PYTHONPATH={PLACEHOLDER}"
 def with_arguments(
     experiment: Experiment, arguments: Arguments, earlier: Sequence[Arguments] = (), **more: Any
 ) -> Experiment:
-    """Notes the arguments of a command for the manifest, with the paths of the copied files.
-    `earlier` are those of the commands that it extends."""
+    """Returns the experiment with the command's arguments attached, for its manifest. Paths of the
+    user's files are changed to those of the stored copies. `earlier` are the arguments of the
+    commands whose result this one extends."""
     sources = experiment.sources
     relocated = {
         "name": sources.relocate(arguments.get("name") or ""),
@@ -38,14 +40,21 @@ def with_arguments(
 
 
 def commands(plan: Mapping[str, Any], sources: Sources) -> list[list[str]]:
-    """The words of the commands that repeat a run: its own, and one for each extension."""
-    verb = "run" if plan["evidence"] == "emulated" else "simulate"
+    """Returns the command lines that reproduce a result: the first one, and one for each
+    `--extend`."""
+    subcommand = "run" if plan["evidence"] == "emulated" else "simulate"
     options = ["--pcap"] if "pcap" in plan[unfinished.ASKED] else []
     if plan.get("engine", "event") != "event":
         options += ["--engine", plan["engine"]]
     endings = ["--seed", str(plan["seed"])], ["--extend", plan["experiment"]["name"]]
     return [
-        [*_executable(sources), verb, *_words(arguments), *options, *endings[step > 0]]
+        [
+            *_make_command_prefix(sources),
+            subcommand,
+            *_format_arguments(arguments),
+            *options,
+            *endings[step > 0],
+        ]
         for step, arguments in enumerate(plan["arguments"])
     ]
 
@@ -68,8 +77,8 @@ def keep_for_command(
             make_executable(path)
     if not sources.contents or sys.argv[1:2] != [verb]:
         return {}
-    typed = _relocate_typed(sys.argv[2:], sources)
-    entries = {"repeat": [[*_executable(sources), verb, *typed, "--seed", str(seed)]]}
+    typed = _rewrite_command_line(sys.argv[2:], sources)
+    entries = {"repeat": [[*_make_command_prefix(sources), verb, *typed, "--seed", str(seed)]]}
     return {**entries, "command": repeat_command(entries, final)}
 
 
@@ -78,9 +87,10 @@ def make_executable(path: Path) -> None:
         path.chmod(0o755)
 
 
-def _relocate_typed(typed: Sequence[str], sources: Sources) -> Iterator[str]:
-    """The typed words with the paths of the copies, and without the options for this machine.
-    `--over` keeps its paths, because a trial's seed is derived from its values."""
+def _rewrite_command_line(typed: Sequence[str], sources: Sources) -> Iterator[str]:
+    """Yields the user's arguments with the paths of the stored copies, and without the options that
+    concern only this machine. `--over` keeps its paths, because a trial's seed is derived from its
+    values."""
     split = (word.split("=", 1) if word.startswith("--") else [word] for word in typed)
     words = (word for pair in split for word in pair)
     for word in words:
@@ -100,11 +110,11 @@ def add_stored_modules_to_path(manifest: Mapping[str, Any], run_dir: Path) -> No
         sys.path.append(folder)
 
 
-def _executable(sources: Sources) -> list[str]:
+def _make_command_prefix(sources: Sources) -> list[str]:
     return ["env", _MODULE_PATH, "testbed"] if sources.has_modules else ["testbed"]
 
 
-def _words(arguments: Arguments) -> list[str]:
+def _format_arguments(arguments: Arguments) -> list[str]:
     words = [arguments["name"]] if arguments["name"] else []
     if arguments["variant"] != "default":
         words.append(f"--{arguments['variant']}")

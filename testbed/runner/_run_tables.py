@@ -27,15 +27,16 @@ from topologies.graph import Graph
 
 
 class RunTableBuffer:
-    """The latest runs of an experiment, their networks, and the counts of their routers."""
+    """Buffers the runs, networks and router counts of an experiment until the next checkpoint."""
 
     def __init__(self, parts: Checkpoints | None = None) -> None:
-        """`parts` are the checkpoints of the finished runs, and get the new runs. With None, they
-        last only as long as this object."""
+        """`parts` are the checkpoints to which finished runs are added. With None, temporary
+        checkpoints are used, which last as long as this object."""
         self.parts = Checkpoints() if parts is None else parts
         self.replicates: list[Replicate] = []
         self.timelines: list[dict[str, Any]] = []
-        """The faults of each batch of runs: what was drawn, and when each step took place."""
+        """For each batch of runs, the faults that were planned and the times at which they were
+        injected."""
         self.facts: list[dict[str, Any]] = []
         """The entry of each network in the manifest."""
         self.hosts: list[pd.DataFrame] = []
@@ -52,12 +53,12 @@ class RunTableBuffer:
     def _add_part(
         self, tables: Mapping[str, pd.DataFrame], run: int, cells: Iterable[Cell], **facts: Any
     ) -> None:
-        """Adds a checkpoint with these tables, and forgets its runs. `run` is the last number that
-        was given to a run, and `cells` are finished."""
+        """Writes these tables as a checkpoint, and empties the buffer. `run` is the highest run
+        number so far, and `cells` are the cells that are now finished."""
         self.parts.add(tables, **facts, **self._take_facts(run, cells))
 
     def _take_facts(self, run: int, cells: Iterable[Cell]) -> dict[str, Any]:
-        """Returns the facts of a checkpoint with the latest runs, and forgets these runs."""
+        """Returns the metadata for a checkpoint of the buffered runs, and empties the buffer."""
         self._batch = self._last_batch()
         facts = {
             "run": run,
@@ -75,17 +76,18 @@ class RunTableBuffer:
         return int(self.batches[-1]["batch"]) if self.batches else self._batch
 
     def drop(self, runs: Set[int]) -> None:
-        """Forgets some runs, because they are repeated. A program's packets cannot be divided among
-        the runs of a batch, so all counts of such a batch go, too."""
+        """Removes runs that will be repeated. An external program's packets cannot be attributed to
+        single runs, so all counts of their batches are removed too."""
         self.replicates = [each for each in self.replicates if each.order.run not in runs]
         self.timelines = [each for each in self.timelines if runs.isdisjoint(each["runs"])]
-        self.batches = [each for each in self.batches if runs.isdisjoint(_runs_of(each))]
-        counted = {each["batch"] for each in self.batches}
-        self.samples = [each for each in self.samples if each["batch"] in counted]
-        self._loads = [each for each in self._loads if each.batch in counted]
+        self.batches = [each for each in self.batches if runs.isdisjoint(_list_run_numbers(each))]
+        kept_batches = {each["batch"] for each in self.batches}
+        self.samples = [each for each in self.samples if each["batch"] in kept_batches]
+        self._loads = [each for each in self._loads if each.batch in kept_batches]
 
     def add_network(self, boot: int, graph: Graph, **facts: Any) -> None:
-        """Adds a network, or further facts about one that the checkpoints have."""
+        """Records a new network and its hosts, or adds manifest entries to a network that is
+        already checkpointed."""
         if boot not in self._kept:
             self.hosts.append(collector.host_rows(graph).assign(boot=boot))
             facts = {"graph": graph.name, "nodes": graph.nodes, **facts}
@@ -97,11 +99,11 @@ class RunTableBuffer:
         samples: Sequence[tuple[int, Sequence[Count]]],
         busy_ns: int | None = None,
     ) -> None:
-        """Adds the runs of one batch.
+        """Records the core's packet counts for one batch of runs.
 
-        `samples` are the core's counts at some times, in nanoseconds from the start of the runs.
-        Each interval between two of them is a row of `batches`. `busy_ns` is how long a run lasted
-        on average, if not the whole interval.
+        `samples` are pairs of a time, in nanoseconds from the start of the runs, and the counts at
+        that time. Each interval between two samples becomes a row of `batches`. `busy_ns` is the
+        mean duration of a run; with None, the runs lasted for the whole interval.
         """
         order = replicates[0].order
         run_columns = {"runs": len(replicates), "first_run": order.run, "idle": False}
@@ -114,7 +116,8 @@ class RunTableBuffer:
         length_ns: float | npt.NDArray[np.int64] | None = None,
         part: int = 0,
     ) -> None:
-        """Adds a measurement of all routers and links to the latest batch, up to its row `part`.
+        """Records the traffic of all routers and links for the latest batch. `part` is the index of
+        the batch's last interval that the measurement covers.
 
         `length_ns` is the time for which each run was measured, if not its `window_ns`.
         """
@@ -127,8 +130,8 @@ class RunTableBuffer:
     def add_idle(
         self, cell: Cell, round_s: float, samples: Sequence[tuple[int, Sequence[Count]]]
     ) -> None:
-        """Adds the packets that the core forwarded before the first run, while programs only talked
-        to each other."""
+        """Records an external program's background traffic through the core, before the first
+        run."""
         self._add_counts(cell, round_s, samples, None, {"runs": 1, "first_run": 0, "idle": True})
 
     def _add_program(
@@ -185,13 +188,13 @@ class RunTableBuffer:
         unsent = unsent_deliveries.reasons(events)
         for each in self.replicates:
             # A killed source may take the record of its multicast with it.
-            killed = any("kill" in fault.record.steps for fault in each.cell.faults)
-            if each.order.run in unsent and not killed:
+            has_kill_fault = any("kill" in fault.record.steps for fault in each.cell.faults)
+            if each.order.run in unsent and not has_kill_fault:
                 each.reasons.append(unsent[each.order.run])
 
     def shared_tables(self, runs: pd.DataFrame) -> dict[str, pd.DataFrame]:
-        """Returns the tables that hosts and simulator make alike: the packet counts and, if there
-        are new networks, `hosts`. A batch is voided if one of its `runs` is."""
+        """Returns the tables that the emulator and the simulator build in the same way: the packet
+        counts and, if there are new networks, `hosts`. A batch is void if one of its `runs` is."""
         batches = pd.DataFrame(self.batches, columns=list(collector.BATCH_COLUMNS))
         return {
             "counters": pd.DataFrame(self.samples, columns=list(collector.SAMPLE_COLUMNS)),
@@ -202,21 +205,23 @@ class RunTableBuffer:
 
 
 def flight_s(cell: Cell) -> float:
-    """How long after the end of a run the routers still count, if links have rates.
+    """Returns the seconds that a packet needs to cross the network if it waits in no queue.
 
-    By then the packets that wait in no queue have crossed their routers. The millisecond is for
-    sending them. The other packets are the run's backlog, and no load.
+    On links with rate limits, routers count for this long after the end of a run. Packets that are
+    still queued then are the run's backlog, and not part of its load. One millisecond is added for
+    sending.
     """
     return (from_cell(asdict(cell)).longest_delay_ms + 1) / 1e3
 
 
 def judged_batches(batches: pd.DataFrame, runs: pd.DataFrame) -> pd.DataFrame:
-    """The table `batches` with its column `voided`."""
+    """Returns the table `batches` with a column `voided`, which is true if any run of the batch is
+    void."""
     voided = set(runs.loc[runs["voided"], "run"])
     rows = batches.to_dict("records")
-    return batches.assign(voided=[not voided.isdisjoint(_runs_of(row)) for row in rows])
+    return batches.assign(voided=[not voided.isdisjoint(_list_run_numbers(row)) for row in rows])
 
 
-def _runs_of(batch: Mapping[Any, Any]) -> range:
-    """The numbers of the runs of a row of `batches`."""
+def _list_run_numbers(batch: Mapping[Any, Any]) -> range:
+    """Returns the run numbers that belong to a row of `batches`."""
     return range(batch["first_run"], batch["first_run"] + batch["runs"])

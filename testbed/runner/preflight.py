@@ -32,7 +32,7 @@ def preflight_check(cells: Iterable[Cell]) -> None:
         else:
             kinds = ("error", "deliver") if cell.checked else ("error",)
             history = sandbox.history if sandbox else []
-            failures = [at.text for at in history if at.kind in kinds and at.text]
+            failures = [entry.text for entry in history if entry.kind in kinds and entry.text]
         if failures and cell.run.messages:  # the probe multicasts
             warnings.warn(
                 f"{cell.protocol} fails: {failures[0]}; `testbed check` shows the shortest "
@@ -43,26 +43,31 @@ def preflight_check(cells: Iterable[Cell]) -> None:
 
 
 def allow_encoding(experiment: Experiment) -> Experiment:
-    """Lets protocols run that gossip only ids, or encode their payloads without `ENCODES`. Their
-    deliveries are not checked, and a warning says so. Raises `UsageError` if a protocol never
-    returns from a call, or a setting needs its payloads."""
-    encoding = {
+    """Turns off the check of deliveries for protocols that never send the source's bytes, and warns
+    about them. Such protocols gossip only ids, or encode payloads without declaring `ENCODES`.
+
+    Raises `UsageError` if a protocol never returns from a call, or a setting needs its payloads.
+    """
+    unchecked_protocols = {
         cell.protocol for cell in _select_user_cells(experiment.cells) if _hides_payloads(cell)
     }
     for cell in experiment.cells:
-        if cell.protocol in encoding and (setting := _setting_for_payloads(cell)):
+        if cell.protocol in unchecked_protocols and (setting := _find_payload_setting(cell)):
             raise UsageError(
                 f"{cell.protocol} never sends the source's bytes, so {setting} would have no "
                 "effect; leave that out, pass the payload on, or set ENCODES = True"
             )
-    for name in sorted(encoding):
+    for name in sorted(unchecked_protocols):
         warnings.warn(payload_probe.warning(name), Notice, stacklevel=2)
-    cells = (replace(cell, checked=cell.protocol not in encoding) for cell in experiment.cells)
-    return replace(experiment, cells=tuple(cells)) if encoding else experiment
+    cells = (
+        replace(cell, checked=cell.protocol not in unchecked_protocols) for cell in experiment.cells
+    )
+    return replace(experiment, cells=tuple(cells)) if unchecked_protocols else experiment
 
 
-def _setting_for_payloads(cell: Cell) -> str:
-    """A setting that acts only if the drivers can recognise payloads; "" if there is none."""
+def _find_payload_setting(cell: Cell) -> str:
+    """Returns a setting of the cell that works only if payloads can be recognised in messages, or
+    "" if there is none."""
     if cell.run.payload_bytes > _large_messages.MAX_SMALL:
         return f"payload_bytes = {cell.run.payload_bytes}"
     if cell.run.check_ms:

@@ -1,8 +1,10 @@
-"""What the command and the Python functions both do: run, simulate, validate, sweep, compare.
+"""The operations that the command line and the Python API share: run, simulate, validate, sweep and
+compare.
 
-A function checks its arguments at once, and raises `UsageError`. It leaves the long work to a
+Each function checks its arguments at once, and raises `UsageError`. It returns the long work as a
 `Task`, because the callers differ in how they enter a lab, show progress and present the result.
-`asked` are the arguments of `testbed.experiment.load`. Large libraries are loaded by the work.
+`asked` are the keyword arguments for `testbed.experiment.load`. Large libraries are imported only
+when the task runs.
 """
 
 from __future__ import annotations
@@ -32,7 +34,7 @@ T = TypeVar("T")
 
 @dataclass(frozen=True)
 class Task(Generic[T]):
-    """Work whose arguments are checked."""
+    """An operation whose arguments have been checked. Calling `work` carries it out."""
 
     name: str
     """The name of its folder among the results."""
@@ -53,7 +55,7 @@ def run(
     **asked: Any,
 ) -> Task[Outcome]:
     """Loads and checks an experiment, and returns the task that runs it on emulated hosts."""
-    loaded, seed = _load(asked, seed, extend, results, evidence="emulated")
+    loaded, seed = _load_experiment(asked, seed, extend, results, evidence="emulated")
     if not (asked["protocols"] or extend):
         loaded = experiment.installed(loaded)
     run_directory.check_writable(results)
@@ -88,7 +90,9 @@ def simulate(
     **asked: Any,
 ) -> Task[Outcome]:
     """Loads and checks an experiment, and returns the task that simulates it."""
-    loaded, seed = _load(asked, seed, extend, results, evidence="simulated", engine=engine)
+    loaded, seed = _load_experiment(
+        asked, seed, extend, results, evidence="simulated", engine=engine
+    )
     run_directory.check_writable(results)
 
     def work(progress: Progress) -> Outcome:
@@ -109,7 +113,7 @@ def simulate(
     return Task(loaded.name, work, needs_lab=False)
 
 
-def _load(
+def _load_experiment(
     asked: Mapping[str, Any],
     seed: int | None,
     extend: str | None,
@@ -118,7 +122,8 @@ def _load(
     evidence: str,
     engine: str = "",
 ) -> tuple[experiment.Experiment, int | None]:
-    """The runs that a command has to make, and their seed."""
+    """Loads the experiment, and returns it with its seed. With `extend`, the experiment has only
+    the runs that the stored result lacks."""
     if extend is not None:
         from testbed.runner._extension import Extension  # loads pandas
 
@@ -142,8 +147,8 @@ def validate(
     cluster: str | None,
     remote: str | None,
 ) -> Iterator[Task[Outcome]]:
-    """A validation. With `hosts=None` it emulates hosts if this machine can, and warns if not.
-    Other machines are connected for the length of the context."""
+    """Yields the task that validates some claims. With `hosts=None` it emulates hosts if this
+    machine can, and warns if not. Remote workers stay connected until the context ends."""
     from testbed.emulator import abilities
 
     if hosts is False and (cluster or remote):
@@ -176,7 +181,7 @@ def validate(
             hosts=hosts is not False,
         )
 
-    with _workers(cluster, remote, simulated=False) as dask_workers:
+    with _connect_workers(cluster, remote, simulated=False) as dask_workers:
         yield Task("validation", work, needs_lab=dask_workers is None and hosts is not False)
 
 
@@ -192,8 +197,8 @@ def sweep(
     plots: bool = True,
     **asked: Any,
 ) -> Iterator[Task[Sweep]]:
-    """A sweep; `asked` are the arguments of `testbed.runner.sweep.prepare`. Other machines are
-    connected for the length of the context."""
+    """Yields the task that runs a sweep. `asked` are the arguments of
+    `testbed.runner.sweep.prepare`. Remote workers stay connected until the context ends."""
     from testbed.runner import sweep as sweeps
 
     plan = sweeps.prepare(simulated=simulated, **asked)
@@ -204,18 +209,23 @@ def sweep(
     if workers and (cluster or remote):
         option = _spelling.option("workers")
         raise UsageError(f"{option}: the other machines have their own; leave it out")
-    at_once = workers or (machine.processors() if simulated else 1)
+    worker_count = workers or (machine.processors() if simulated else 1)
 
     def work(progress: Progress) -> Sweep:
         return sweeps.run(
-            plan, folder=results, progress=progress, workers=at_once, crew=dask_workers, plots=plots
+            plan,
+            folder=results,
+            progress=progress,
+            workers=worker_count,
+            crew=dask_workers,
+            plots=plots,
         )
 
-    with _workers(cluster, remote, simulated=simulated) as dask_workers:
+    with _connect_workers(cluster, remote, simulated=simulated) as dask_workers:
         yield Task(plan.name, work, needs_lab=dask_workers is None and not simulated)
 
 
-def _workers(
+def _connect_workers(
     cluster: str | None, remote: str | None, *, simulated: bool
 ) -> AbstractContextManager[ClusterWorkers | None]:
     if not (cluster or remote):

@@ -30,23 +30,23 @@ from testbed.records.fidelity.unplanned_loss import UnplannedLoss
 from topologies.graph import Graph
 
 DRAIN_S = 5.0
-"""How long to wait at the end of a run until no datagram is under way, in addition to the delays of
-links and the packets that they hold."""
+"""The timeout for the network to become idle after a run. The delays of links, and the time to
+empty their queues, are added to it."""
 DRAIN_STEP_S = 0.05
 
-LARGER_BUFFERS = (
+BUFFER_OVERFLOW_HINT = (
     "; for large messages, give the hosts' links a rate_mbit, or allow larger buffers: "
     f"`sudo sysctl net.core.rmem_max={LARGE_BUFFER_BYTES}`"
 )
 
-DAMAGED_HEADERS = (
+CORRUPTED_HEADERS_HINT = (
     "netem's corruption also hits headers; let the backend nfqueue "
     "do it: `sudo modprobe -a nfnetlink_queue nft_queue`"
 )
 
 
 class Accounting:
-    """Reads the counts of one running network, and finds the losses that nobody asked for."""
+    """Reads the packet counters of one running network, and detects unplanned packet loss."""
 
     def __init__(
         self,
@@ -65,9 +65,10 @@ class Accounting:
         listen: Callable[[float], None],
         wait_until: Callable[[float], None],
     ) -> None:
-        """The session keeps `kills` (by node) and `running` (the runs in progress) up to date.
-        `fault_drops` reads what the rules of faults have dropped. `listen` and `wait_until` receive
-        the reports of agents, which would otherwise block."""
+        """`kills` counts the deaths of each node's agent, and `running` holds the runs in progress;
+        the session updates both. `fault_drops` reads the counts of packets that faults have
+        dropped. `listen` and `wait_until` receive the agents' reports during waits, so that no
+        agent blocks."""
         self._net = net
         self._graph = graph
         self._fleet = fleet
@@ -75,27 +76,27 @@ class Accounting:
         self._counters = counters
         self._shaping = shaping
         self._multicast = multicast
-        self._loops = loops
+        self._loopback_counters = loops
         self._fault_drops = fault_drops
         self._kills = kills
-        self._running = running
+        self._active_runs = running
         self._listen = listen
         self._wait_until = wait_until
         self._drain_error = self._drain_error_at_mark = ""
         self._has_large_messages = False
-        self._counts_at_rest: tuple[int, int] | None = None
-        """The counts of datagrams when the network came to rest, unless a run has begun since."""
+        self._counts_when_idle: tuple[int, int] | None = None
+        """The datagram counts when the network last became idle; None if a run has begun since."""
 
     def note_start(self, large: bool = False) -> None:
-        """Records that a run begins, so the network is not at rest any more. If it has `large`
-        messages, agents enlarge their sockets' buffers."""
-        self._counts_at_rest = None
+        """Records that a run begins, so the network is no longer idle. `large` says that the run
+        has large messages, for which agents enlarge their socket buffers."""
+        self._counts_when_idle = None
         if large:
             self._has_large_messages = True
-            self._unplanned_loss.overflow_remedy = LARGER_BUFFERS
+            self._unplanned_loss.overflow_remedy = BUFFER_OVERFLOW_HINT
 
     def mark_losses(self) -> None:
-        """Assigns all losses so far to the runs so far; see `discard_losses`."""
+        """Records the unplanned loss so far against the runs so far, and starts a new count."""
         if self._fleet.rests:
             self.drain()
             self._unplanned_loss.mark_losses(self.kernel_counts(), self._kills)
@@ -103,13 +104,14 @@ class Accounting:
         self._drain_error_at_mark = self._drain_error
 
     def lossless(self) -> bool:
-        """Whether the experiment asked for all losses since the mark. This waits until no datagram
-        is under way."""
+        """Returns whether there was no unplanned loss since `mark_losses`. It first waits until no
+        datagram is in flight."""
         self.drain()
         return not self._unplanned_loss.found(self.kernel_counts(), self._kills)
 
     def discard_losses(self) -> None:
-        """Forgets the losses since the mark, because the runs since then will not be judged."""
+        """Ignores the unplanned loss since `mark_losses`, because the runs since then are
+        discarded."""
         if not self._fleet.rests:  # programs are never quiet, so there is no moment to count from
             return
         self.drain()
@@ -118,8 +120,8 @@ class Accounting:
         self._shaping.discard_losses()
 
     def note_links_up(self) -> None:
-        """Records that all links are up again. From now on, losses at them are not expected any
-        more."""
+        """Records that no fault holds a link down any more, so that further loss on those links
+        counts as unplanned."""
         if self._unplanned_loss.unplugged and self._fleet.rests:
             self.drain()
             self._unplanned_loss.mark_losses(self.kernel_counts(), self._kills)
@@ -151,49 +153,53 @@ class Accounting:
         self._unplanned_loss.mark_losses(final_counts, self._kills)
         differences = first_with_count(each for each in imbalances if each.packets > 0)
         differences += first_with_count(each for each in imbalances if each.packets < 0)
-        # Each of these causes upsets the balances, whose differences would only mislead.
+        # A known cause is reported in place of the differences that it produces.
         causes = first_with_count(self._shaping.complaints()) + first_with_count(
             self._counters.complaints()
         )
         causes += [self._drain_error] if self._drain_error else []
         if differences and not causes:
-            likely = self._explain_uncounted_losses()
+            likely_causes = self._explain_uncounted_losses()
             first = imbalances[0]
-            counted = f"{first.place}: the counts differ by {abs(first.packets)} datagrams"
-            causes = [f"{counted}, probably because {reason}" for reason in likely] or differences
-        wrong_loss = achieved_loss.complaints(self._shaping.by_ratio(independent=True))
-        return causes + self._unplanned_loss.complaints + wrong_loss, sent
+            mismatch = f"{first.place}: the counts differ by {abs(first.packets)} datagrams"
+            causes = [
+                f"{mismatch}, probably because {reason}" for reason in likely_causes
+            ] or differences
+        loss_ratio_errors = achieved_loss.complaints(self._shaping.by_ratio(independent=True))
+        return causes + self._unplanned_loss.complaints + loss_ratio_errors, sent
 
     def _explain_uncounted_losses(self) -> list[str]:
         """Lists the known reasons why this network loses datagrams where nothing counts them."""
         if "corrupt_ratio" in self._shaping.inexact_fields():
-            return [DAMAGED_HEADERS]
+            return [CORRUPTED_HEADERS_HINT]
         return _neighbours.problems(self._net)[:1]
 
     def _read_while_paused(self) -> KernelCounts:
         """Reads the counters while all programs are stopped, because programs send all the time."""
-        everyone = range(self._graph.nodes)
-        self._fleet.signal(everyone, signal.SIGSTOP)
+        all_nodes = range(self._graph.nodes)
+        self._fleet.signal(all_nodes, signal.SIGSTOP)
         self.drain()
         final_counts = self.kernel_counts()
-        self._fleet.signal(everyone, signal.SIGCONT)
+        self._fleet.signal(all_nodes, signal.SIGCONT)
         return final_counts
 
     def kernel_counts(self) -> KernelCounts:
         """Reads the present counts of the whole network."""
-        cut = self._fault_drops()
-        looped = None if self._loops is None else self._loops.read()
+        fault_drops = self._fault_drops()
+        loopback_counts = (
+            None if self._loopback_counters is None else self._loopback_counters.read()
+        )
         sources = self._net, self._graph, self._counters, self._shaping
-        counts = _kernel_counts.read(*sources, cut, self._multicast, looped)
+        counts = _kernel_counts.read(*sources, fault_drops, self._multicast, loopback_counts)
         if self._has_large_messages:
             return replace(counts, room=_kernel_counts.socket_capacity(LARGE_BUFFER_BYTES))
         return counts
 
     def drain(self) -> None:
         """Waits until no link holds a packet and the datagram counts of all hosts stand still."""
-        backlog = self._has_large_messages and not self._running
+        backlog = self._has_large_messages and not self._active_runs
         quiescence = QuiescenceWait(
-            DRAIN_S + self._shaping.longest_s, self._counts_at_rest, backlog=backlog
+            DRAIN_S + self._shaping.longest_s, self._counts_when_idle, backlog=backlog
         )
         self._listen(0)
         while quiescence.should_wait(
@@ -202,6 +208,6 @@ class Accounting:
             counts := _kernel_counts.datagrams(self._net, self._graph),
         ):
             self._wait_until(time.monotonic() + DRAIN_STEP_S)
-        if self._fleet.rests and not (self._running or quiescence.error):
-            self._counts_at_rest = counts
+        if self._fleet.rests and not (self._active_runs or quiescence.error):
+            self._counts_when_idle = counts
         self._drain_error = self._drain_error or quiescence.error

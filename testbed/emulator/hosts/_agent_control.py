@@ -30,6 +30,7 @@ ORDER_BYTES = 50_000
 """The maximum size of the start commands in one message. The socket can hold four times as much."""
 
 READY_S = 60.0
+"""The timeout for agents to start, or to end after a signal."""
 
 
 class SessionError(TestbedError):
@@ -41,7 +42,7 @@ class BrokenProgram(SessionError):
 
 
 class AgentControl:
-    """Knows the state of each agent, and restarts agents that die without a fault."""
+    """Tracks the state of each agent, and restarts agents that crash."""
 
     def __init__(
         self,
@@ -58,9 +59,10 @@ class AgentControl:
         nice: int = 0,
         skips: bool = False,
     ) -> None:
-        """`names` and `namespaces` are those of the hosts, by node. It keeps `ready` up to date."""
+        """`names` and `namespaces` give each node's host name and network namespace. This object
+        updates the set `ready` as agents start and die."""
         self._fleet = fleet
-        self._names = names
+        self._host_names = names
         self._namespaces = namespaces
         self._trace = trace
         self._losses = losses
@@ -68,8 +70,8 @@ class AgentControl:
         self._program = program
         self._findings = findings or ProgramFindings()
         self._nice = nice
-        self._skips = skips
-        self._hangs = HangDetector(self._count_overflows)
+        self._has_skipping_clock = skips
+        self._hang_detector = HangDetector(self._count_overflows)
 
         self.ready = ready
         self.kills: dict[int, int] = {}
@@ -93,20 +95,21 @@ class AgentControl:
         self._settled: list[tuple[int, int]] = []
         self._deaths: list[str] = []
         self._errors: list[tuple[int, str]] = []
-        self._late_errors: dict[int, str] = {}
+        self._errors_of_ended_runs: dict[int, str] = {}
 
     def start_agents(self) -> None:
         """Starts all agents, and waits until they are ready."""
-        self._spawn(all_nodes := range(len(self._names)))
-        self._await("start", lambda: set(all_nodes) - self.ready)
+        self._spawn(all_nodes := range(len(self._host_names)))
+        self._wait_for_nodes("start", lambda: set(all_nodes) - self.ready)
 
     def await_ready(self, nodes: Collection[int]) -> None:
-        self._await("start again", lambda: set(nodes) - self.ready)
+        self._wait_for_nodes("start again", lambda: set(nodes) - self.ready)
 
     def await_restarts(self) -> None:
-        """Waits until all agents are ready that are meant to be up."""
+        """Waits until every agent is ready, except those that a fault killed or that failed to
+        start."""
         self.await_ready(
-            {*range(len(self._names))} - self._failed_to_start.keys() - self._killed_by_fault
+            {*range(len(self._host_names))} - self._failed_to_start.keys() - self._killed_by_fault
         )
 
     def start_runs(self, runs: Sequence[dict[str, Any]], at_ns: int) -> None:
@@ -119,18 +122,18 @@ class AgentControl:
         for run in runs:
             self.running.pop(run, None)
             self.activity.pop(run, None)
-        self._hangs.ask(self._fleet.pids, runs, time.monotonic())
+        self._hang_detector.ask(self._fleet.pids, runs, time.monotonic())
         self.send({"do": "stop", "runs": list(runs)})
 
     def skip(self, skip: Skip, meanwhile: Callable[[], None]) -> None:
         self.await_restarts()  # they must have their commands before the clock moves
         (process,) = self._fleet.pids
-        self._hangs.ask([process], [SKIP], time.monotonic())
+        self._hang_detector.ask([process], [SKIP], time.monotonic())
         self.send({"do": "skip", "skip": skip._asdict()})
         self.listen(PACE_S)
-        while self._hangs.owes(process, SKIP):
+        while self._hang_detector.owes(process, SKIP):
             meanwhile()
-            self.listen(PACE_S if self._hangs.owes(process, SKIP) else 0)
+            self.listen(PACE_S if self._hang_detector.owes(process, SKIP) else 0)
 
     def settlements(self, timeout_s: float) -> list[tuple[int, int]]:
         self.listen(timeout_s)
@@ -145,20 +148,20 @@ class AgentControl:
             if run in self.running:
                 deaths.append(reason)
             else:
-                self._late_errors.setdefault(run, reason)
+                self._errors_of_ended_runs.setdefault(run, reason)
         if deaths:
             check_room(self._trace)
         return deaths
 
     def void_runs(self) -> dict[int, str]:
-        """The runs that an agent's error or death makes void, each with the reason."""
-        return dict(self._errors) | self._late_errors | self._hangs.void_runs
+        """Returns the runs that are void because an agent failed or died, each with the reason."""
+        return dict(self._errors) | self._errors_of_ended_runs | self._hang_detector.void_runs
 
     def kill(self, nodes: Sequence[int]) -> None:
         self._killed_by_fault |= set(nodes)
         before = {node: self.kills.get(node, 0) for node in nodes}
         self._fleet.signal(nodes, signal.SIGKILL)
-        self._await(
+        self._wait_for_nodes(
             "end", lambda: {node for node in nodes if self.kills.get(node, 0) == before[node]}
         )
 
@@ -179,10 +182,10 @@ class AgentControl:
     def end_agents(self) -> None:
         """Sends all agents the command to exit, and waits until they have."""
         self._is_shutting_down = True
-        all_nodes = set(range(len(self._names)))
-        self._hangs.ask(self._fleet.pids, [EXIT], time.monotonic())
+        all_nodes = set(range(len(self._host_names)))
+        self._hang_detector.ask(self._fleet.pids, [EXIT], time.monotonic())
         self.send({"do": "exit"})
-        self._await("exit", lambda: all_nodes - self._exited)
+        self._wait_for_nodes("exit", lambda: all_nodes - self._exited)
 
     def _spawn(self, nodes: Sequence[int]) -> None:
         for node in nodes:
@@ -190,12 +193,12 @@ class AgentControl:
         self._missed_runs |= {node: set(self.running) for node in nodes}
         self._fleet.spawn([(node, self._namespaces[node]) for node in nodes], self._nice)
 
-    def _await(self, action: str, missing: Callable[[], set[int]]) -> None:
+    def _wait_for_nodes(self, action: str, missing: Callable[[], set[int]]) -> None:
         """Waits until `missing` returns no more nodes, and receives reports meanwhile."""
         # Twice as long for the end: `HangDetector` ends an agent that does not exit.
         timeout_s = READY_S * (1 + (action == "exit"))
         if self._program is not None:  # the driver reports and ends programs that do not get ready
-            timeout_s += 3 * (self._program.ready_s + len(self._names))
+            timeout_s += 3 * (self._program.ready_s + len(self._host_names))
         deadline = time.monotonic() + timeout_s
         while pending := missing():
             self.listen(0.05)
@@ -208,15 +211,15 @@ class AgentControl:
             if action == "start again" and (failed := pending & self._failed_to_start.keys()):
                 raise SessionError(f"after a restart, {self._failed_to_start[min(failed)]}")
             if time.monotonic() > deadline:
-                raise self._overdue(pending, action, timeout_s)
+                raise self._make_timeout_error(pending, action, timeout_s)
 
-    def _overdue(self, missing: set[int], action: str, waited_s: float) -> SessionError:
-        """Makes the error about agents that do not answer."""
-        rounds = "" if action == "start" else "lengthen round_s, or "
+    def _make_timeout_error(self, missing: set[int], action: str, waited_s: float) -> SessionError:
+        """Returns the error for agents that did not answer in time."""
+        round_hint = "" if action == "start" else "lengthen round_s, or "
         return SessionError(
-            f"{len(missing)} of {len(self._names)} agents did not {action} within "
-            f"{waited_s:.0f} s, {self._names[min(missing)]} first; {rounds}use fewer nodes or a "
-            f"machine with less to do; {last_log_line(self._trace)}"
+            f"{len(missing)} of {len(self._host_names)} agents did not {action} within "
+            f"{waited_s:.0f} s, {self._host_names[min(missing)]} first; {round_hint}use fewer "
+            f"nodes or a machine with less to do; {last_log_line(self._trace)}"
         )
 
     def send(self, command: dict[str, Any], nodes: Sequence[int] | None = None) -> None:
@@ -225,8 +228,9 @@ class AgentControl:
         self._fleet.tell(command, nodes, lambda: self.listen(0.001))
 
     def listen(self, timeout_s: float) -> None:
-        """Reads the reports of agents. Waits for the first one, at most for this time."""
-        for process in self._hangs.poll(self._fleet, time.monotonic()):
+        """Handles the pending reports and deaths of agents. Waits up to `timeout_s` for the first
+        one."""
+        for process in self._hang_detector.poll(self._fleet, time.monotonic()):
             self._fleet.end(process)
         poll = select.poll()
         for source in self._fleet.sources():
@@ -242,22 +246,22 @@ class AgentControl:
             elif kind in ("busy", "quiet") and report["run"] in self.activity:
                 self.activity[report["run"]].take(report, time.monotonic_ns())
             elif kind == "skipping":
-                self._hangs.heard(report["node"], time.monotonic())
+                self._hang_detector.heard(report["node"], time.monotonic())
             elif kind == "skipped":
-                self._hangs.answered(report["node"], SKIP, time.monotonic())
+                self._hang_detector.answered(report["node"], SKIP, time.monotonic())
             elif kind == "ready":
                 self.ready.add(report["node"])
                 self._restore_state(report["node"])
             elif kind == "stopped":
                 process = self._fleet.process_of(report["node"])
-                self._hangs.answered(process, report["run"], time.monotonic())
+                self._hang_detector.answered(process, report["run"], time.monotonic())
             elif kind == "exited":
                 self._exited.add(report["node"])
             elif kind == "diagnosis":
                 if self._findings.take(report):
                     raise BrokenProgram(report["text"])
             elif kind == "error":
-                name = self._names[report["node"]]
+                name = self._host_names[report["node"]]
                 message = report["text"]
                 if self._program is None:
                     message = f"the agent of {name} failed: {message}"
@@ -285,33 +289,33 @@ class AgentControl:
         crashed = [node for node in death.nodes if node not in self._killed_by_fault]
         if not crashed:
             if death.process:
-                self._hangs.gone(process)
+                self._hang_detector.gone(process)
             return
         status = death.status
-        how = f"exit status {status}" if status >= 0 else signal.Signals(-status).name
-        how = self._hangs.ended.get(process, f"died ({how})")
+        description = f"exit status {status}" if status >= 0 else signal.Signals(-status).name
+        description = self._hang_detector.ended.get(process, f"died ({description})")
         others = f" and {len(crashed) - 1} others" if len(crashed) > 1 else ""
-        message = f"the agent of {self._names[crashed[0]]}{others} {how}"
+        message = f"the agent of {self._host_names[crashed[0]]}{others} {description}"
         if self._program is not None and death.process:  # the driver itself died: a bug
             message += f"; {last_log_line(self._trace)}"
-        cause = void_reasons.FAILED if death.said else void_reasons.of(how)
+        cause = void_reasons.FAILED if death.said else void_reasons.of(description)
         self._deaths.append(VoidReason(death.said or message, cause))
         if death.process:
-            self._losses.excused += self._hangs.gone(process, self._deaths[-1])
+            self._losses.excused += self._hang_detector.gone(process, self._deaths[-1])
         if self._is_shutting_down:
             self._exited |= {*crashed}
-        elif again := sorted(ready.intersection(crashed)):
-            self._spawn(again)
+        elif to_restart := sorted(ready.intersection(crashed)):
+            self._spawn(to_restart)
         else:
             self._failed_to_start |= dict.fromkeys(crashed, self._deaths[-1])
 
     def _count_overflows(self, process: int) -> int:
-        """Counts the datagrams so far that found a socket full, over all agents of a process."""
+        """Counts the datagrams that were dropped at the full sockets of one process's agents."""
         nodes = self._fleet.nodes_of(process)
         return sum(_kernel_counts.overflows(self._namespaces[node]) for node in nodes)
 
     def _restore_state(self, node: int) -> None:
-        """Sends a restarted agent its host's clock and the runs in progress."""
+        """Sends a restarted agent its clock offset, its drop fault and the runs in progress."""
         if node in self._clock_offsets_s:
             self.send({"do": "clock", "ahead_s": self._clock_offsets_s[node]}, [node])
         if node in self._dropping:
@@ -321,8 +325,10 @@ class AgentControl:
             for run in sorted(missed):
                 self._restarts[run, node] += 1
                 # The number seeds the agent. A run that skips must not depend on earlier runs.
-                again = self._restarts[run, node] if self._skips else self.kills[node]
-                runs.append({**self.running[run], "again": again})
+                incarnation = (
+                    self._restarts[run, node] if self._has_skipping_clock else self.kills[node]
+                )
+                runs.append({**self.running[run], "again": incarnation})
             self.send({"do": "start", "runs": runs}, [node])
 
 

@@ -15,7 +15,9 @@ from typing import Any, NamedTuple, Protocol
 from agents.runtime.shared_trace import CHUNK_BYTES
 from testbed.errors import TestbedError
 
-BATCH = 200  # nodes in a message, each with a descriptor; at most SCM_MAX_FD (253)
+BATCH = 200
+"""The maximum number of nodes in one spawn command. Each comes with a file descriptor, and a
+message carries at most 253 of those (SCM_MAX_FD)."""
 
 
 class Death(NamedTuple):
@@ -23,7 +25,7 @@ class Death(NamedTuple):
 
     nodes: Sequence[int]
     status: int
-    """The exit status, or minus the signal."""
+    """The exit status, or the negated number of the signal that killed the process."""
     process: bool = True
     """Whether the process that ran these agents has ended too."""
     said: str = ""
@@ -35,7 +37,8 @@ class Fleet(Protocol):
     agents of one or more nodes."""
 
     rests: bool
-    """Whether the network is silent between runs. Agents are silent then, but programs are not."""
+    """Whether the nodes send nothing between runs. That is true of agents, but not of external
+    programs."""
 
     @property
     def pids(self) -> Mapping[int, int]:
@@ -46,13 +49,13 @@ class Fleet(Protocol):
         """The processes that `signal` has paused."""
 
     def process_of(self, node: int) -> int:
-        """The number of the process that runs a node's agent."""
+        """Returns the number of the process that runs a node's agent."""
 
     def nodes_of(self, process: int) -> Sequence[int]:
-        """The nodes whose agents a process runs."""
+        """Returns the nodes whose agents a process runs."""
 
     def sources(self) -> Sequence[int]:
-        """Descriptors that become readable when there are reports or deaths."""
+        """Returns the file descriptors that become readable when there are reports or deaths."""
 
     def spawn(self, nodes: Sequence[tuple[int, int]], nice: int = 0) -> object:
         """Starts an agent for each (node, network namespace descriptor).
@@ -69,26 +72,27 @@ class Fleet(Protocol):
     def tell(
         self, command: dict[str, Any], nodes: Sequence[int] | None, full: Callable[[], None]
     ) -> None:
-        """Sends a command to some agents, or to all if `nodes` is None. Calls `full` as long as a
-        queue is full."""
+        """Sends a command to some agents, or to all if `nodes` is None. While the socket to a
+        process is full, it calls `full` and tries again."""
 
     def reports(self) -> Iterable[dict[str, Any]]:
-        """The reports since the last call. A process sends "stopped" once for all its agents."""
+        """Returns the agents' reports since the last call. A process sends "stopped" once for all
+        its agents."""
 
     def deaths(self) -> list[Death]:
-        """The deaths since the last call."""
+        """Returns the deaths of agents since the last call."""
 
     def lead_s(self, nodes: int, runs: int) -> float:
-        """How long before its start the command for a run must be sent, so that all agents can
-        create their objects in time."""
+        """Returns how many seconds ahead a start command must be sent, so that all agents can
+        create their protocol objects in time."""
 
     def close(self) -> None:
         """Ends all agents."""
 
 
 def check_room(traces: Path) -> None:
-    """Raises `TestbedError` if there is no space for the shared traces to grow. Agents would die of
-    that."""
+    """Raises `TestbedError` if the file system has no space for the traces to grow, which would
+    crash the agents."""
     disk = os.statvfs(traces)
     if disk.f_bavail * disk.f_frsize < CHUNK_BYTES:
         remedy = "they are kept in memory: use fewer runs or nodes"
@@ -96,6 +100,6 @@ def check_room(traces: Path) -> None:
 
 
 def last_log_line(traces: Path) -> str:
-    """The last line of the agents' log, for the end of an error message."""
+    """Returns a phrase that quotes the last line of the agents' log, for an error message."""
     lines = (traces / "agents.log").read_text(errors="replace").split("\n")
     return f"their log ends with {lines[-2]!r}" if len(lines) > 1 else "their log is empty"

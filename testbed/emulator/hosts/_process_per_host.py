@@ -17,7 +17,7 @@ class ProcessPerHost(SharedProcesses):
 
     LEAD_S = 0.15
     LEAD_A_NODE_S = 0.001
-    LEAD_A_RUN_S = 0.0004
+    LEAD_PER_RUN_AND_NODE_S = 0.0004
     """Processor time for each run of an order. The first one takes an agent about 0.6 ms, each
     further one 0.2 ms."""
 
@@ -61,4 +61,4 @@ class ProcessPerHost(SharedProcesses):
         return deaths
 
     def lead_s(self, nodes: int, runs: int) -> float:
-        return self.LEAD_S + nodes * (self.LEAD_A_NODE_S + self.LEAD_A_RUN_S * runs)
+        return self.LEAD_S + nodes * (self.LEAD_A_NODE_S + self.LEAD_PER_RUN_AND_NODE_S * runs)

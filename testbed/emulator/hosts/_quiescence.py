@@ -1,8 +1,8 @@
-"""Decides when a network is at rest: no link holds a packet, and no count of datagrams changes.
+"""Decides when a network is idle: no link holds a packet, and no datagram counter changes.
 
-A link with a rate may take long to send the packets that it holds. So the wait starts again
-whenever links hold fewer packets than ever before. It gives up if agents go on sending, or if a
-link does not release its packets.
+A link with a rate limit may take long to empty its queue. So the timeout starts again whenever the
+number of queued packets reaches a new minimum. The wait fails if agents go on sending, or if a link
+does not release its packets.
 """
 
 from __future__ import annotations
@@ -11,24 +11,25 @@ from math import inf
 
 
 class QuiescenceWait:
-    """Waits once for the network to come to rest, by the counts that the caller passes in."""
+    """Tracks one wait for the network to become idle. The caller polls the counters and passes them
+    in."""
 
     def __init__(
         self, timeout_s: float, before: tuple[int, ...] | None = None, *, backlog: bool = False
     ) -> None:
-        """`timeout_s` is the longest time to wait while links do not release packets. `before` are
-        the counts of an earlier rest. If they have not changed, there is no wait. With a
-        `backlog`, stopped agents still send the rest of large messages, so every datagram is
-        progress."""
+        """`timeout_s` is the longest wait without progress. `before` are the datagram counts when
+        the network was last idle; if they are unchanged, there is no wait. With `backlog`, stopped
+        agents still send the rest of large messages, so any new datagram counts as progress."""
         self.error = ""
-        """The reason why the network did not come to rest."""
+        """The reason why the network did not become idle; empty unless the wait failed."""
         self._timeout_s = timeout_s
         self._deadline_s = self._min_held = inf
         self._datagrams = before
         self._backlog = backlog
 
     def should_wait(self, now_s: float, held: int, datagrams: tuple[int, ...]) -> bool:
-        """Whether to go on waiting. `held` packets were counted before the `datagrams`."""
+        """Returns whether to go on waiting. `held` is the number of packets queued in links, and
+        must be read before the counters in `datagrams`."""
         has_changed, self._datagrams = datagrams != self._datagrams, datagrams
         if not (held or has_changed):
             return False

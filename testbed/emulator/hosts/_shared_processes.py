@@ -26,7 +26,7 @@ REPORT_BYTES = 1 << 18
 
 
 class DriverProcess:
-    """One process and the nodes that it drives."""
+    """A child process that runs the agents of several nodes, and the socket that connects to it."""
 
     def __init__(self, command: Sequence[str], log: Path) -> None:
         self.channel, child_end = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
@@ -64,7 +64,8 @@ class DriverProcess:
                 return
 
     def reports(self) -> list[dict[str, Any]] | None:
-        """The next reports; empty if there are none yet, and None if the process has ended."""
+        """Returns the next reports: an empty list if there are none yet, and None if the process
+        has ended."""
         try:
             data = self.channel.recv(REPORT_BYTES)
         except BlockingIOError:
@@ -84,20 +85,20 @@ class DriverProcess:
 
 
 class SharedProcesses:
-    """All processes of a network. This is a `testbed.emulator.hosts._fleet.Fleet` with one or two
-    processes for each core."""
+    """A `Fleet` that runs all agents of a network in one or two processes per core."""
 
     LEAD_S = 0.1
-    LEAD_A_RUN_S = 0.00015
-    """Processor time that a process needs to prepare a run, for each of its nodes, with a
-    margin."""
+    """The minimum time between a start command and the start of its runs."""
+    LEAD_PER_RUN_AND_NODE_S = 0.00015
+    """The processor time to prepare one run at one node, with a margin."""
 
     rests = True
     module = "agents.runtime.shared_process"
     apart = False
     """Whether each node has a process of its own."""
     paused: Set[int] = frozenset()
-    """Faults pause nodes, never a whole process."""
+    """The paused processes. There are none, because a fault pauses single nodes within a
+    process."""
 
     def __init__(
         self,
@@ -196,8 +197,8 @@ class SharedProcesses:
         return deaths
 
     def lead_s(self, nodes: int, runs: int) -> float:
-        at_once = min(len(self._drivers), processors())
-        return self.LEAD_S + nodes / at_once * self.LEAD_A_RUN_S * runs
+        parallel_processes = min(len(self._drivers), processors())
+        return self.LEAD_S + nodes / parallel_processes * self.LEAD_PER_RUN_AND_NODE_S * runs
 
     def close(self) -> None:
         for driver in self._drivers:

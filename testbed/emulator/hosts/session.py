@@ -60,10 +60,10 @@ AGENTS: Mapping[str, Callable[..., Fleet]] = {
 
 
 class Session:
-    """A context manager. The network and its agents run inside it, and end with it."""
+    """A context manager that builds a network and starts its agents, and removes both on exit."""
 
     skipping: SkippingFleet | None = None
-    """The process that drives all agents with the clock "skip"; None in real time."""
+    """The process that runs all agents in virtual time (`clock = "skip"`); None in real time."""
 
     def __init__(
         self,
@@ -86,51 +86,56 @@ class Session:
     ) -> None:
         """`protocols` are names or paths of files. Agents write their traces below `trace`.
 
-        `agents` is "process" for one process for each host. With "shared", a process drives the
-        agents of many hosts, and each core gets `crews_per_core` of them. A program is the only one
-        of its session: it runs from the first run to the last, with these `options` and
-        `payload_bytes`. Its hosts' TCP has this `congestion_control`; if empty, the machine's.
-        With `pipe`, its output is no terminal. `findings` gets the diagnosis of the program.
+        With `agents="process"`, each host has its own process. With "shared", `crews_per_core`
+        processes per core run all agents. With `clock="skip"`, one process runs them in virtual
+        time, which the method `skip` advances.
 
-        `seed` is for the random loss, delay and so on of links, if the testbed draws them and not
-        the kernel. `later` has the impairments that `impair` may set later, see
-        `testbed.experiment.faults.weather`. `whole_paths` is as for `shaping.apply`. It is ignored
-        for programs and for protocols that multicast. With the `clock` "skip", one process drives
-        all agents, and `skip` may be called.
+        An external program needs a session to itself, and runs from the first run to the last. It
+        gets `options` and `payload_bytes`. `congestion_control` is the TCP algorithm of its hosts;
+        if empty, the machine's. With `pipe`, it writes to a pipe instead of a terminal. `findings`
+        collects the problems that are detected in it.
+
+        `seed` seeds the loss and delay of links, unless the kernel draws them. `later` lists, by
+        port, the impairments that `impair` may set during the session. With `whole_paths`, a packet
+        may be delayed once for its whole path, see `shaping.apply`; programs and protocols that use
+        IP multicast ignore it.
         """
         self.graph = graph
         self.trace = trace
         self.net: Network
         self.counters: routers.Counters
         self.run_counters: RunCounters | None = None
-        """None for a program, whose packets name no run."""
+        """The routers' packet counters for each run. None for an external program, whose packets
+        carry no run number."""
         self.shaping: shaping.Shaper
         self.multicast: Multicast | None = None
-        self._names = [host.name for host in graph.hosts]
+        self._host_names = [host.name for host in graph.hosts]
         self._addresses = [str(host.address) for host in graph.hosts]
         self._protocols = tuple(protocols)
-        self._agents = agents
+        self._agents_mode = agents
         self._clock = clock
         self._processes_per_core = crews_per_core
         self._nice = nice
         self._seed = seed
         self._congestion_control = congestion_control
-        self._programs = partial(
+        self._make_program_fleet = partial(
             Programs, seed=seed, options=options or {}, payload_bytes=payload_bytes, pipe=pipe
         )
         self._findings = findings
-        self._later = places(graph, later or {})
+        self._later_impairments = places(graph, later or {})
         self._uses_ip_multicast = any(catalog.load(each).protocol.GROUPS for each in protocols)
         self.program = catalog.find(protocols[0]) if len(protocols) == 1 else None
         """The program that runs on the hosts instead of agents, if there is one."""
         self._whole_paths = whole_paths and not self._uses_ip_multicast and self.program is None
         self._loopback_counters: LoopbackCounters | None = None
         self._stack = ExitStack()
-        self._infected: list[tuple[int, int]] = []
-        self._overlays: dict[str, str] = {"": ""}
-        """The file from which agents read each edge list, which may be too long for a command."""
-        self._rules: FaultRules | None = None
+        self._new_infections: list[tuple[int, int]] = []
+        self._overlay_files: dict[str, str] = {"": ""}
+        """The path of a file for each overlay's edge list, which may be too long to send in a
+        command."""
+        self._fault_rules: FaultRules | None = None
         self.reckoning = UnplannedLoss(graph)
+        """Tracks the packet loss that the experiment did not ask for, such as socket overflows."""
         self.ready: set[int] = set()
         """Nodes whose agents are ready for commands."""
 
@@ -138,8 +143,8 @@ class Session:
         with ExitStack() as stack:
             self._prepare_network(stack)
             if self.program is not None and self.program.base_port is not None:
-                by_node = self._names, self._namespaces, self._addresses
-                stack.enter_context(forward_ports(self.program, *by_node))
+                host_details = self._host_names, self._namespaces, self._addresses
+                stack.enter_context(forward_ports(self.program, *host_details))
             # /run belongs to the lab, so nothing remains there after a SIGKILL.
             folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="testbed-", dir="/run"))
             self._folder = Path(folder)
@@ -147,9 +152,9 @@ class Session:
                 self._addresses,
                 [self.graph.groups(host.node) for host in self.graph.hosts],
             )
-            make_fleet = AGENTS[self._agents]
+            make_fleet = AGENTS[self._agents_mode]
             if self.program is not None:
-                make_fleet = self._programs
+                make_fleet = self._make_program_fleet
             elif self._clock == "skip":
                 make_fleet = partial(SkippingFleet, graph=self.graph)
             elif make_fleet is SharedProcesses:
@@ -162,7 +167,7 @@ class Session:
                 self.skipping = self.fleet
             self._control = AgentControl(
                 self.fleet,
-                self._names,
+                self._host_names,
                 self._namespaces,
                 self.trace,
                 self.reckoning,
@@ -182,7 +187,7 @@ class Session:
                 shaping=self.shaping,
                 multicast=self.multicast,
                 loops=self._loopback_counters,
-                fault_drops=lambda: None if self._rules is None else self._rules.cut(),
+                fault_drops=lambda: None if self._fault_rules is None else self._fault_rules.cut(),
                 kills=self._control.kills,
                 running=self._control.running,
                 listen=self._control.listen,
@@ -195,7 +200,7 @@ class Session:
     def _prepare_network(self, stack: ExitStack) -> None:
         """Builds the network, with its impairments, counters and rules."""
         if self._clock != "skip":  # this raises its errors before there is a network
-            shaping.choose(self.graph, later=self._later)
+            shaping.choose(self.graph, later=self._later_impairments)
         net = self.net = stack.enter_context(Network(self.graph, ipv6=False, shaped=False))
         _neighbours.fill(net)
         if self.program is not None and self._congestion_control:
@@ -208,7 +213,11 @@ class Session:
             self.shaping = _hashed_loss.apply(net, self.graph)
         else:
             self.shaping = shaping.apply(
-                net, self.graph, seed=self._seed, later=self._later, whole_paths=self._whole_paths
+                net,
+                self.graph,
+                seed=self._seed,
+                later=self._later_impairments,
+                whole_paths=self._whole_paths,
             )
         stack.callback(self.shaping.close)
         if self.program is None:
@@ -226,8 +235,8 @@ class Session:
         if self.multicast is not None:
             stack.callback(self.multicast.close)
         if self.graph.near:
-            self._rules = FaultRules(net, self.graph)
-            stack.callback(self._rules.close)
+            self._fault_rules = FaultRules(net, self.graph)
+            stack.callback(self._fault_rules.close)
 
     def __exit__(
         self,
@@ -238,18 +247,18 @@ class Session:
         self._stack.close()
 
     def start(self, orders: Sequence[Order], spare_s: float = 0.0) -> int:
-        """Starts runs on all agents at the same time, `spare_s` later than they need to prepare.
-        Returns that time, see `now_ns`."""
+        """Starts runs on all agents at the same instant, and returns that instant on the agents'
+        clock. The agents get the time that they need to prepare, plus `spare_s`."""
         if self.skipping or not self.fleet.rests:  # a process that starts again may take seconds
             self._control.await_restarts()
-        for edges in {order.overlay for order in orders} - self._overlays.keys():
-            path = self._folder / f"{len(self._overlays)}.edges"
+        for edges in {order.overlay for order in orders} - self._overlay_files.keys():
+            path = self._folder / f"{len(self._overlay_files)}.edges"
             path.write_text(edges, encoding="utf-8")
-            self._overlays[edges] = str(path)
+            self._overlay_files[edges] = str(path)
         lead_s = self.fleet.lead_s(self.graph.nodes, len(orders)) + spare_s
         at_ns = self.now_ns() + int(lead_s * 1e9)
         runs = [
-            order._arguments(RunSpec._fields) | {"overlay": self._overlays[order.overlay]}
+            order._arguments(RunSpec._fields) | {"overlay": self._overlay_files[order.overlay]}
             for order in orders
         ]
         self._accounting.note_start(any(order.payload_bytes > MAX_SMALL for order in orders))
@@ -262,66 +271,71 @@ class Session:
         self._control.stop_runs(runs)
 
     def infections(self, timeout_s: float) -> list[tuple[int, int]]:
-        """The nodes that multicasts have reached since the last call, as (run, node). Waits for
-        reports, at most for this time."""
+        """Returns a pair (run, node) for each node that a multicast has reached since the last
+        call. Waits up to `timeout_s` for a report."""
         self._control.listen(timeout_s)
-        infected, self._infected = self._infected, []
+        infected, self._new_infections = self._new_infections, []
         return infected
 
     def settlements(self, timeout_s: float) -> list[tuple[int, int]]:
-        """The nodes that have delivered each multicast of a stream or declared it lost, since the
-        last call, as (run, node)."""
+        """Returns a pair (run, node) for each node that has finished a stream since the last call:
+        it has delivered every multicast, or declared it lost. Waits up to `timeout_s` for a
+        report."""
         return self._control.settlements(timeout_s)
 
     def activity(self, run: int) -> Activity:
-        """What the agents have reported so far on a run in progress with `Order.until_quiet`."""
+        """Returns which nodes of a run are still sending, and the time of the last message. Agents
+        report this only for runs with `Order.until_quiet`."""
         return self._control.activity[run]
 
     def deaths(self) -> list[str]:
-        """Messages about agents that died since the last call. They have already been started
-        again. Also their errors in runs in progress; `finish` reports errors of earlier runs."""
+        """Returns a message for each agent that crashed, or failed in a current run, since the last
+        call. Crashed agents have already been restarted. `finish` reports the errors of earlier
+        runs."""
         deaths = self._control.deaths()
-        dead = self.shaping.dead()
-        return [*deaths, dead] if dead else deaths
+        shaper_error = self.shaping.dead()
+        return [*deaths, shaper_error] if shaper_error else deaths
 
     @property
     def zygote(self) -> Any:
-        """The object that kills, pauses and continues agents, by `kill(node, number)`."""
+        """Returns `fleet`, the agents' processes, under its older name. Its method `kill(node,
+        number)` sends a signal to an agent."""
         return self.fleet
 
     @property
     def rules(self) -> FaultRules:
-        """The rules for faults at the routers. They are created on first use."""
-        if self._rules is None:
-            self._rules = FaultRules(self.net, self.graph)
-            self._stack.callback(self._rules.close)
-        return self._rules
+        """Returns the routers' firewall rules that inject faults. They are created on first use."""
+        if self._fault_rules is None:
+            self._fault_rules = FaultRules(self.net, self.graph)
+            self._stack.callback(self._fault_rules.close)
+        return self._fault_rules
 
     def kill(self, nodes: Sequence[int]) -> None:
-        """Kills agents by SIGKILL, on purpose: this voids no run, and the agents are not started
-        again until `revive`."""
+        """Kills agents with SIGKILL, as a planned fault. This voids no run, and the agents stay
+        down until `revive`."""
         self._control.kill(nodes)
 
     def revive(self, nodes: Sequence[int]) -> None:
-        """Starts agents again that `kill` has ended. They take part in the runs in progress."""
+        """Restarts agents that `kill` has ended. They join the runs in progress."""
         self._control.revive(nodes)
 
     def set_clocks(self, ahead_s: Mapping[int, float]) -> None:
-        """Sets how far the clocks of some nodes' protocols are ahead. This also holds for later
-        runs, and after a restart."""
+        """Sets the clock offset that the protocol sees, in seconds by node. The offset also applies
+        to later runs, and after a restart."""
         self._control.set_clocks(ahead_s)
 
     def set_dropping(self, nodes: Sequence[int], on: bool) -> None:
-        """Keeps agents from sending payloads, or lets them again. This also holds for later runs,
-        and after a restart."""
+        """Makes these nodes drop the payloads that they would send, or ends that if `on` is false.
+        The setting also applies to later runs, and after a restart."""
         self._control.set_dropping(nodes, on)
 
     def leave(self, nodes: Sequence[int]) -> None:
-        """Lets agents announce that they leave. `kill` has to end them afterwards."""
+        """Makes these nodes announce that they leave the group. Call `kill` afterwards to end their
+        agents."""
         self._control.send({"do": "leave"}, nodes)
 
     def flip(self, nodes: Sequence[int], bit: int) -> None:
-        """Flips a bit of the data that the protocols of some nodes keep."""
+        """Flips one bit in the protocol state of these nodes, to emulate memory corruption."""
         self._control.send({"do": "flip", "bit": bit}, nodes)
 
     def await_ready(self, nodes: Sequence[int]) -> None:
@@ -335,35 +349,36 @@ class Session:
 
     @property
     def skipped_ns(self) -> int:
-        """The time on the clock "skip"; 0 in real time."""
+        """Returns the virtual time with `clock = "skip"`, and 0 in real time."""
         return self.skipping.now_ns if self.skipping else 0
 
     def now_ns(self) -> int:
-        """The time on the agents' clock. In real time, that is the monotonic clock."""
+        """Returns the time on the agents' clock: virtual time, or else the monotonic clock."""
         return self.skipping.now_ns if self.skipping else time.monotonic_ns()
 
     def skip(self, until_ns: int, run: int = 0, awaited: Collection[int] = ()) -> None:
-        """Moves the clock "skip" to `until_ns`, or until the `awaited` nodes have the multicast of
-        the only `run` in progress. An error of an agent ends it early."""
+        """Advances virtual time to `until_ns`. Stops earlier once all `awaited` nodes have the
+        multicast, or if an agent fails. `run` must be the only run in progress."""
         self.skip_to(Skip(until_ns, goal="infected" if awaited else "", awaited=[*awaited]))
 
     def skip_to(self, skip: Skip, meanwhile: Callable[[], None] = lambda: None) -> None:
-        """Advances the clock "skip" until the time or the goal in `skip` is reached. If that takes
-        long, calls `meanwhile` whenever reports arrive."""
+        """Advances virtual time until the deadline or the goal in `skip` is reached. During a long
+        wait, `meanwhile` is called whenever reports arrive."""
         self._control.skip(skip, meanwhile)
 
     def await_commands(self) -> None:
-        """With the clock "skip", waits until the agents have carried out all commands so far."""
+        """Waits until the agents have executed all commands sent so far. This needs `clock =
+        "skip"`."""
         self.skip_to(Skip(self.now_ns(), before=True))
 
     @property
     def skip_failure(self) -> str:
-        """Why the clock "skip" could not go on; empty if it could."""
+        """Returns the error that stopped virtual time from advancing, or "" if there was none."""
         return self.skipping.failure if self.skipping else ""
 
     def worked_s(self) -> float:
-        """The processor time of the living agents and of the processes that delay their packets,
-        divided among all processors."""
+        """Returns the processor time per core, in seconds, that the running agents and the
+        processes that delay their packets have used."""
         ticks = 0
         for pid in (*self.fleet.pids.values(), *self.shaping.pids):
             with suppress(OSError):  # it has just died
@@ -378,51 +393,54 @@ class Session:
             self._accounting.drain()
 
     def impair(self, changes: Mapping[str, Impairment]) -> None:
-        """Changes the impairments of ports, which have the same names as in the simulator. Raises
-        ShapingError."""
+        """Changes the loss, delay or rate of some ports. The keys of `changes` are port names, as
+        in the simulator. Raises `ShapingError`."""
         for (router, direction), impairment in places(self.graph, changes).items():
             self.shaping.change(router, direction, impairment)
 
     def sample_core(self) -> tuple[int, list[Count]]:
-        """The packets that have left the core, with the time of the reading, see `now_ns`."""
+        """Reads the core routers' counters. Returns the time of the reading on the agents' clock,
+        and the counts of the packets that have left the core."""
         before_ns = self.now_ns()
-        read = (count for name in sorted(self.graph.cores) for count in self.counters.read(name))
-        counts = leaving_core(self.graph, read)
+        all_counts = (
+            count for name in sorted(self.graph.cores) for count in self.counters.read(name)
+        )
+        counts = leaving_core(self.graph, all_counts)
         return (before_ns + self.now_ns()) // 2, counts
 
     @contextmanager
     def trial(self) -> Iterator[None]:
-        """For trial runs that show how much the machine can do. Losses inside this context do not
-        count.
+        """Encloses calibration runs, which test how much load the machine can take. Packets that
+        they lose void no other run.
 
-        Afterwards `shaping.late_ms` is the lateness of the trial alone.
+        Afterwards, `shaping.late_ms` gives the lateness of the links during these runs alone.
         """
         self.mark_losses()
         yield
         self.discard_losses()
 
     def mark_losses(self) -> None:
-        """Charges the unplanned losses so far to the runs so far. `lossless` and `discard_losses`
-        then concern only later losses."""
+        """Records the unplanned packet loss so far against the runs so far. From now on, `lossless`
+        and `discard_losses` consider only newer losses."""
         self._accounting.mark_losses()
 
     def lossless(self) -> bool:
-        """Whether no datagram was lost since `mark_losses`, except by the loss and the faults that
-        the experiment sets. This waits until no datagram is under way."""
+        """Returns whether no datagram was lost since `mark_losses`, apart from the loss and the
+        faults that the experiment configures. It first waits until no datagram is in flight."""
         return self._accounting.lossless()
 
     def discard_losses(self) -> None:
-        """Forgets the losses since `mark_losses`, because the runs since then will not be
-        judged."""
+        """Ignores the unplanned packet loss since `mark_losses`. Call it when the runs since then
+        are discarded."""
         self._accounting.discard_losses()
 
     def mark_links_up(self) -> None:
-        """Records that all links are up again. From now on, losses at them are not expected any
-        more."""
+        """Records that no fault holds a link down any more, so that further loss on those links
+        counts as unplanned."""
         self._accounting.note_links_up()
 
     def printed(self) -> bytes:
-        """Returns the output of the agents."""
+        """Returns everything that the agents wrote to standard output and standard error."""
         return (self.trace / "agents.log").read_bytes()
 
     def finish(self) -> SessionReport:
@@ -436,17 +454,17 @@ class Session:
                 **self.shaping.facts(),
                 "composed_loss": {f"{a}->{b}": loss for (a, b), loss in losses.items()},
                 "datagrams": sent,
-                **(self._skipping_facts() if self.skipping else {}),
+                **(self._describe_skipping_clock() if self.skipping else {}),
                 "killed_agents": self._control.kills,
             },
             self._control.void_runs(),
         )
 
-    def _skipping_facts(self) -> dict[str, Any]:
+    def _describe_skipping_clock(self) -> dict[str, Any]:
         return {
             "skipped_s": self.skipped_ns / 1e9,
             "random_loss": _hashed_loss.is_random(self.graph),
         }
 
     def _record_infection(self, report: dict[str, Any]) -> None:
-        self._infected.append((report["run"], report["node"]))
+        self._new_infections.append((report["run"], report["node"]))

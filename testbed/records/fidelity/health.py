@@ -1,4 +1,4 @@
-"""The fidelity gate: reasons why a run must not be judged.
+"""Decides which runs are void: too distorted by the machine to be used as evidence.
 
 Measurements are wrong when the processor is overloaded. A run is voided when
 
@@ -31,11 +31,11 @@ from testbed.experiment.void_reasons import VoidReason
 from testbed.records.fidelity._balance import NOT_CHECKED
 
 MAX_LATE_SHARE = 0.10
-"""As a share of the round. Being late by a tenth of a round shifts a dissemination time of seven
-rounds by 1.4%, which is inside every margin that a claim registers."""
+"""The lateness that voids a run, as a share of its round. A tenth of a round shifts a dissemination
+time of seven rounds by 1.4%, which is within the tolerance of every claim."""
 
 REASONS = 3
-"""The most reasons of one run that a message repeats."""
+"""The maximum number of a run's void reasons that a message quotes."""
 
 MAX_VOIDED_SHARE = 0.05
 """The share of a cell's runs that may be voided. Above it the others are no longer a fair
@@ -46,50 +46,53 @@ GATES = {
     "receive_p99_s": ("receipts", ("receive", "duplicate")),
     "start_p99_s": ("starts", ("start",)),
 }
-"""What must not be late: a name for it, and the events whose lateness counts."""
+"""The lateness checks. For each column of `runs`: its name in messages, and the trace events whose
+lateness it summarises."""
 
 
 def void_only_for_lateness(state: Mapping[str, Any], runs: pd.DataFrame) -> bool:
-    """Whether runs may not be judged, and lateness is the only reason. Then the machine was busy
-    with something else, and it makes sense to repeat the runs. A death, an error or an unexplained
-    datagram must be investigated instead.
+    """Returns whether the experiment is unhealthy only because runs were late. `state` is the
+    result of `summarize`.
+
+    Late runs are worth repeating, because the machine was just busy. A crash, an error or an
+    unexplained datagram must be investigated instead.
     """
-    return not state["ok"] and not state["unexplained"] and _all_late(runs)
+    return not state["ok"] and not state["unexplained"] and _are_all_voids_late(runs)
 
 
 def cell_void_for_lateness(runs: pd.DataFrame, *, together: bool = False) -> bool:
-    """Whether too many runs of one cell are void, and all of them for lateness alone.
+    """Returns whether too many runs of one cell are void, all of them only because of lateness.
 
-    If the core counts the packets of several runs `together`, as it does for saturated ones, one
-    void run is too many, because it spoils the counts of the others.
+    With `together`, the runs share one packet count, as saturated runs do. Then one void run is too
+    many, because it spoils the count of the others.
     """
-    allowed = 0.0 if together else _allowed(runs)
-    return bool(runs["voided"].mean() > allowed) and _all_late(runs)
+    allowed = 0.0 if together else _allowed_void_share(runs)
+    return bool(runs["voided"].mean() > allowed) and _are_all_voids_late(runs)
 
 
-def _allowed(runs: pd.DataFrame) -> float:
-    """The share of a cell's runs that may be void."""
+def _allowed_void_share(runs: pd.DataFrame) -> float:
+    """Returns the share of a cell's runs that may be void."""
     return 0.0 if (runs["kind"] == "saturated").any() else MAX_VOIDED_SHARE
 
 
-def _all_late(runs: pd.DataFrame) -> bool:
-    known = runs.loc[runs["voided"]].get("causes", pd.Series(dtype=str))
-    return bool(len(known) == runs["voided"].sum() and (known == void_reasons.LATE).all())
+def _are_all_voids_late(runs: pd.DataFrame) -> bool:
+    causes = runs.loc[runs["voided"]].get("causes", pd.Series(dtype=str))
+    return bool(len(causes) == runs["voided"].sum() and (causes == void_reasons.LATE).all())
 
 
 LOOK_BACK_ROUNDS = 10
-"""Almost all multicasts of a program have spread after so many periods. serf takes 3 of them to
-reach 128 hosts."""
+"""The number of gossip periods after which almost all multicasts of an external program have
+spread. Serf takes 3 periods to reach 128 hosts."""
 
 
 def disturbed(
     runs: pd.DataFrame, events: pd.DataFrame, look_back_ns: float | None = None
 ) -> set[int]:
-    """The runs that started up to `look_back_ns` before a host's timer was late: as long as the
-    longest run, or `LOOK_BACK_ROUNDS`.
+    """Returns the runs that started at most `look_back_ns` before a late timer at any host. The
+    default is `LOOK_BACK_ROUNDS` rounds.
 
-    How long a run took does not matter, so the other runs are a fair sample. If only late runs were
-    left out, long ones would be missing more often than short ones.
+    The selection ignores how long a run took, so the other runs are an unbiased sample. If only
+    late runs were left out, long runs would be missing more often than short ones.
     """
     starts_ns = runs.set_index("run")["start_ns"]
     round_ns = 1e9 * float(runs["round_s"].iloc[0])
@@ -102,13 +105,18 @@ def disturbed(
 
 
 def late_share(runs: pd.DataFrame, gates: Collection[str] = tuple(GATES)) -> float:
-    """The worst p99 of the runs' rounds, receipts and starts, as a share of the round. As many runs
-    as may be void are left out. `gates` are the columns that count."""
-    return float(runs[list(gates)].max(axis=1).div(runs["round_s"]).quantile(1 - _allowed(runs)))
+    """Returns the lateness of a cell, as a share of its round.
+
+    A run's lateness is the largest of its columns `gates`. The cell's is that of its latest run,
+    after leaving out the share of runs that may be void.
+    """
+    return float(
+        runs[list(gates)].max(axis=1).div(runs["round_s"]).quantile(1 - _allowed_void_share(runs))
+    )
 
 
 def void_runs(runs: pd.DataFrame, events: pd.DataFrame) -> pd.DataFrame:
-    """Adds `tick_p99_s`, `receive_p99_s`, `start_p99_s`, `voided`, `reasons` and `causes` to a
+    """Adds `tick_p99_s`, `receive_p99_s`, `start_p99_s`, `voided`, `reasons` and `new_reasons` to a
     table of runs.
 
     `events.value` is, in nanoseconds, the lateness of a `tick` or `start` and the receive lag of a
@@ -117,21 +125,25 @@ def void_runs(runs: pd.DataFrame, events: pd.DataFrame) -> pd.DataFrame:
     round and without a receipt is voided, because nothing shows that it was on time.
     """
     judged = runs.copy()
-    counting = (events["time_ns"] >= 0) | (events["event"] == "start")
+    is_measured = (events["time_ns"] >= 0) | (events["event"] == "start")
     for name, (_, kinds) in GATES.items():
-        late = events.loc[counting & events["event"].isin(kinds), ["run", "value"]]
+        late = events.loc[is_measured & events["event"].isin(kinds), ["run", "value"]]
         judged[name] = judged["run"].map(late.groupby("run")["value"].quantile(0.99) / 1e9)
         judged[name] = judged[name].astype(float)
-    refusals = _refusals(events)
-    reasons, known = [], []
+    refusals = _describe_refused_sends(events)
+    reasons, all_causes = [], []
     for row in judged.to_dict("records"):
-        stored = row.get("reasons", "")
-        before = row.get("causes", void_reasons.OTHER if stored else "")
-        has_failed = void_reasons.FAILED in before.split()
-        causes = [*filter(None, (refusals.get(row["run"]), *_late(row, has_failed)))]
-        reasons.append("; ".join([*filter(None, [stored]), *causes]))
-        known.append(void_reasons.joined([*before.split(), *map(void_reasons.of, causes)]))
-    judged["reasons"], judged["causes"] = reasons, known
+        earlier_reasons = row.get("reasons", "")
+        earlier_causes = row.get("causes", void_reasons.OTHER if earlier_reasons else "")
+        has_failed = void_reasons.FAILED in earlier_causes.split()
+        new_reasons = [
+            *filter(None, (refusals.get(row["run"]), *_describe_lateness(row, has_failed)))
+        ]
+        reasons.append("; ".join([*filter(None, [earlier_reasons]), *new_reasons]))
+        all_causes.append(
+            void_reasons.joined([*earlier_causes.split(), *map(void_reasons.of, new_reasons)])
+        )
+    judged["reasons"], judged["causes"] = reasons, all_causes
     judged["voided"] = judged["reasons"] != ""
     return judged
 
@@ -139,8 +151,8 @@ def void_runs(runs: pd.DataFrame, events: pd.DataFrame) -> pd.DataFrame:
 def add_void_reasons(
     runs: pd.DataFrame, of_all: Sequence[str], of_each: Mapping[int, str]
 ) -> pd.DataFrame:
-    """Adds reasons to a table of judged runs: some `of_all` runs, and one for each run that
-    `of_each` names. None is said twice."""
+    """Returns the table of runs with further void reasons, without duplicates. `of_all` are reasons
+    for every run, and `of_each` maps a run number to a reason for that run."""
     added = [
         [text for text in (*of_all, of_each.get(run, "")) if text not in before]
         for run, before in zip(runs["run"], runs["reasons"], strict=True)
@@ -149,15 +161,16 @@ def add_void_reasons(
         "; ".join([*filter(None, [before]), *more])
         for before, more in zip(runs["reasons"], added, strict=True)
     ]
-    known = [
+    causes = [
         void_reasons.joined([*before.split(), *map(void_reasons.of, more)])
         for before, more in zip(runs["causes"], added, strict=True)
     ]
-    return runs.assign(reasons=joined, causes=known, voided=[text != "" for text in joined])
+    return runs.assign(reasons=joined, causes=causes, voided=[text != "" for text in joined])
 
 
-def _late(run: Mapping[Any, Any], has_failed: bool) -> Iterator[str]:
-    """A failure explains why a run has no records."""
+def _describe_lateness(run: Mapping[Any, Any], has_failed: bool) -> Iterator[str]:
+    """Yields a void reason, or "", for each lateness check. A run without any record is void too,
+    unless it `has_failed`, which already explains that."""
     if not (has_failed or any(np.isfinite(run[name]) for name in ("tick_p99_s", "receive_p99_s"))):
         yield "neither a round nor a receipt was recorded"
     for name, (word, _) in GATES.items():
@@ -165,7 +178,8 @@ def _late(run: Mapping[Any, Any], has_failed: bool) -> Iterator[str]:
 
 
 def late(what: str, late_s: float, round_s: float, *, at: str = " at p99") -> str:
-    """The reason, if something was late by too much of a round; otherwise empty."""
+    """Returns a void reason if `late_s` is too large a share of the round, and "" otherwise. `what`
+    names the late events in the message."""
     limit_s = MAX_LATE_SHARE * round_s
     if not late_s >= limit_s:  # also if the lateness is not known
         return ""
@@ -179,8 +193,8 @@ _FULL_SEND_BUFFER = (
 )
 
 
-def _refusals(events: pd.DataFrame) -> dict[int, str]:
-    """The reason for each run in which the sender's own kernel refused sends."""
+def _describe_refused_sends(events: pd.DataFrame) -> dict[int, str]:
+    """Returns a void reason for each run in which a sender's kernel refused to send datagrams."""
     refused = events[(events["event"] == "drop") & (events["reason"] == Reason.send_error)]
     refusals = {}
     for run, sends in refused.groupby("run"):
@@ -194,7 +208,8 @@ def _refusals(events: pd.DataFrame) -> dict[int, str]:
 
 @dataclass(frozen=True)
 class Pressure:
-    """Totals of the machine since boot, in seconds. A run's own are the difference of two."""
+    """The machine's totals of processor contention since boot, in seconds. The difference of two
+    readings gives the contention during some runs."""
 
     waiting_s: float
     """Time in which some task waited for a processor (/proc/pressure/cpu); nan where the kernel
@@ -204,7 +219,7 @@ class Pressure:
 
     @classmethod
     def now(cls) -> Pressure:
-        return cls(_waiting_s(), _steal_s())
+        return cls(_read_cpu_waiting_s(), _read_cpu_steal_s())
 
     def since(self, earlier: Pressure) -> dict[str, float]:
         return {
@@ -213,7 +228,7 @@ class Pressure:
         }
 
 
-def _waiting_s() -> float:
+def _read_cpu_waiting_s() -> float:
     try:
         line = Path("/proc/pressure/cpu").read_text().splitlines()[0]
     except OSError:
@@ -221,7 +236,7 @@ def _waiting_s() -> float:
     return int(line.rpartition("total=")[2]) / 1e6
 
 
-def _steal_s() -> float:
+def _read_cpu_steal_s() -> float:
     ticks_per_s = 100  # USER_HZ, fixed by the kernel's interface on all architectures in use
     try:
         return int(Path("/proc/stat").read_text().split("\n", 1)[0].split()[8]) / ticks_per_s
@@ -232,9 +247,10 @@ def _steal_s() -> float:
 def summarize(
     runs: pd.DataFrame, unexplained: Sequence[str], notes: dict[str, Any]
 ) -> dict[str, Any]:
-    """The document `health.json`: whether the experiment may be judged, and the reasons. It may not
-    if more than 5% of the runs of a cell are voided, or if a datagram is unexplained.
-    The note `could_skip` says that the experiment could also skip its idle time.
+    """Returns the contents of `health.json`: whether the experiment may be judged, and if not, why.
+
+    It may not if more than 5% of the runs of a cell are void, or if a datagram is unaccounted for.
+    If `notes["could_skip"]` is true, `clock = "skip"` is suggested as a remedy for late runs.
     """
     reasons, notes = [text for text in unexplained if not text.startswith(NOT_CHECKED)], dict(notes)
     could_skip = notes.pop("could_skip", False)
@@ -242,14 +258,16 @@ def summarize(
         share = cell["voided"].mean()
         if share > MAX_VOIDED_SHARE:
             first = cell.iloc[0]
-            worst = cell[cell["reasons"] != ""].iloc[0]
-            why = worst["reasons"]
-            failed = void_reasons.FAILED in worst.get("causes", "")  # that may explain the rest
+            void_example = cell[cell["reasons"] != ""].iloc[0]
+            why = void_example["reasons"]
+            failed = void_reasons.FAILED in void_example.get(
+                "causes", ""
+            )  # that may explain the rest
             if not failed and any((text.partition(": ")[2] or text) in why for text in unexplained):
                 continue  # it voids every cell of its network, and is among the reasons already
-            program = pd.isna(worst.get("timing", ""))  # nobody knows when its rounds begin
-            remedy = void_reasons.remedy(worst.get("causes", ""), program=program)
-            if could_skip and worst.get("causes") == void_reasons.LATE:
+            program = pd.isna(void_example.get("timing", ""))  # nobody knows when its rounds begin
+            remedy = void_reasons.remedy(void_example.get("causes", ""), program=program)
+            if could_skip and void_example.get("causes") == void_reasons.LATE:
                 remedy += "; no run is late if hosts skip idle time (--set clock=skip)"
             reasons.append(
                 f"{first['protocol']}, {first['nodes']} nodes, loss {first['loss_ratio']}: "
@@ -268,14 +286,15 @@ def summarize(
 
 
 def first_reasons(reasons: str) -> str:
-    """The first reasons. A mistake in a protocol fails a thousand agents with the same words."""
+    """Shortens a list of void reasons to the first few. One bug in a protocol can give a thousand
+    agents the same error."""
     parts = reasons.split("; ")
     more = len(parts) - REASONS
     return f"{'; '.join(parts[:REASONS])}; and {more} more" if more > 0 else reasons
 
 
 def merged(documents: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
-    """The health of several run directories taken together."""
+    """Combines the `health.json` documents of several run directories into one."""
     return {
         "ok": all(each["ok"] for each in documents),
         "reasons": [reason for each in documents for reason in each["reasons"]],

@@ -1,9 +1,8 @@
-"""The loop for a batch of emulated multicasts: starts each of them, carries out faults, and ends
-it.
+"""The main loop for a batch of multicasts on hosts: starts them, injects faults, and ends them.
 
-A run ends when all its correct nodes have the multicast, no fault will bring more nodes back, the
-lingering time has passed, and a protocol that stops by itself has stopped.
-It ends at its `Horizon` at the latest.
+A run ends when all correct nodes (those that are up and connected) have the multicast, no failed
+node will come back, `linger_rounds` have passed, and a protocol that stops by itself has stopped.
+At the latest, it ends at its time limit, the `Horizon`.
 """
 
 from __future__ import annotations
@@ -43,8 +42,8 @@ class Dissemination:
         self._horizons = {run: Horizon(cell, round_s) for run in batch.runs}
         self._linger_ns = int(cell.run.linger_rounds * round_s * 1e9)
         self._concurrency, self._spacing_s = len(batch.replicates), spacing_s(cell)
-        if fixed := fixed_concurrency(cell):
-            self._concurrency = min(fixed, self._concurrency)
+        if user_concurrency := fixed_concurrency(cell):
+            self._concurrency = min(user_concurrency, self._concurrency)
             self._spacing_s = round_s / self._concurrency
         self._runs_interfere = runs_interfere(cell)
         self._waiting = deque(batch.replicates)
@@ -52,9 +51,9 @@ class Dissemination:
         self._infected: dict[int, set[int]] = {}
         """By run, the nodes that have the multicast."""
         self._ever_infected: dict[int, set[int]] = {}
-        """As `_infected`, with the nodes that have forgotten the multicast."""
-        self._forgets = _protocol_traits.forgets(cell)
-        self._complete_ns: dict[int, int] = {}
+        """By run, the nodes that ever had the multicast, even if they lost it in a restart."""
+        self._forgets_on_restart = _protocol_traits.forgets(cell)
+        self._completed_at_ns: dict[int, int] = {}
 
     def run(self, start: Callable[[list[Replicate]], None], on_end: Callable[[int], None]) -> None:
         """Runs the batch to its end. Its faults last until the caller ends the `fault_injector`.
@@ -111,7 +110,7 @@ class Dissemination:
                 replicate.reasons.append(death)
 
     def _forget_restarted_nodes(self) -> None:
-        for nodes in self._infected.values() if self._forgets else ():
+        for nodes in self._infected.values() if self._forgets_on_restart else ():
             nodes -= self.fault_injector.restarted
         self.fault_injector.restarted.clear()
 
@@ -120,22 +119,22 @@ class Dissemination:
         now_ns = self._session.now_ns()
         ended = []
         for run, replicate in self._active.items():
-            correct = self.fault_injector.state.correct(self._batch.source(replicate))
+            correct_nodes = self.fault_injector.state.correct(self._batch.source(replicate))
             is_complete = (
-                not self.fault_injector.playback.returning and correct <= self._infected[run]
+                not self.fault_injector.playback.returning and correct_nodes <= self._infected[run]
             )
             if is_complete:
                 # Sources report their multicast while they prepare, before the run starts.
-                self._complete_ns.setdefault(run, max(now_ns, replicate.start_ns))
+                self._completed_at_ns.setdefault(run, max(now_ns, replicate.start_ns))
             else:
-                self._complete_ns.pop(run, None)
-            has_lingered = now_ns >= self._complete_ns.get(run, now_ns + 1) + self._linger_ns
-            horizon, since_ns = self._horizons[run], now_ns - replicate.start_ns
+                self._completed_at_ns.pop(run, None)
+            has_lingered = now_ns >= self._completed_at_ns.get(run, now_ns + 1) + self._linger_ns
+            horizon, elapsed_ns = self._horizons[run], now_ns - replicate.start_ns
             if is_complete:
-                is_past_horizon = since_ns > horizon.end_ns
+                is_past_horizon = elapsed_ns > horizon.end_ns
             else:
-                due = since_ns > horizon.next_ns
-                is_past_horizon = due and not horizon.check(
+                is_check_due = elapsed_ns > horizon.next_ns
+                is_past_horizon = is_check_due and not horizon.check(
                     len(self._infected[run]),
                     self.fault_injector.state,
                     self._end_detector.is_still_active(replicate, horizon, now_ns),
@@ -144,12 +143,12 @@ class Dissemination:
                 is_complete and self._end_detector.is_still_active(replicate, horizon, now_ns)
             )
             if is_over or replicate.reasons:
-                replicate.faulty = frozenset(range(self._nodes)) - correct
+                replicate.faulty = frozenset(range(self._nodes)) - correct_nodes
                 self._end_detector.record_end(replicate, now_ns)
                 ended.append(run)
         if ended:
             self._session.stop(ended)
             for run in ended:
                 del self._active[run], self._infected[run], self._ever_infected[run]
-                self._complete_ns.pop(run, None)
+                self._completed_at_ns.pop(run, None)
         return len(ended)

@@ -1,7 +1,7 @@
-"""Decides when a run on hosts ends: after the last delivery, once its protocol is quiet.
+"""Decides when a run on hosts ends: after the last delivery, once its protocol has stopped sending.
 
-Agents report whether they still have something to send, and the time of their latest message. A
-run is quiet if none has, and if a message would have arrived since the last report.
+Each agent reports whether it still has something to send, and the time of its latest message. A run
+is *quiet* if no agent has, and any message in flight has had time to arrive.
 """
 
 from __future__ import annotations
@@ -28,12 +28,13 @@ class EndDetector:
         delays_change = any(fault.profile or fault.reroute_s is not None for fault in cell.faults)
         delay_s = max(flight_s(cell), session.shaping.longest_s if delays_change else 0)
         # An agent that is later than this share voids the run.
-        self._silence_ns = (delay_s + MAX_LATE_SHARE * round_s) * 1e9 + 2 * SPACING_NS
-        self._held_ns = 0
-        """When a link was last seen to hold a packet."""
+        self._required_silence_ns = (delay_s + MAX_LATE_SHARE * round_s) * 1e9 + 2 * SPACING_NS
+        self._last_queued_ns = 0
+        """The last time at which a packet was seen in the queue of a link."""
 
     def is_still_active(self, replicate: Replicate, horizon: Horizon, now_ns: int) -> bool:
-        """Whether a run continues, because its protocol will stop but has not yet."""
+        """Returns whether the run must go on, because its protocol stops by itself and is still
+        sending."""
         if not replicate.order.until_quiet or now_ns > replicate.start_ns + horizon.longest_ns:
             return False
         return not self._is_quiet(replicate, now_ns)
@@ -50,6 +51,6 @@ class EndDetector:
         if activity.busy - state.failed or state.holds_messages(self._fault_injector.playback):
             return False
         if self._has_queues and self._session.shaping.held():
-            self._held_ns = now_ns
-        since_ns = max(activity.reported_ns, self._held_ns, replicate.start_ns)
-        return now_ns > since_ns + self._silence_ns
+            self._last_queued_ns = now_ns
+        since_ns = max(activity.reported_ns, self._last_queued_ns, replicate.start_ns)
+        return now_ns > since_ns + self._required_silence_ns

@@ -1,7 +1,7 @@
-"""Reads the routers' counters for the runs of a session, and adds their loads to the tables.
+"""Reads the routers' packet counters during a session, and adds the differences to the tables.
 
-Each run of the agents has counts of its own, and becomes a batch of its own. A program's packets
-name no run, so its runs share a batch.
+The packets of agents carry their run number, so each run is counted separately. The packets of an
+external program do not, so its runs are counted together, as one batch.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from testbed.records.fidelity.packet_counts import Count, leaving_core
 from testbed.runner._run_tables import RunTableBuffer
 
 _ANY_RUN = -1
-"""Stands for the run of a program's packets."""
+"""The key in `Snapshot.counts` for the packets of an external program, which have no run number."""
 
 
 @dataclass(frozen=True)
@@ -31,7 +31,7 @@ class Snapshot:
     times_ns: dict[str, int] = field(default_factory=dict)
     """When each router was read, on the agents' clock."""
     counts: dict[int, list[Count]] = field(default_factory=dict)
-    """By run."""
+    """The counter values of all routers that were read, by run number."""
 
     @property
     def time_ns(self) -> int:
@@ -40,15 +40,15 @@ class Snapshot:
 
 
 class LoadMeter:
-    """Measures the loads in one session."""
+    """Measures the traffic through the routers of one session."""
 
     def __init__(self, session: Session, tables: RunTableBuffer) -> None:
         self._session = session
         self._tables = tables
 
     def read(self, *, everywhere: bool = True) -> Snapshot:
-        """Reads the core, and the other routers if `everywhere`. A network without a core has its
-        root read instead, for the time."""
+        """Reads the counters of the core routers, and with `everywhere` those of all routers. In a
+        network without a core, the root router is read, so that the snapshot has a time."""
         session, graph, snapshot = self._session, self._session.graph, Snapshot()
         others = [router.name for router in graph.routers] if everywhere else []
         for router in dict.fromkeys([*sorted(graph.cores or [graph.core.name]), *others]):
@@ -67,17 +67,19 @@ class LoadMeter:
         return self.read()
 
     def program_packets(self, snapshot: Snapshot) -> list[int]:
-        """Counts the packets so far at the core, and at all routers."""
+        """Returns two totals of an external program's packets: at the core, and at all routers."""
         core_and_all = self._select_core_counts(snapshot, _ANY_RUN), snapshot.counts[_ANY_RUN]
         return [sum(count.packets for count in counts) for counts in core_and_all]
 
     def add_program(
         self, cell: Cell, readings: Sequence[Snapshot], runs: Sequence[Replicate] = ()
     ) -> None:
-        """Adds a program's packets between each two readings. Without `runs`, it was idle."""
+        """Records an external program's packets between successive readings. Without `runs`, they
+        are recorded as its idle traffic."""
         start_ns = readings[0].time_ns
         samples = [
-            (at.time_ns - start_ns, self._select_core_counts(at, _ANY_RUN)) for at in readings
+            (reading.time_ns - start_ns, self._select_core_counts(reading, _ANY_RUN))
+            for reading in readings
         ]
         amounts = [
             self._subtract_readings(old, new, _ANY_RUN, cell) for old, new in pairwise(readings)
@@ -85,15 +87,14 @@ class LoadMeter:
         self._tables._add_program(cell, runs, samples, amounts)
 
     def add_totals(
-        self, runs: Sequence[Replicate], before: Snapshot, after: Snapshot, each_ns: int = 0
+        self, runs: Sequence[Replicate], before: Snapshot, after: Snapshot, duration_ns: int = 0
     ) -> None:
-        """Adds all packets between two readings. `each_ns` is the time for which each run was
-        measured, if that is not its own window."""
-        length_ns = max(
-            1, after.time_ns - before.time_ns
-        )  # a clock that skips may have stood still
+        """Records the packets of some runs between two readings. `duration_ns` is the time over
+        which rates are computed; with 0, it is the duration of each run."""
+        # With `clock = "skip"`, no time may have passed.
+        length_ns = max(1, after.time_ns - before.time_ns)
         for key, group in self._group_runs(runs):
-            window_ns = each_ns or sum(each.window_ns for each in group) // len(group)
+            window_ns = duration_ns or sum(each.window_ns for each in group) // len(group)
             samples = [
                 (0, self._select_core_counts(before, key)),
                 (length_ns, self._select_core_counts(after, key)),
@@ -105,20 +106,25 @@ class LoadMeter:
         self._clear_counters(runs)
 
     def add_periods(
-        self, runs: Sequence[Replicate], snapshots: Sequence[Snapshot], everywhere: Sequence[int]
+        self,
+        runs: Sequence[Replicate],
+        snapshots: Sequence[Snapshot],
+        full_snapshots: Sequence[int],
     ) -> None:
-        """Adds the core's packets between each two readings of saturated runs.
-        `everywhere` are the indexes of the readings of all routers."""
-        names = [router.name for router in self._session.graph.routers]
+        """Records the packets of saturated runs between successive snapshots. `full_snapshots` are
+        the indexes of the snapshots that cover all routers, and not only the core."""
+        routers = [router.name for router in self._session.graph.routers]
         for key, group in self._group_runs(runs):
             start_ns = group[0].start_ns
             samples = [
                 (each.time_ns - start_ns, self._select_core_counts(each, key)) for each in snapshots
             ]
             self._tables.add_batch(group, samples)
-            for first, last in pairwise(everywhere):
+            for first, last in pairwise(full_snapshots):
                 before, after = snapshots[first], snapshots[last]
-                lengths_ns = np.array([after.times_ns[at] - before.times_ns[at] for at in names])
+                lengths_ns = np.array(
+                    [after.times_ns[router] - before.times_ns[router] for router in routers]
+                )
                 amounts = self._subtract_readings(before, after, key, group[0].cell)
                 self._tables.add_load(group, amounts, lengths_ns, last - 1)
         self._clear_counters(runs)
@@ -136,12 +142,16 @@ class LoadMeter:
     def _subtract_readings(
         self, before: Snapshot, after: Snapshot, key: int, cell: Cell
     ) -> loads.Amounts:
-        graph, data = self._session.graph, loads.data_types(cell)
-        old, new = (loads.amounts_of(graph, at.counts.get(key, ()), data) for at in (before, after))
+        graph, data_types = self._session.graph, loads.data_types(cell)
+        old, new = (
+            loads.amounts_of(graph, reading.counts.get(key, ()), data_types)
+            for reading in (before, after)
+        )
         return new - old
 
     def _clear_counters(self, runs: Sequence[Replicate]) -> None:
-        """Makes room for the next runs. Voids these runs if a router could not count them."""
+        """Frees the routers' counters for the next runs. Voids these runs if a router could not
+        count them."""
         if self._session.run_counters is not None:
             errors = self._session.run_counters.clear()
             for each in runs:

@@ -1,8 +1,8 @@
 """Repeats the runs of a cell that are void only because the machine was busy.
 
-`_late_runs` says which runs these are. Runs with the clock "skip" are never late. Their cell is
-repeated, with the same seeds, only if the kernel delivered a datagram after the testbed had taken
-it for lost.
+`_late_runs` selects these runs. With `clock = "skip"` (virtual time on real hosts), no run is late.
+Such a cell is repeated, with the same seeds, only if a datagram arrived after the testbed had
+counted it as lost and advanced the clock.
 """
 
 from __future__ import annotations
@@ -29,15 +29,16 @@ from testbed.runner.emulation.duration import planned_s, playing_s
 from testbed.runner.emulation.load_control import ATTEMPTS, LoadController
 
 PART_ROUNDS = 5
-"""A part of a saturated cell has about so many rounds, if they take longer than `PART_S`."""
+"""A saturated cell is measured in parts of `PART_S` seconds, or of about this many rounds if that
+is longer."""
 
 SHORT_S = 30.0
-"""If a cell of a program takes longer than this, it is not repeated. The next attempt would
-probably be late as well."""
+"""A cell of an external program is not repeated if it takes longer than this. The next attempt
+would probably be late as well."""
 
 
 class Retries:
-    """Runs cells in one session until their runs are on time, and adjusts the load."""
+    """Runs cells on one network, and repeats late runs at a lower load."""
 
     def __init__(
         self,
@@ -50,7 +51,7 @@ class Retries:
         experiment: Experiment,
         boot: int,
     ) -> None:
-        """`boot` is the number of the session's network."""
+        """`boot` is the serial number of the session's network within the experiment."""
         self._session = session
         self._tables = tables
         self._load_controller = load_controller
@@ -64,7 +65,7 @@ class Retries:
         The load of an external program cannot be lowered, so its streams are repeated only if they
         are short."""
         if _skipping.skips(cell):
-            self._run_skipping(cell)
+            self._run_with_skipping_clock(cell)
             return
         if cell.run.kind == "dissemination" and not cell.faults:
             self._run_dissemination(cell)
@@ -72,38 +73,39 @@ class Retries:
         if cell.run.kind == "stream" and cell.run.round_s and self._session.program is None:
             self._run_streams(cell, cell.run.round_s)
             return
-        for part in self._split_cell(cell):
+        for part in self._split_saturated_cell(cell):
             self._run_until_on_time(part)
 
-    def _run_skipping(self, cell: Cell) -> None:
-        """Runs a cell with the clock "skip" until no datagram is taken for lost by mistake, at most
-        `ATTEMPTS` times."""
+    def _run_with_skipping_clock(self, cell: Cell) -> None:
+        """Runs a cell with `clock = "skip"`. Repeats it, up to `ATTEMPTS` runs in all, if a
+        datagram arrived after it had been counted as lost."""
         session = self._session
         assert session.skipping is not None
         for attempt in range(ATTEMPTS):
-            first = len(self._tables.replicates)
+            first_index = len(self._tables.replicates)
             session.mark_losses()
             session.skipping.failure = ""
             self._workloads.run_cell(cell)
-            session.wait_until_idle()  # such a datagram shows when it arrives
-            replicates = self._tables.replicates[first:]
-            is_overtaken = session.skip_failure == OVERTAKEN
-            for replicate in replicates if is_overtaken else ():
+            session.wait_until_idle()  # lets any delayed datagram arrive
+            replicates = self._tables.replicates[first_index:]
+            has_delayed_datagram = session.skip_failure == OVERTAKEN
+            for replicate in replicates if has_delayed_datagram else ():
                 replicate.reasons = [OVERTAKEN]
-            judged, _ = self._void_late_runs(replicates)
-            if not is_overtaken or attempt + 1 == ATTEMPTS:
+            runs, _ = self._void_late_runs(replicates)
+            if not has_delayed_datagram or attempt + 1 == ATTEMPTS:
                 break
-            self._discard_for_repeat(cell, set(judged["run"]), len(judged))
+            self._discard_for_repeat(cell, set(runs["run"]), len(runs))
             session.discard_losses()
-        self._progress.judged(len(judged), int(judged["voided"].sum()))
+        self._progress.judged(len(runs), int(runs["voided"].sum()))
 
     def count_idle(self, cell: Cell, idle_s: float) -> None:
-        """Counts a program's idle traffic. All attempts share this count."""
+        """Measures the background traffic of an external program, once for all attempts."""
         self._workloads.count_idle(cell, idle_s)
 
-    def _split_cell(self, cell: Cell) -> Iterator[Cell]:
-        """Divides a saturated cell into short ones. Their length follows from the load at the time
-        when each of them begins. Other cells stay whole."""
+    def _split_saturated_cell(self, cell: Cell) -> Iterator[Cell]:
+        """Yields a saturated cell in parts with fewer rounds, so that lateness spoils only one
+        part. The length of each part follows the load that is allowed when it begins. Other cells
+        are yielded whole."""
         if cell.run.kind != "saturated":
             yield cell
             return
@@ -111,11 +113,11 @@ class Retries:
         while rounds_left > 0:
             limited_cell = self._load_controller.set(cell)
             round_s = self._load_controller.round_of(limited_cell)
-            rounds_each = max(PART_S / round_s, PART_ROUNDS)
-            parts = ceil(
-                rounds_left / min(concurrency(limited_cell, round_s), rounds_left) / rounds_each
+            rounds_per_part = max(PART_S / round_s, PART_ROUNDS)
+            parts_left = ceil(
+                rounds_left / min(concurrency(limited_cell, round_s), rounds_left) / rounds_per_part
             )
-            rounds = ceil(rounds_left / parts)
+            rounds = ceil(rounds_left / parts_left)
             if rounds_left < cell.run.rounds:
                 self._progress.expect(cell.run.warmup_rounds * cell.run.planned_round_s)
             yield replace(cell, run=replace(cell.run, rounds=rounds))
@@ -125,94 +127,101 @@ class Retries:
         """Runs a cell until its runs are on time, at most `ATTEMPTS` times."""
         is_too_long = self._session.program is not None and playing_s(cell) > SHORT_S
         for attempt in count():
-            first = len(self._tables.replicates)
+            first_index = len(self._tables.replicates)
             self._session.mark_losses()
             limited_cell, cpu_before_s = self._load_controller.set(cell), self._session.worked_s()
             self._workloads.run_cell(limited_cell)
-            judged, _ = self._void_late_runs(self._tables.replicates[first:])
+            runs, _ = self._void_late_runs(self._tables.replicates[first_index:])
             if self._session.program is None:
-                self._load_controller.learn_from(judged)
+                self._load_controller.learn_from(runs)
                 self._load_controller.leave_room(
-                    limited_cell, judged, self._session.worked_s() - cpu_before_s
+                    limited_cell, runs, self._session.worked_s() - cpu_before_s
                 )
-            if is_too_long or not needs_repeat(judged, attempt):
+            if is_too_long or not needs_repeat(runs, attempt):
                 break
-            self._discard_for_repeat(cell, set(judged["run"]), len(judged))
+            self._discard_for_repeat(cell, set(runs["run"]), len(runs))
             self._session.discard_losses()
-        self._progress.judged(len(judged), int(judged["voided"].sum()))
+        self._progress.judged(len(runs), int(runs["voided"].sum()))
 
     def _run_streams(self, cell: Cell, round_s: float) -> None:
-        """Runs streams with a fixed round. If too many were late, repeats their batches. The other
-        batches stay, because they would run at the same load again."""
-        planned, kept = [*self._workloads.batches(cell, round_s)], pd.DataFrame()
+        """Runs the streams of a cell that has a fixed round length. If too many runs were late,
+        repeats only the batches with late runs: the load cannot be lowered, so the others would
+        gain nothing."""
+        pending_batches, kept_runs = [*self._workloads.batches(cell, round_s)], pd.DataFrame()
         for attempt in count():
             self._session.mark_losses()
-            self._workloads.stream(self._load_controller.set(cell), planned)
-            latest, _ = self._void_late_runs(
-                [each for batch in planned for each in batch.replicates]
+            self._workloads.stream(self._load_controller.set(cell), pending_batches)
+            new_runs, _ = self._void_late_runs(
+                [each for batch in pending_batches for each in batch.replicates]
             )
-            judged = pd.concat([kept, latest], ignore_index=True)
-            self._load_controller.learn_from(latest)
-            if not needs_repeat(judged, attempt):
+            all_runs = pd.concat([kept_runs, new_runs], ignore_index=True)
+            self._load_controller.learn_from(new_runs)
+            if not needs_repeat(all_runs, attempt):
                 break
             if self._session.lossless():  # otherwise nobody knows which batch lost datagrams
-                late = set(latest.loc[latest["voided"], "run"])
-                planned = [batch for batch in planned if not late.isdisjoint(batch.runs)]
-            repeated = {run for batch in planned for run in batch.runs}
-            self._discard_for_repeat(cell, repeated, len(judged))
+                late_runs = set(new_runs.loc[new_runs["voided"], "run"])
+                pending_batches = [
+                    batch for batch in pending_batches if not late_runs.isdisjoint(batch.runs)
+                ]
+            runs_to_repeat = {run for batch in pending_batches for run in batch.runs}
+            self._discard_for_repeat(cell, runs_to_repeat, len(all_runs))
             self._session.discard_losses()
-            kept = judged[~judged["run"].isin(repeated)]
-            planned = [batch.again(repeated, self._tables.run_numbers) for batch in planned]
-        self._progress.judged(len(judged), int(judged["voided"].sum()))
+            kept_runs = all_runs[~all_runs["run"].isin(runs_to_repeat)]
+            pending_batches = [
+                batch.again(runs_to_repeat, self._tables.run_numbers) for batch in pending_batches
+            ]
+        self._progress.judged(len(all_runs), int(all_runs["voided"].sum()))
 
     def _run_dissemination(self, cell: Cell) -> None:
-        """Spreads the multicasts of a cell without faults. If too many were late, repeats all that
-        were under way while the machine was busy.
+        """Runs the multicasts of a cell without faults. If too many were late, repeats those that
+        overlapped with a busy period of the machine.
 
         If those are the majority, the whole cell is repeated at a lower load. An external program
-        sets its own rate, so it is given fewer multicasts at the same time instead.
+        sets its own sending rate, so it is given fewer concurrent multicasts instead.
         """
-        is_protocol = self._session.program is None
-        limited_cell, batch, kept = cell, None, pd.DataFrame()
+        has_agents = self._session.program is None
+        limited_cell, batch, kept_runs = cell, None, pd.DataFrame()
         for attempt in count():
             if batch is None:
-                limited_cell = self._load_controller.set(cell) if is_protocol else cell
+                limited_cell = self._load_controller.set(cell) if has_agents else cell
                 (batch,) = self._workloads.batches(
                     limited_cell, self._load_controller.round_of(limited_cell)
                 )
             self._session.mark_losses()
             round_s, cpu_before_s = batch.replicates[0].order.round_s, self._session.worked_s()
             self._workloads.spread(limited_cell, batch, round_s)
-            latest, events = self._void_late_runs(batch.replicates)
-            judged = pd.concat([kept, latest], ignore_index=True)
-            if is_protocol:
-                self._load_controller.learn_from(latest)
+            new_runs, events = self._void_late_runs(batch.replicates)
+            all_runs = pd.concat([kept_runs, new_runs], ignore_index=True)
+            if has_agents:
+                self._load_controller.learn_from(new_runs)
                 self._load_controller.leave_room(
-                    limited_cell, latest, self._session.worked_s() - cpu_before_s
+                    limited_cell, new_runs, self._session.worked_s() - cpu_before_s
                 )
-            if not needs_repeat(judged, attempt, together=not is_protocol):
+            if not needs_repeat(all_runs, attempt, together=not has_agents):
                 break
-            disturbed = (
-                select_disturbed(latest, events)
-                if is_protocol
-                else health.disturbed(latest, events)
+            runs_to_repeat = (
+                select_disturbed(new_runs, events)
+                if has_agents
+                else health.disturbed(new_runs, events)
             )
-            if is_protocol and (len(disturbed) > len(latest) / 2 or not self._session.lossless()):
-                self._discard_for_repeat(cell, set(judged["run"]), len(judged))
+            if has_agents and (
+                len(runs_to_repeat) > len(new_runs) / 2 or not self._session.lossless()
+            ):
+                self._discard_for_repeat(cell, set(all_runs["run"]), len(all_runs))
                 self._session.discard_losses()
-                batch, kept = None, pd.DataFrame()
-            elif disturbed:
-                self._discard_for_repeat(cell, disturbed, len(judged))
-                batch = batch.again(disturbed, self._tables.run_numbers)
-                kept = judged[~judged["run"].isin(disturbed)]
-                if is_protocol:
+                batch, kept_runs = None, pd.DataFrame()
+            elif runs_to_repeat:
+                self._discard_for_repeat(cell, runs_to_repeat, len(all_runs))
+                batch = batch.again(runs_to_repeat, self._tables.run_numbers)
+                kept_runs = all_runs[~all_runs["run"].isin(runs_to_repeat)]
+                if has_agents:
                     limited_cell = self._load_controller.set(cell)
                 else:
-                    at_once = 1 if fixed_concurrency(cell) else 2
-                    limited_cell = replace(cell, run=replace(cell.run, concurrent=at_once))
+                    concurrent_runs = 1 if fixed_concurrency(cell) else 2
+                    limited_cell = replace(cell, run=replace(cell.run, concurrent=concurrent_runs))
             else:
                 break
-        self._progress.judged(len(judged), int(judged["voided"].sum()))
+        self._progress.judged(len(all_runs), int(all_runs["voided"].sum()))
 
     def _discard_for_repeat(self, cell: Cell, runs: set[int], total_runs: int) -> None:
         """Discards late runs, and tells the user that they are repeated. `total_runs` is the number
@@ -224,12 +233,13 @@ class Retries:
         )
         self._progress.expect(planned_s(self._experiment, cell) * len(runs) / total_runs)
 
-    def _void_late_runs(self, latest: Sequence[Replicate]) -> tuple[pd.DataFrame, pd.DataFrame]:
-        """Decides which of the latest runs are void. Also returns their events."""
+    def _void_late_runs(self, replicates: Sequence[Replicate]) -> tuple[pd.DataFrame, pd.DataFrame]:
+        """Returns a table of these runs in which the late ones are marked as void, and their
+        events."""
         events = self._tables.read_events(self._session.trace, self._boot)
-        runs = pd.DataFrame([replicate.row() for replicate in latest])
+        runs = pd.DataFrame([replicate.row() for replicate in replicates])
         events = events[events["run"].isin(runs["run"])]
-        excused = without_expected_lateness(
+        events_to_check = without_expected_lateness(
             events, runs, self._tables.pending.fault_windows, self._tables.pending.unplugged
         )
-        return health.void_runs(runs, excused), events
+        return health.void_runs(runs, events_to_check), events

@@ -21,11 +21,11 @@ from testbed.runner._run_tables import RunTableBuffer
 
 @dataclass
 class PendingResults:
-    """What the runs since the last checkpoint have produced. Each checkpoint starts a new one."""
+    """The results of the runs since the last checkpoint. Each checkpoint starts a new record."""
 
     events: list[pd.DataFrame] = field(default_factory=list)
     torn_records: int = 0
-    """The records of traces that their agents did not finish writing."""
+    """The number of trace records that an agent wrote only in part."""
     fault_windows: dict[int, list[Window]] = field(default_factory=dict)
     """By run, the intervals in which a fault explains late timers."""
     unplugged: dict[int, frozenset[int]] = field(default_factory=dict)
@@ -33,29 +33,30 @@ class PendingResults:
     repeated_cells: int = 0
     """How often a cell was repeated because its runs were late."""
     repeated_runs: int = 0
-    """The runs that were discarded then."""
+    """The number of late runs that were discarded and repeated."""
     capture_warnings: list[str] = field(default_factory=list)
     """Warnings about captures in which packets are missing."""
     complaints: list[str] = field(default_factory=list)
-    """The failed checks of finished networks."""
+    """The error messages from the final packet accounting of each finished network."""
     pressure_before: Pressure = field(default_factory=Pressure.now)
-    """The pressure on the machine before the first of these runs."""
+    """The kernel's totals of processor contention before the first of these runs."""
 
 
 @dataclass
 class NetworkResults:
-    """What is known so far about the network that is running. Each network starts a new one."""
+    """The state of the results of the running network. Each network starts a new record."""
 
     checkpointed: list[dict[str, pd.DataFrame]] = field(default_factory=list)
     """The tables `runs` and `batches` of each checkpoint of this network."""
     has_reports: bool = False
-    """Whether a host has reported a multicast, or the program only detects failures."""
+    """Whether any host has reported a delivery. It is also true for a program that only detects
+    failures, and so delivers nothing."""
     trace_offsets: dict[Path, int] = field(default_factory=dict)
-    """How far each trace has been read."""
+    """The number of bytes read so far from each trace file."""
 
 
 class EmulationTables(RunTableBuffer):
-    """The latest runs on hosts, their events, and the lateness that their faults explain."""
+    """Buffers the runs on hosts and their trace events until the next checkpoint."""
 
     def __init__(self, checkpoints: Checkpoints | None = None) -> None:
         super().__init__(checkpoints)
@@ -63,7 +64,8 @@ class EmulationTables(RunTableBuffer):
         self.network = NetworkResults()
         self.run_numbers = itertools.count(self.parts.last("run", 0) + 1)
         self.discarded_runs: Counter[int] = Counter()
-        """By cell, the number of late runs that were repeated. A program's totals include them."""
+        """The number of late runs that were repeated, by cell. The counters that an external
+        program keeps itself include these runs."""
 
     def read_events(self, trace: Path, boot: int) -> pd.DataFrame:
         """Reads the events that agents have written since the last call. Stores and returns
@@ -79,7 +81,7 @@ class EmulationTables(RunTableBuffer):
         return events
 
     def forget(self, runs: set[int]) -> None:
-        """Forgets runs with their events."""
+        """Removes these runs and their events from the buffer."""
         self.drop(runs)
         for index, events in enumerate(self.pending.events):
             is_forgotten = events["run"].isin(runs)
@@ -87,7 +89,7 @@ class EmulationTables(RunTableBuffer):
                 self.pending.events[index] = events[~is_forgotten]
 
     def discard(self, cell: Cell, runs: set[int]) -> None:
-        """Forgets late runs of a cell, and counts the repetition."""
+        """Removes late runs of a cell from the buffer, and counts them as repeated."""
         self.forget(runs)
         self.pending.repeated_cells += 1
         self.pending.repeated_runs += len(runs)
@@ -95,7 +97,7 @@ class EmulationTables(RunTableBuffer):
 
 
 def has_reports(events: pd.DataFrame) -> bool:
-    """Whether any host has reported a multicast, or none had to."""
+    """Returns whether any host has reported a delivery, or the program only detects failures."""
     delivering = events["run"][events["event"] == "deliver"]
     is_reported = not delivering.isin(notes.named(events, UNREPORTED)["run"]).all()
     return is_reported or not notes.named(events, ONLY_DETECTS).empty

@@ -41,16 +41,17 @@ from testbed.runner.emulation.load_control import LoadController
 EVE_S = 0.05
 """After a warm-up, the core's counters are read this long before the first multicast."""
 
-PROGRAM_COUNTS = 5
-"""A program's multicasts in a cell are measured in this many groups. More would narrow the
-interval of its load, but each group waits some seconds for the traffic to end."""
+PROGRAM_GROUPS = 5
+"""The number of groups in which an external program's multicasts are measured, per cell. More
+groups would narrow the confidence interval of its load, but each one waits some seconds for the
+traffic to end."""
 
-READING_S = 0.0005
-"""The time to read the counters of all routers is at most this, times the number of links."""
+READ_TIME_PER_LINK_S = 0.0005
+"""An upper bound on the time to read the counters of all routers, per link of the network."""
 
-READING_INTERVAL_S = 20 * READING_S
-"""While hosts are busy, all routers are read at this interval, times the number of links. So the
-readings take a twentieth of a processor from the agents."""
+READ_INTERVAL_PER_LINK_S = 20 * READ_TIME_PER_LINK_S
+"""The minimum interval between two readings of all routers during a run, per link of the network.
+With it, the readings use at most a twentieth of a processor."""
 
 
 class Workloads:
@@ -67,7 +68,7 @@ class Workloads:
         seed: int,
         boot: int,
     ) -> None:
-        """`boot` is the number of the session's network."""
+        """`boot` is the serial number of the session's network within the experiment."""
         self._session = session
         self._tables = tables
         self._load_controller = load_controller
@@ -76,17 +77,17 @@ class Workloads:
         self._seed = seed
         self._boot = boot
         self._meter = LoadMeter(session, tables)
-        self._idle: IdleTraffic | None = None
+        self._idle_traffic: IdleTraffic | None = None
 
     def count_idle(self, cell: Cell, idle_s: float) -> None:
-        """Counts the packets of a program before its first multicast."""
+        """Measures the background traffic of an external program before its first multicast."""
         program, meter = self._session.program, self._meter
         assert program is not None
         self._progress.note(f"{cell.protocol}, {cell.nodes} nodes: idle")
         start_ns = time.monotonic_ns() + int(program.settle_s * 1e9)
         interval_s = step_s(idle_s, program.period_s)
-        self._idle = IdleTraffic(meter.read_at, meter.program_packets, interval_s, start_ns)
-        meter.add_program(cell, self._idle.readings)
+        self._idle_traffic = IdleTraffic(meter.read_at, meter.program_packets, interval_s, start_ns)
+        meter.add_program(cell, self._idle_traffic.readings)
 
     def batches(self, cell: Cell, round_s: float) -> Iterator[Batch]:
         """Makes the batches of a cell. Their runs get the next free numbers."""
@@ -95,30 +96,32 @@ class Workloads:
     def run_cell(self, cell: Cell) -> None:
         """Runs a cell once, with the workload of its kind."""
         if cell.run.kind == "saturated":
-            self._saturate(cell)
+            self._run_saturated(cell)
         elif skips(cell):
             self._run_with_skipping_clock(cell)
         elif cell.run.kind == "stream":
             self.stream(cell, [*self.batches(cell, self._load_controller.round_of(cell))])
         else:
-            self._disseminate(cell)
+            self._run_dissemination(cell)
 
     def _run_with_skipping_clock(self, cell: Cell) -> None:
-        """Runs multicasts or streams with the clock "skip", one after the other. Each run has its
-        own steps of faults, as in the simulator, unless all steps come before the start."""
+        """Runs the multicasts or streams of a cell one after the other, with `clock = "skip"`.
+        Faults are injected anew for each run, as in the simulator, unless all of them begin before
+        the start."""
         round_s, counters = cell.run.planned_round_s, self._session.run_counters
         assert counters is not None
         max_runs = counters.fitting_runs(len(catalog.load(cell.protocol_source).messages))
         for batch in self.batches(cell, round_s):
-            is_shared = batch.timeline.settled and not batch.replicates[0].order.warm_up_s
-            size = max(1, max_runs) if is_shared else 1
-            for first in range(0, len(batch.replicates), size):
+            can_share_faults = batch.timeline.settled and not batch.replicates[0].order.warm_up_s
+            group_size = max(1, max_runs) if can_share_faults else 1
+            for first in range(0, len(batch.replicates), group_size):
                 self._run_skipping_group(
-                    replace(batch, replicates=batch.replicates[first : first + size])
+                    replace(batch, replicates=batch.replicates[first : first + group_size])
                 )
 
     def _run_skipping_group(self, batch: Batch) -> None:
-        """Runs a part of a batch that shares its faults and the readings of the routers."""
+        """Runs a group of runs with `clock = "skip"`. They share one injection of faults, and one
+        pair of counter readings."""
         cell, round_s = batch.replicates[0].cell, batch.replicates[0].order.round_s
         faults = FaultInjector(self._session, cell.faults, batch.timeline, round_s)
         before = self._meter.read()
@@ -137,65 +140,72 @@ class Workloads:
         self._record_faults(cell, batch, faults)
         self._meter.add_totals(batch.replicates, before, self._meter.read())
 
-    def _disseminate(self, cell: Cell) -> None:
+    def _run_dissemination(self, cell: Cell) -> None:
         """Keeps `concurrent` multicasts under way until all repeats are done."""
         round_s = self._load_controller.round_of(cell)
         for batch in self.batches(cell, round_s):
             self.spread(cell, batch, round_s)
 
     def spread(self, cell: Cell, batch: Batch, round_s: float) -> None:
-        """Runs one batch, and counts the packets that the routers forward during that time.
+        """Runs one batch of multicasts, and counts the packets that the routers forward meanwhile.
 
-        The runs take place in groups if the routers cannot count all of them at once, or cannot
-        tell them apart, as with a program.
+        The batch is split into groups if the routers have too few counters for all its runs, or
+        cannot tell the runs apart, as with an external program.
         """
-        if self._idle:
-            self._spread_program(cell, batch, round_s, self._idle)
+        if self._idle_traffic:
+            self._run_program_batch(cell, batch, round_s, self._idle_traffic)
             return
-        size = len(batch.replicates)
+        group_size = len(batch.replicates)
         if counters := self._session.run_counters:
-            types = len(catalog.load(cell.protocol_source).messages)
-            size = max(counters.fitting_runs(types), concurrency(cell, round_s))
-        for first in range(0, len(batch.replicates), size):
-            group = replace(batch, replicates=batch.replicates[first : first + size])
-            self._spread_group(cell, group, round_s)
+            message_types = len(catalog.load(cell.protocol_source).messages)
+            group_size = max(counters.fitting_runs(message_types), concurrency(cell, round_s))
+        for first in range(0, len(batch.replicates), group_size):
+            group = replace(batch, replicates=batch.replicates[first : first + group_size])
+            self._run_dissemination_group(cell, group, round_s)
 
-    def _spread_group(self, cell: Cell, batch: Batch, round_s: float) -> None:
-        run_share_s = planned_s(self._experiment, cell) / cell.run.repeats
+    def _run_dissemination_group(self, cell: Cell, batch: Batch, round_s: float) -> None:
+        planned_run_s = planned_s(self._experiment, cell) / cell.run.repeats
         before = self._meter.read()
         dissemination = Dissemination(self._session, batch, cell, round_s, self._progress)
         dissemination.run(
-            self._start_runs, lambda count: self._progress.advance(run_share_s * count)
+            self._start_runs, lambda count: self._progress.advance(planned_run_s * count)
         )
         dissemination.fault_injector.end()
-        at_end = self._read_if_rate_limited(cell)
+        final_reading = self._read_if_rate_limited(cell)
         self._record_faults(cell, batch, dissemination.fault_injector)
         self._void_if_links_late(batch.replicates)
         self._session.wait_until_idle()
-        self._meter.add_totals(batch.replicates, before, at_end or self._meter.read())
+        self._meter.add_totals(batch.replicates, before, final_reading or self._meter.read())
 
-    def _spread_program(self, cell: Cell, batch: Batch, round_s: float, idle: IdleTraffic) -> None:
-        """Divides a batch into groups that are measured separately. Faults are slow to undo, so a
-        batch with faults stays whole unless a bound needs several measurements."""
+    def _run_program_batch(
+        self, cell: Cell, batch: Batch, round_s: float, idle_traffic: IdleTraffic
+    ) -> None:
+        """Runs an external program's batch in groups whose traffic is measured separately. Faults
+        are slow to undo, so a batch with faults stays whole, unless a bound in `[expect]` needs
+        several measurements."""
         has_bound = any(bound.of_mean for bound in self._experiment.expect)
-        counts = loads.MEASUREMENTS if has_bound else 1 if cell.faults else PROGRAM_COUNTS
+        groups_per_cell = loads.MEASUREMENTS if has_bound else 1 if cell.faults else PROGRAM_GROUPS
         runs = len(batch.replicates)
-        groups = min(runs, math.ceil(counts * runs / cell.run.repeats))
+        groups = min(runs, math.ceil(groups_per_cell * runs / cell.run.repeats))
         for first, last in pairwise(runs * index // groups for index in range(groups + 1)):
             group = replace(batch, replicates=batch.replicates[first:last])
-            self._measure_program_group(cell, group, round_s, idle)
+            self._measure_program_group(cell, group, round_s, idle_traffic)
 
     def _measure_program_group(
         self, cell: Cell, batch: Batch, round_s: float, idle: IdleTraffic
     ) -> None:
-        """Runs some multicasts, and counts until the traffic is idle. Faults last until then."""
-        run_share_s, group = planned_s(self._experiment, cell) / cell.run.repeats, batch.replicates
+        """Runs a group of an external program's multicasts, and counts its packets until the
+        traffic is back at the idle rate. Faults last until then."""
+        planned_run_s, group = (
+            planned_s(self._experiment, cell) / cell.run.repeats,
+            batch.replicates,
+        )
         dissemination = Dissemination(self._session, batch, cell, round_s, self._progress)
         readings = [self._meter.read()]
 
         def on_end(count: int) -> None:
-            self._progress.advance(run_share_s * count)
-            # Rates end here. The wait for a run that has missed a host would thin them out.
+            self._progress.advance(planned_run_s * count)
+            # Rates are measured up to here. Waiting for a missed host would lower them.
             if count and group[-1].start_ns and len(readings) == 1:
                 readings.append(self._meter.read())
 
@@ -218,16 +228,16 @@ class Workloads:
         self._meter.add_program(cell, [*readings, after], group)
 
     def _read_if_rate_limited(self, cell: Cell) -> Snapshot | None:
-        """Reads the counters at the end of some runs, if links have rates. Later counts would
-        include the packets that still wait in queues."""
+        """Reads the counters right after some runs if links have rate limits; otherwise returns
+        None. A later reading would include the packets that still wait in queues."""
         if not has_rates(self._session.graph):
             return None
         self._session.wait_until(time.monotonic() + flight_s(cell))
         return self._meter.read()
 
-    def _saturate(self, cell: Cell) -> None:
-        """Lets every node spread `concurrent` multicasts at once, and counts packets at the
-        routers."""
+    def _run_saturated(self, cell: Cell) -> None:
+        """Runs a saturated cell: every node gossips `concurrent` multicasts in each round, and the
+        routers count the packets."""
         round_s = cell.run.planned_round_s if skips(cell) else self._load_controller.round_of(cell)
         concurrent_runs = min(concurrency(cell, round_s), cell.run.rounds)
         periods = -(-cell.run.rounds // concurrent_runs)
@@ -241,14 +251,14 @@ class Workloads:
         min_periods_apart = (
             1
             if skips(cell)
-            else math.ceil(READING_INTERVAL_S * len(self._session.graph.links) / round_s)
+            else math.ceil(READ_INTERVAL_PER_LINK_S * len(self._session.graph.links) / round_s)
         )
         counted_runs = concurrent_runs if self._session.run_counters else 1
         all_router_periods = loads.boundaries(periods, max(1, min_periods_apart), counted_runs)
         core_periods = loads.core_reading_periods(cell, all_router_periods)
         for period in range(periods + 1):
-            since_ns = round((cell.run.warmup_rounds + period) * round_s * 1e9)
-            self._advance_clock(replicates, replicates[0].start_ns + since_ns)
+            offset_ns = round((cell.run.warmup_rounds + period) * round_s * 1e9)
+            self._advance_clock(replicates, replicates[0].start_ns + offset_ns)
             if period in core_periods:
                 snapshots.append(self._meter.read(everywhere=period in all_router_periods))
             self._show_core_load()
@@ -268,8 +278,8 @@ class Workloads:
         )
 
     def _advance_clock(self, replicates: Sequence[Replicate], until_ns: int) -> None:
-        """Lets the agents' clock reach a time. If that clock skips, a failure voids and ends all
-        runs, because it might repeat at the same instant for ever."""
+        """Waits until the agents' clock reaches `until_ns`. With `clock = "skip"`, a failure voids
+        and ends all runs, because it might repeat at the same instant for ever."""
         session = self._session
         if session.skipping is None:
             session.wait_until(until_ns / 1e9)
@@ -296,8 +306,8 @@ class Workloads:
         Streams that start together share one timeline of faults. Datagrams that are sent while the
         protocol warms up do not count.
 
-        Without multicasts, each stream of a program gets a new group, because a failure detector
-        need not readmit the hosts that it has convicted.
+        An external program that sends no multicasts is restarted on all hosts after each stream,
+        because a failure detector need not readmit the hosts that it has declared dead.
         """
         round_s = self._load_controller.round_of(cell)
         program = self._session.program
@@ -305,12 +315,12 @@ class Workloads:
         for batch in planned:
             group = batch.replicates
             # A program's rounds are not in step with the faults, but its multicasts are.
-            scale_s = max(round_s, cell.run.interval_s) if program else round_s
+            fault_time_scale_s = max(round_s, cell.run.interval_s) if program else round_s
             if program and restarts_group:
-                scale_s = max(round_s, SECOND)
+                fault_time_scale_s = max(round_s, SECOND)
                 self._session.wait_until(time.monotonic() + program.settle_s)
             fault_injector = FaultInjector(
-                self._session, cell.faults, batch.timeline, round_s, scale_s
+                self._session, cell.faults, batch.timeline, round_s, fault_time_scale_s
             )
             self._session.wait_until_idle()
             before = self._meter.read()
@@ -319,25 +329,27 @@ class Workloads:
             self._start_runs(group)
             fault_injector.start_ns = group[0].start_ns
             if group[0].order.warm_up_s:
-                reading_s = READING_S * len(self._session.graph.links)
+                reading_s = READ_TIME_PER_LINK_S * len(self._session.graph.links)
                 self._session.wait_until(fault_injector.start_ns / 1e9 - EVE_S - reading_s)
                 before = self._meter.read()
-            self._follow_streams(group, round_s, fault_injector)
-            at_end = self._read_if_rate_limited(cell)
-            if at_end is None and (program or not cell.run.messages):
-                at_end = self._meter.read()  # the restart of dead hosts is no part of the run
+            self._wait_for_streams(group, round_s, fault_injector)
+            final_reading = self._read_if_rate_limited(cell)
+            if final_reading is None and (program or not cell.run.messages):
+                final_reading = (
+                    self._meter.read()
+                )  # the restart of dead hosts is no part of the run
             fault_injector.end(restart_all=restarts_group)
             self._record_faults(cell, batch, fault_injector)
             self._session.wait_until_idle()
             self._void_if_links_late(group)
-            after = at_end or self._meter.read()
-            each_ns = after.time_ns - group[0].start_ns if program else 0
-            self._meter.add_totals(group, before, after, each_ns)
+            after = final_reading or self._meter.read()
+            duration_ns = after.time_ns - group[0].start_ns if program else 0
+            self._meter.add_totals(group, before, after, duration_ns)
             self._progress.advance(
                 planned_s(self._experiment, cell) * len(group) / cell.run.repeats
             )
 
-    def _follow_streams(
+    def _wait_for_streams(
         self, group: Sequence[Replicate], round_s: float, fault_injector: FaultInjector
     ) -> None:
         """Carries out the faults of streams, waits until the streams are over, and ends them."""
@@ -349,9 +361,9 @@ class Workloads:
         complete: set[int] = set()
         end_detector = EndDetector(self._session, group[0].cell, round_s, fault_injector)
         while active:
-            left_s = (min(until_ns[number] for number in active) - time.monotonic_ns()) / 1e9
-            left_s = min(left_s, fault_injector.next_s - fault_injector.seconds())
-            settled = self._session.settlements(timeout_s=min(max(left_s, 0.001), 0.5))
+            timeout_s = (min(until_ns[number] for number in active) - time.monotonic_ns()) / 1e9
+            timeout_s = min(timeout_s, fault_injector.next_s - fault_injector.seconds())
+            settled = self._session.settlements(timeout_s=min(max(timeout_s, 0.001), 0.5))
             fault_injector.advance()
             self._show_core_load()
             deaths = self._session.deaths()
@@ -360,21 +372,21 @@ class Workloads:
                 if number in active:
                     active[number].settled.add(node)
                     rounds = (now_ns - active[number].start_ns) / (round_s * 1e9)
-                    settled_now = len(active[number].settled)
-                    self._progress.reached(number, settled_now, active[number].cell.nodes, rounds)
+                    settled_count = len(active[number].settled)
+                    self._progress.reached(number, settled_count, active[number].cell.nodes, rounds)
             # Streams do not wait for nodes that will not come back.
             failed_nodes = (
                 frozenset() if fault_injector.playback.returning else fault_injector.faulty
             )
             for number, replicate in list(active.items()):
-                horizon, done = horizons[number], len(replicate.settled | failed_nodes)
+                horizon, finished_nodes = horizons[number], len(replicate.settled | failed_nodes)
                 if number in complete:
                     pass
-                elif done == replicate.cell.nodes:
+                elif finished_nodes == replicate.cell.nodes:
                     complete.add(number)
                     until_ns[number] = min(replicate.start_ns + horizon.end_ns, now_ns + linger_ns)
                 elif now_ns >= until_ns[number] and horizon.check(
-                    done,
+                    finished_nodes,
                     fault_injector.state,
                     end_detector.is_still_active(replicate, horizon, now_ns),
                 ):
@@ -390,9 +402,15 @@ class Workloads:
                     del active[number]
 
     def _make_replicates(self, cell: Cell, count: int, round_s: float) -> Iterator[Replicate]:
-        before = sum(each.cell.index == cell.index for each in self._tables.replicates)
+        earlier_runs = sum(each.cell.index == cell.index for each in self._tables.replicates)
         return replicates(
-            self._seed, self._tables.run_numbers, self._boot, cell, count, round_s, first=before
+            self._seed,
+            self._tables.run_numbers,
+            self._boot,
+            cell,
+            count,
+            round_s,
+            first=earlier_runs,
         )
 
     def _start_runs(self, replicates: Sequence[Replicate]) -> None:
@@ -402,8 +420,8 @@ class Workloads:
         self._tables.replicates += replicates
 
     def _record_faults(self, cell: Cell, batch: Batch, fault_injector: FaultInjector) -> None:
-        """Stores the faults that took place, and the lateness that they excuse. If a step was too
-        late, voids all runs."""
+        """Records the faults that were injected, and the intervals in which they explain late
+        timers. If a fault was injected too late, voids all runs of the batch."""
         if cell.faults:
             self._tables.pending.fault_windows |= dict.fromkeys(batch.runs, fault_injector.windows)
             self._tables.pending.unplugged |= dict.fromkeys(

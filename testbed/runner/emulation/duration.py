@@ -10,25 +10,25 @@ from testbed.experiment.link_state import fixed_concurrency
 from testbed.experiment.replicates import concurrency, spacing_s, warm_up_s
 
 EXPECTED_ROUNDS = 7
-"""Rounds that a dissemination takes, to estimate the time left."""
+"""The typical number of rounds that a multicast takes to reach all nodes."""
 
 _SKIPPING_DATAGRAMS_PER_S = 10_000
-"""About what one processor handles if it never waits."""
+"""The approximate rate of datagrams that one processor handles with `clock = "skip"`."""
 
 
 def expected_s(cell: Cell) -> float:
-    """Roughly how long a cell takes, for the progress bar."""
+    """Estimates the seconds that a cell takes, for the progress bar."""
     return start_s(cell) + playing_s(cell)
 
 
 def start_s(cell: Cell) -> float:
-    """A cell's share of the time in which its network starts and ends. Most networks have two
-    cells."""
+    """Estimates a cell's share of the seconds for building and removing its network. Most networks
+    are shared by two cells."""
     return 0.2 + 0.002 * cell.nodes
 
 
 def playing_s(cell: Cell) -> float:
-    """Roughly how long the runs of a cell take."""
+    """Estimates the seconds that the runs of a cell take, without building the network."""
     run, round_s = cell.run, cell.run.planned_round_s
     if run.clock == "skip":
         return _estimate_datagrams(cell) / _SKIPPING_DATAGRAMS_PER_S
@@ -39,8 +39,8 @@ def playing_s(cell: Cell) -> float:
         rounds: float = EXPECTED_ROUNDS + run.linger_rounds
         if run.duration_s or not run.messages:
             rounds = run.horizon_rounds
-        each_s = warm_up_s(cell) + run.sending_s() + rounds * round_s
-        return -(-run.repeats // concurrent_runs) * each_s
+        stream_s = warm_up_s(cell) + run.sending_s() + rounds * round_s
+        return -(-run.repeats // concurrent_runs) * stream_s
     rounds = min(_estimate_rounds_to_all(cell) + run.linger_rounds, run.horizon_rounds)
     if not (fixed_concurrency(cell) or cell.faults):
         return run.repeats * spacing_s(cell) + rounds * round_s
@@ -48,14 +48,14 @@ def playing_s(cell: Cell) -> float:
 
 
 def planned_s(experiment: Experiment, cell: Cell) -> float:
-    """How long a cell takes at the rate of the experiment. The progress bar expects this rate, and
-    notices by itself if the machine is slower."""
+    """Estimates the seconds of a cell's runs at the sending rate in the experiment file, even if
+    the rate was lowered since. The progress bar corrects for a slower machine by itself."""
     (planned_rate,) = (c.run.datagrams_per_s for c in experiment.cells if c.index == cell.index)
     return playing_s(replace(cell, run=replace(cell.run, datagrams_per_s=planned_rate)))
 
 
 def _estimate_datagrams(cell: Cell) -> float:
-    """Roughly how many datagrams the runs of a cell send."""
+    """Estimates the number of datagrams that the runs of a cell send."""
     run, datagrams_per_round = cell.run, cell.nodes * int(cell.options.get("fan_out", 1))
     if run.kind == "saturated":
         return run.rounds * datagrams_per_round
@@ -71,7 +71,8 @@ def _estimate_datagrams(cell: Cell) -> float:
 
 
 def _estimate_rounds_to_all(cell: Cell) -> float:
-    """ln N (1/ln(1+bq) + 1/(bq)), as push in rounds takes; at most infinite."""
+    """Estimates the rounds that push needs to reach N nodes: ln N (1/ln(1+f) + 1/f), where f is the
+    fan-out times the share of packets that arrive. Returns infinity if all packets are lost."""
     effective_fan_out = int(cell.options.get("fan_out", 1)) * (1 - cell.loss_ratio)
     return (
         log(cell.nodes) * (1 / log1p(effective_fan_out) + 1 / effective_fan_out)

@@ -37,12 +37,12 @@ def emulate(
     """Runs every cell. Returns the complete run directory, which is below `folder`.
 
     `nice` is added to the niceness of the agents; it is for tests that starve them.
-    `pace` has the load that this machine could handle in earlier experiments. `pcap` captures the
+    `pace` carries over the load that the machine sustained in earlier experiments. `pcap` saves the
     packets that reach the core router of each network. With `resume`, networks whose runs an
     interrupted command has finished are not built again. Raises `UsageError` for a program that is
     not installed.
     """
-    experiment = _without_modelled_tcp(experiment)
+    experiment = _drop_tcp_protocols(experiment)
     _engines.check_engine(experiment.cells, "hosts")
     _skipping.check(experiment.cells, pcap=pcap)
     for source in dict.fromkeys(cell.protocol_source for cell in experiment.cells):
@@ -59,8 +59,9 @@ def emulate(
         return _finish.write(checkpoints, folder)
 
 
-def _without_modelled_tcp(experiment: Experiment) -> Experiment:
-    """Leaves protocols over TCP out, with a warning. Raises `UsageError` if nothing is left."""
+def _drop_tcp_protocols(experiment: Experiment) -> Experiment:
+    """Removes the protocols with `transport = tcp`, which only the simulator can run, and warns
+    about them. Raises `UsageError` if no protocol is left."""
     over_tcp = (cell for cell in experiment.cells if cell.run.transport == "tcp")
     names = {cell.protocol for cell in over_tcp if not programs.find(cell.protocol_source)}
     reason = (
@@ -88,12 +89,12 @@ def emulate_in_lab(
     status = lab.run(main)
     os.close(write_end)
     with open(read_end, "rb") as pipe:
-        answer = pipe.read()
+        pickled = pipe.read()
     if status in (129, 130, 143):
         raise KeyboardInterrupt
-    if not answer:
+    if not pickled:
         raise TestbedError(f"{experiment.name}: its lab ended with status {status}")
-    path_or_error = pickle.loads(answer)
+    path_or_error = pickle.loads(pickled)
     if isinstance(path_or_error, Path):
         return path_or_error
     raise path_or_error
@@ -115,10 +116,12 @@ def run(
     plots: bool = True,
     on_answer: _finish.Answer | None = None,
 ) -> Outcome:
-    """Emulates an experiment, judges the claims that it names, and draws its `plots`. With
-    `resume`, continues the newest run of the same experiment that was interrupted. `on_answer`
-    gets the figures before the claims are judged."""
-    experiment = allow_encoding(_without_modelled_tcp(experiment))
+    """Emulates an experiment, judges its claims, and draws its plots if `plots` is true.
+
+    With `resume`, it continues the newest interrupted run of the same experiment. `on_answer` is
+    called with the summary of the results, before the slower claims and plots.
+    """
+    experiment = allow_encoding(_drop_tcp_protocols(experiment))
     if resume:
         plan = _finish.plan(experiment, 0, "emulated", pcap=pcap)
         seed = unfinished.seed_of(folder, plan, seed)

@@ -1,17 +1,18 @@
-"""Decides how much load the machine gets. That depends on the lateness and the processor time of
-earlier runs, never on their results.
+"""Adapts the sending rate and the round length of emulated runs to the speed of the machine.
 
-If the runs of a cell were late, the cell is repeated at a lower load. If they were well on time,
-the next cell is faster. Only settings that an experiment leaves to the testbed change: `concurrent
-= "auto"` and `round_s = "auto"`. Agents can be late for two reasons. If there is too much work, the
-testbed sends fewer datagrams a second. If another program takes the processor for a while, it makes
-rounds so long that such a pause is a small share of them. Longer rounds cost little time, because
-more multicasts spread at once. A single pause says little about the next minute, so only the
-repetition of its cell is slower.
+The controller reads the lateness and the processor time of earlier runs, never their results. If
+the runs of a cell were late, the cell is repeated at a lower load. If they were well on time, the
+next cell gets a higher load. Only `concurrent = "auto"` and `round_s = "auto"` are adapted.
 
-If the machine is in use, the next network gets twice as many processes for its agents. A kernel
-divides a core evenly among the processes that want it. So beside another program, one process for
-each core has half a core on one of them, and two have two thirds.
+Agents can be late for two reasons. If they have too much work, the controller lowers the rate of
+datagrams. If another program takes the processor for a while, it lengthens the rounds until such a
+pause is a small share of a round. Longer rounds cost little time, because more multicasts spread at
+once. A single pause says little about the next minute, so only the repetition of its cell is
+slower.
+
+If other programs use the machine, the next network gets two agent processes per core instead of
+one. The kernel divides a core evenly among the processes that want it. So beside one other program,
+one agent process gets half of the core, and two get two thirds.
 """
 
 from __future__ import annotations
@@ -28,98 +29,105 @@ from testbed.records.fidelity import health
 from testbed.records.fidelity.health import MAX_LATE_SHARE
 
 ATTEMPTS = 4
-"""How often a cell is run at most. The last time it has a third of the first load; if runs are late
-even then, there are other reasons."""
+"""The maximum number of times that a cell is run. The last attempt has a third of the first load;
+if runs are late even then, the load is not the cause."""
 
 START = 10_000
-"""Datagrams a second for the first cell. Two processors of 2020 can handle twice as many."""
+"""The sending rate of the first cell, in datagrams per second. Two processors of 2020 can handle
+twice that rate."""
 
 LIGHT = 4_000
-"""Datagrams a second that hardly load a machine. If runs are late even then, the machine probably
-pauses, as a virtual one does. Fewer datagrams would not help, and a validation would take an hour.
-So they only become fewer if rounds cannot become longer."""
+"""A sending rate, in datagrams per second, that hardly loads a machine. If runs are late at this
+rate, the machine probably pauses, as virtual machines do, and a lower rate would only make the
+experiment slow. So the rate falls further only if rounds cannot become longer."""
 
 SHORTEST_S = 0.1
-"""Shorter rounds would save little time, because most of the work is for datagrams. And more runs
-would be late, because other programs can delay agents by milliseconds."""
+"""The minimum length of a round that the controller chooses. Shorter rounds would save little time,
+and more runs would be late, because other programs can delay agents by milliseconds."""
 
 ROOMY_S = 0.3
-"""After runs that were nearly late, rounds grow up to this length. That costs the next cell a
-second or two. A repetition, and the lower load after it, would cost ten times as much."""
+"""The maximum round length that is chosen as a precaution, after runs that were nearly late. Such
+rounds cost the next cell a second or two; repeating a late cell would cost ten times as much."""
 
 LONGEST_S = 2.0
-"""The longest round that lateness leads to. A run of 256 nodes takes some 10 rounds."""
+"""The maximum round length that is chosen after late runs. A run of 256 nodes takes some 10
+rounds."""
 
 FASTER, SLOWER = 1.5, 0.6
-"""The factors on the load after a cell that was well on time, and after a late one."""
+"""The sending rate is multiplied by `FASTER` after a cell that was well on time, and by `SLOWER`
+after a late one."""
 
 LONGER = 1.25
-"""After late runs, a round is this many times as long as the shortest round in which their lateness
-would have been allowed."""
+"""The safety factor on the round length after late runs. It multiplies the shortest round for which
+the measured lateness would have been within the limit."""
 
 BELOW, AGAIN = 0.8, 1.05
-"""After a load that was too high, the next cells get at most this share of it, and more after each
-cell that is on time: 5%, then 10%, and so on."""
+"""After late runs, the sending rate is capped at `BELOW` times the rate that failed. Each cell that
+is on time raises the cap: the first by the factor `AGAIN` (5%), the second by 10%, and so on."""
 
-_QUIET_CELLS = 3
-"""A pause of the machine counts as a single one if so many cells before it were on time. Each
-repetition, and each part of a saturated cell, counts as a cell."""
+_MIN_CELLS_BETWEEN_PAUSES = 3
+"""A pause of the machine is treated as an isolated event if at least this many cells before it were
+on time. Each repetition, and each part of a saturated cell, counts as a cell."""
 
 CALM = 2
-"""A round is at least so many times as long as all nodes need to send, at the first load or a
-lower one. An agent may be late by a tenth of it. A process that drives the agents of 500 hosts
-begins a run at all of them in 30 ms, however few datagrams are sent. Longer rounds cost little,
-since more multicasts spread at once."""
+"""The minimum round length, as a multiple of the time in which all nodes can send one round's
+datagrams at the rate `START` or below. An agent may be late by a tenth of a round, and a process
+with 500 agents needs 30 ms just to begin a run at all of them."""
 
 EARLY_SHARE = MAX_LATE_SHARE / 3
-"""If runs are late by less than this share of their round, the next cell may be faster."""
+"""If the lateness of a cell's runs is below this share of a round, the next cell may get a higher
+load."""
 
 ROOMY_SHARE = MAX_LATE_SHARE / 5
-"""Rounds grow until the last lateness would be only this share of a round, but not beyond
-`ROOMY_S`. Lateness may triple from one cell to the next."""
+"""The target for lateness, as a share of a round. Rounds grow, up to `ROOMY_S`, until the last
+measured lateness is within it. It is low because lateness may triple from one cell to the next."""
 
 FULL = 0.9
-"""The share of all processors that agents may use while they send at the full rate. A smaller
-share wastes time, because busy agents sleep less often, and need less time for a datagram."""
+"""The maximum processor utilisation (0..1) that the controller plans for. A lower one would waste
+time, because busy agents sleep less often, and so need less time per datagram."""
 
 
 class LoadController:
-    """The load that the machine can handle, as far as it is known."""
+    """Estimates the sending rate and the round length that this machine can sustain."""
 
     def __init__(self) -> None:
         self.datagrams_per_s: float = START
-        """The rate at which all agents together may send, if `datagram_cost` is 1."""
+        """The rate at which all agents together may send, before it is divided by
+        `datagram_cost`."""
         self.datagram_cost = 1
-        """The factor by which the present network raises the processor time for a datagram. It is 1
-        if the kernel alone loses and delays packets."""
+        """The factor by which the emulation of loss and delay raises the processor time per
+        datagram. It is 1 if the kernel does that work without a helper process."""
         self.most: float = inf
-        """The upper limit of `datagrams_per_s`. Runs were late at a higher rate."""
+        """The cap on `datagrams_per_s`, which is set after late runs."""
         self.round_s: float = SHORTEST_S
         """The shortest round that agents can keep up with at present."""
         self.crews_per_core = 1
-        """Processes for each core that the next network gets for its agents."""
-        self._cells_on_time = _QUIET_CELLS
+        """The number of agent processes per core for the next network."""
+        self._cells_on_time = _MIN_CELLS_BETWEEN_PAUSES
         """The number of cells since the last late one."""
-        self._before_pause: tuple[float, float, float] | None = None
-        """`datagrams_per_s`, `most` and `round_s` before a single pause in the last cell."""
+        self._limits_before_pause: tuple[float, float, float] | None = None
+        """The values of `datagrams_per_s`, `most` and `round_s` to restore if the pause of the
+        machine in the last cell does not recur."""
         self._links_late_share = 0.0
-        self._kind: str | None = None
-        self._chooses_round = True
-        """Whether the present cell leaves the length of its rounds to the testbed."""
+        self._last_run_kind: str | None = None
+        self._is_round_auto = True
+        """Whether the current cell has `round_s = "auto"`."""
 
     def set(self, cell: Cell) -> Cell:
-        """Returns the cell with its load reduced to what the machine can handle."""
-        if self._kind not in (None, cell.run.kind):
+        """Returns a copy of the cell whose sending rate is limited to the rate that the machine can
+        sustain."""
+        if self._last_run_kind not in (None, cell.run.kind):
             self.most = inf  # a datagram of a saturated cell takes less work than others
-        self._kind = cell.run.kind
-        allowed = cell.run.datagrams_per_s * self.datagram_cost
-        self.datagrams_per_s = min(self.datagrams_per_s, allowed)
-        self._chooses_round = cell.run.round_s is None
+        self._last_run_kind = cell.run.kind
+        requested_rate = cell.run.datagrams_per_s * self.datagram_cost
+        self.datagrams_per_s = min(self.datagrams_per_s, requested_rate)
+        self._is_round_auto = cell.run.round_s is None
         max_datagrams_per_s = max(1, int(self.datagrams_per_s / self.datagram_cost))
         return replace(cell, run=replace(cell.run, datagrams_per_s=max_datagrams_per_s))
 
     def round_of(self, cell: Cell) -> float:
-        """The round of a cell. With `round_s = "auto"`, it is long enough for all nodes to send."""
+        """Returns the round length of a cell in seconds. With `round_s = "auto"`, it is long enough
+        for all nodes to send."""
         if cell.run.round_s is not None:
             return cell.run.round_s
         datagrams_per_round = cell.nodes * int(cell.options.get("fan_out", 1))
@@ -133,23 +141,26 @@ class LoadController:
         return ceil(round(round_s / multicast_s, 6)) * multicast_s + 1e-9  # against rounding down
 
     def note_links(self, late_share: float) -> None:
-        """Tells the next `learn_from` how late packets left their links, as a share of the round.
-        Agents are on time while the processes that delay their packets fall behind."""
+        """Records how late the emulated links released their packets, as a share of a round, for
+        the next call of `learn_from`. Links can be late even while all agents are on time."""
         self._links_late_share = max(self._links_late_share, late_share)
 
     def learn_from(self, runs: pd.DataFrame) -> None:
-        """Learns from the lateness of a cell's runs, see
-        `testbed.records.fidelity.health.void_runs`."""
-        timers = health.late_share(runs, ["tick_p99_s"])
-        links, self._links_late_share = self._links_late_share, 0.0
-        self.learn(max(health.late_share(runs), links), float(runs["round_s"].iloc[0]), timers)
+        """Adapts the load to the lateness in a table of runs, as `health.void_runs` returns it."""
+        timer_late_share = health.late_share(runs, ["tick_p99_s"])
+        link_late_share, self._links_late_share = self._links_late_share, 0.0
+        self.learn(
+            max(health.late_share(runs), link_late_share),
+            float(runs["round_s"].iloc[0]),
+            timer_late_share,
+        )
 
     def leave_room(self, cell: Cell, runs: pd.DataFrame, worked_s: float) -> None:
-        """Lowers the rate so that the next cell does not use all processor time.
+        """Lowers the sending rate so that the next cell leaves some processor time unused.
 
-        `cell` is as `set` returned it, and `worked_s` is the time that its `runs` took on each
-        processor. Lateness cannot guide this, because it stays low until the processors are nearly
-        full.
+        `cell` is the result of `set`, and `worked_s` is the processor time per core that its `runs`
+        used. Lateness gives no early warning, because it stays low until the processors are nearly
+        saturated.
         """
         if fixed_concurrency(cell) or cell.faults or cell.run.kind == "stream":
             return  # `datagrams_per_s` did not set their load
@@ -157,44 +168,49 @@ class LoadController:
         if cell.run.kind == "dissemination":  # few nodes send at its start and at its end
             sending_s = max(len(runs) * spacing_s(cell), sending_s / 2)
         if worked_s > 0:
-            sustainable = (
+            sustainable_rate = (
                 cell.run.datagrams_per_s * self.datagram_cost * FULL * sending_s / worked_s
             )
-            self.datagrams_per_s = min(self.datagrams_per_s, max(sustainable, LIGHT))
+            self.datagrams_per_s = min(self.datagrams_per_s, max(sustainable_rate, LIGHT))
 
     def learn(self, late_share: float, round_s: float, timers: float | None = None) -> None:
-        """Learns from how late the runs of a cell were, as a share of their round.
+        """Adapts the rate and the round length to a cell's lateness, given as a share of `round_s`.
 
-        `timers` is the same for their timers alone. An agent checks its timers before it reads
-        datagrams. So they are only late if the agent had no processor, and not if it had too much
+        `timers` is the lateness of the agents' timers alone, also as a share. An agent serves its
+        timers before it reads datagrams, so late timers mean a pause of the machine, not too much
         work.
         """
         if late_share >= EARLY_SHARE:
             self.crews_per_core = 2
-        before_pause, self._before_pause = self._before_pause, None
+        saved_limits, self._limits_before_pause = self._limits_before_pause, None
         if late_share >= MAX_LATE_SHARE:
             self._slow_down(late_share, round_s, timers)
             return
         self._cells_on_time += 1
-        if before_pause and late_share < MAX_LATE_SHARE / 2:
-            self.datagrams_per_s, self.most, self.round_s = before_pause
+        if saved_limits and late_share < MAX_LATE_SHARE / 2:
+            self.datagrams_per_s, self.most, self.round_s = saved_limits
         elif late_share < EARLY_SHARE:
             self.most *= 1 + (AGAIN - 1) * self._cells_on_time
             self.datagrams_per_s = min(FASTER * self.datagrams_per_s, self.most)
             self.round_s = max(SHORTEST_S, self.round_s / FASTER)
         self.round_s = max(self.round_s, min(late_share * round_s / ROOMY_SHARE, ROOMY_S))
 
-    def _slow_down(self, late_share: float, round_s: float, timers: float | None) -> None:
+    def _slow_down(self, late_share: float, round_s: float, timer_late_share: float | None) -> None:
+        """Lengthens the rounds after late runs, and lowers the rate unless it is low already."""
         longest_s = LONGEST_S
-        if timers is not None and timers >= MAX_LATE_SHARE and self._cells_on_time >= _QUIET_CELLS:
-            self._before_pause = self.datagrams_per_s, self.most, self.round_s
+        if (
+            timer_late_share is not None
+            and timer_late_share >= MAX_LATE_SHARE
+            and self._cells_on_time >= _MIN_CELLS_BETWEEN_PAUSES
+        ):
+            self._limits_before_pause = self.datagrams_per_s, self.most, self.round_s
             longest_s = max(self.round_s, ROOMY_S)
         self._cells_on_time = 0
-        machine_pauses = (
-            self.datagrams_per_s <= LIGHT and self._chooses_round and round_s < LONGEST_S
-        )
-        if not machine_pauses:
+        keeps_rate = self.datagrams_per_s <= LIGHT and self._is_round_auto and round_s < LONGEST_S
+        if not keeps_rate:
             self.most = BELOW * self.datagrams_per_s
             self.datagrams_per_s *= SLOWER
-        pause_s = (late_share if machine_pauses or timers is None else timers) * round_s
+        pause_s = (
+            late_share if keeps_rate or timer_late_share is None else timer_late_share
+        ) * round_s
         self.round_s = min(max(self.round_s, LONGER * pause_s / MAX_LATE_SHARE), longest_s)

@@ -42,10 +42,11 @@ from testbed.simulator.sandbox import captured_output
 from topologies.graph import Graph
 
 IDLE_S = 5.0
-"""The least time for which a program's idle packets are counted, before its first multicast."""
+"""The minimum time for which an external program's idle traffic is measured, before its first
+multicast."""
 
 WRITTEN = ("runs", "batches")
-"""The tables that say which runs are void."""
+"""The tables with a column `voided`. They are rewritten if a network fails its final check."""
 
 
 class Emulation(EmulationTables):
@@ -61,8 +62,9 @@ class Emulation(EmulationTables):
         captures: Path | None = None,
         parts: Checkpoints | None = None,
     ) -> None:
-        """`captures` is the folder for captures of the core's packets; None for no captures.
-        `parts` are the checkpoints of an interrupted command, whose cells are not run again."""
+        """`nice` is added to the agents' niceness, and `pace` adapts the load to the machine.
+        `captures` is the folder for pcap files, or None. `parts` are the checkpoints to write to;
+        cells that they already hold are not run again."""
         super().__init__(parts)
         self.captures = captures
         self.experiment = experiment
@@ -76,23 +78,29 @@ class Emulation(EmulationTables):
 
     def run(self) -> None:
         """Runs every cell that no checkpoint has yet, network by network."""
-        done = set(self.parts.joined("cells"))
-        in_order = sorted(self.experiment.cells, key=_session_key)
-        networks = [list(group) for _, group in itertools.groupby(in_order, key=_session_key)]
+        finished_cells = set(self.parts.joined("cells"))
+        sorted_cells = sorted(self.experiment.cells, key=_session_key)
+        networks = [list(group) for _, group in itertools.groupby(sorted_cells, key=_session_key)]
         # A network that was interrupted halfway is built again under a new number.
         unused_boots = itertools.count(max(len(networks), *(boot + 1 for boot in self._kept), 0))
         for boot, cells in enumerate(networks):
-            left = [cell for cell in cells if cell.index not in done]
-            self.progress.advance(sum(expected_s(cell) for cell in cells if cell.index in done))
-            if left:
-                self._check_unedited(left)
+            remaining_cells = [cell for cell in cells if cell.index not in finished_cells]
+            self.progress.advance(
+                sum(expected_s(cell) for cell in cells if cell.index in finished_cells)
+            )
+            if remaining_cells:
+                self._check_unedited(remaining_cells)
                 self.pending, self.network = PendingResults(), NetworkResults()
-                self._run_network(boot if left == cells else next(unused_boots), left)
-                done = set(self.parts.joined("cells"))
-                self._append_tables([cell for cell in left if cell.index not in done])
+                self._run_network(
+                    boot if remaining_cells == cells else next(unused_boots), remaining_cells
+                )
+                finished_cells = set(self.parts.joined("cells"))
+                self._append_tables(
+                    [cell for cell in remaining_cells if cell.index not in finished_cells]
+                )
 
     def _check_unedited(self, cells: Sequence[Cell]) -> None:
-        """Raises `UsageError` if new hosts would read other code than the manifest describes."""
+        """Raises `UsageError` if a protocol's files were edited since the experiment began."""
         for source in {cell.protocol_source for cell in cells}:
             if provenance.files_hash(programs.files(source)) != self._code_hashes[source]:
                 raise UsageError(
@@ -101,8 +109,8 @@ class Emulation(EmulationTables):
                 )
 
     def _checkpoint_cell(self, session: Session, boot: int, cell: Cell) -> None:
-        """Stores the runs of a finished cell while its network keeps running. They are judged by
-        the packet losses so far, in case the command ends before the network's final check."""
+        """Saves the runs of a finished cell while its network keeps running. Unplanned packet loss
+        so far voids them now, in case the command ends before the network's final check."""
         session.mark_losses()
         for replicate in self.replicates:
             replicate.reasons += session.reckoning.complaints[:1]
@@ -134,7 +142,7 @@ class Emulation(EmulationTables):
                 *_endless_load.find_warnings(self.replicates, events),
             ],
             "in_real_time": [],  # earlier versions listed the cells that had failed to skip
-            "could_skip": bool(runs["voided"].any()) and self._could_skip(),
+            "could_skip": bool(runs["voided"].any()) and self._could_use_skipping_clock(),
             **Pressure.now().since(pending.pressure_before),
         }
         tables = {
@@ -143,20 +151,21 @@ class Emulation(EmulationTables):
             "events": events,
             "deliveries": collector.deliveries(events),
         }
-        number = next(self.run_numbers)
+        next_run = next(self.run_numbers)
         self._add_part(
             _message_types.renumber_types(self.experiment, tables),
-            number - 1,
+            next_run - 1,
             cells,
             complaints=pending.complaints,
             notes=[notes],
         )
-        self.run_numbers = itertools.count(number)
+        self.run_numbers = itertools.count(next_run)
         self.pending = PendingResults()
         return {name: tables[name] for name in WRITTEN}
 
-    def _could_skip(self) -> bool:
-        """Whether `clock = "skip"` is a remedy for late runs. `twins` is about real time."""
+    def _could_use_skipping_clock(self) -> bool:
+        """Returns whether to suggest `clock = "skip"` as a remedy for late runs. Packet captures
+        and the claim `twins` need real time."""
         if self.captures is not None or "twins" in self.experiment.claims:
             return False
         return not any(_skipping.skips(c) or _skipping.obstacle(c) for c in self.experiment.cells)
@@ -223,7 +232,7 @@ class Emulation(EmulationTables):
         self.add_network(boot, graph, **report.facts)
         name = f"{graph.name} of {graph.nodes}"
         self.pending.complaints += [f"{name}: {text}" for text in report.complaints]
-        self._judge_session(boot, report)
+        self._void_reported_runs(boot, report)
 
     def _make_retries(self, session: Session, boot: int) -> Retries:
         common_arguments = session, self, self.pace, self.progress
@@ -239,38 +248,44 @@ class Emulation(EmulationTables):
         if self.captures is None:
             yield
             return
-        cores, complaints = sorted(session.graph.cores), []
+        cores, warnings_by_router = sorted(session.graph.cores), []
         if not cores:
             self.pending.capture_warnings.append(
                 f"{session.graph.name} has no core router, so nothing is captured"
             )
         with ExitStack() as stack:
             for name in cores:
-                which = f"-{name}" if cores[1:] else ""
-                file = self.captures / f"core-{cell.topology}-{cell.nodes}-{boot}{which}.pcap"
-                complaints.append(stack.enter_context(captured(session.net.get(name), file)))
+                suffix = f"-{name}" if cores[1:] else ""
+                file = self.captures / f"core-{cell.topology}-{cell.nodes}-{boot}{suffix}.pcap"
+                warnings_by_router.append(
+                    stack.enter_context(captured(session.net.get(name), file))
+                )
             yield
-        self.pending.capture_warnings += [text for texts in complaints for text in texts]
+        self.pending.capture_warnings += [text for texts in warnings_by_router for text in texts]
 
-    def _judge_session(self, boot: int, report: SessionReport) -> None:
-        """Voids the runs that the report names. If a check of the whole network has failed, voids
-        all runs of that network."""
+    def _void_reported_runs(self, boot: int, report: SessionReport) -> None:
+        """Voids the runs that the session's final report names, also in checkpoints that are
+        already written. If a check of the whole network has failed, voids all runs of that
+        network."""
         for replicate in self.replicates:
             if replicate.boot == boot:
                 replicate.reasons += report.complaints[:1]
                 if replicate.order.run in report.spoilt:
                     replicate.reasons.append(report.spoilt[replicate.order.run])
-        earlier = self.network.checkpointed
-        if earlier and (report.complaints or report.spoilt):
-            written = {name: pd.concat([tables[name] for tables in earlier]) for name in WRITTEN}
+        checkpointed = self.network.checkpointed
+        if checkpointed and (report.complaints or report.spoilt):
+            written = {
+                name: pd.concat([tables[name] for tables in checkpointed]) for name in WRITTEN
+            }
             runs = health.add_void_reasons(written["runs"], report.complaints[:1], report.spoilt)
             batches = judged_batches(written["batches"], runs)
-            self.parts.replace(len(earlier), {"runs": runs, "batches": batches})
+            self.parts.replace(len(checkpointed), {"runs": runs, "batches": batches})
 
 
 @contextmanager
 def _trace_folder(logs: Logs) -> Iterator[Path]:
-    """A folder for the traces of a session. However that ends, `logs` gets the hosts' logs."""
+    """Yields a temporary folder for the traces of a session. On exit, even after an error, the
+    hosts' log files in it are copied into `logs`."""
     # /run is the lab's own memory. Writing to a disk would take an agent more time than everything
     # else. The traces need not survive a SIGKILL, because they would only have half a run.
     with tempfile.TemporaryDirectory(prefix="trace-", dir="/run") as name:
@@ -281,8 +296,8 @@ def _trace_folder(logs: Logs) -> Iterator[Path]:
 
 
 def _session_key(cell: Cell) -> tuple[int, tuple[str, str, float], tuple[str, str], str]:
-    """The key by which cells are grouped into sessions. Each program has a session of its own, and
-    another one for other options, payloads or congestion control."""
+    """Returns a key that is equal for cells that can share a session. An external program needs its
+    own session for each combination of options, payload size and congestion control."""
     network = cell.topology, repr(sorted(cell.parameters.items())), cell.loss_ratio
     program_key = "", ""
     if programs.find(cell.protocol_source):
@@ -292,8 +307,9 @@ def _session_key(cell: Cell) -> tuple[int, tuple[str, str, float], tuple[str, st
 
 
 def _needs_router_times(graph: Graph, cells: Sequence[Cell]) -> bool:
-    """Whether it matters when a packet crosses a router: a fault may drop the packet there, or the
-    routers' packets are counted round by round while a rate holds packets back."""
+    """Returns whether packets must be delayed link by link, and not once for their whole path. That
+    is so if a fault may drop them at a router, or if routers count each round's packets behind a
+    rate limit."""
     if any(fault.record.of_network for cell in cells for fault in cell.faults):
         return True
     saturated = any(cell.run.kind == "saturated" for cell in cells)

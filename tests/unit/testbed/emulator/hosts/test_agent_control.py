@@ -34,11 +34,11 @@ def test_agents_that_do_not_start_again_are_named_with_a_remedy_and_their_log(
 
 
 def test_a_longer_round_is_no_remedy_for_agents_that_never_began(deaf: AgentControl) -> None:
-    said = str(deaf._overdue({0}, "start", 60))
+    said = str(deaf._make_timeout_error({0}, "start", 60))
     assert "use fewer nodes" in said
     assert "round_s" not in said
 
 
 def test_the_error_names_the_time_that_was_waited(deaf: AgentControl) -> None:
     with pytest.raises(SessionError, match="did not exit within -2 s"):  # twice READY_S
-        deaf._await("exit", lambda: {0})
+        deaf._wait_for_nodes("exit", lambda: {0})

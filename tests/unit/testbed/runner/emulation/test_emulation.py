@@ -65,9 +65,9 @@ def test_a_step_that_came_late_voids_every_run_of_its_batch(late: str) -> None:
 def test_an_agent_that_stood_still_voids_the_runs_that_it_spoilt_and_no_other() -> None:
     mine = emulation()
     mine.replicates = runs(first=1, round_s=0.4)
-    mine._judge_session(0, SessionReport([], {}, {2: "the agent of h3 was stopped"}))
+    mine._void_reported_runs(0, SessionReport([], {}, {2: "the agent of h3 was stopped"}))
     assert [each.reasons for each in mine.replicates] == [[], ["the agent of h3 was stopped"]]
-    mine._judge_session(0, SessionReport(["a datagram is unexplained", "another"], {}))
+    mine._void_reported_runs(0, SessionReport(["a datagram is unexplained", "another"], {}))
     assert [each.reasons[-1] for each in mine.replicates] == ["a datagram is unexplained"] * 2
 
 
