@@ -24,7 +24,8 @@ if TYPE_CHECKING:
 
 
 class PendingPlot(NamedTuple):
-    """A plot that is not written yet. The keys of `figures` are suffixes of its file name."""
+    """A plot that is drawn but not yet saved. `shown` are its runs, and the keys of `figures` are
+    suffixes for its file names."""
 
     name: str
     module: ModuleType
@@ -65,11 +66,12 @@ def draw(
     view: View | None = None,
     formats: Sequence[str] = FORMATS,
 ) -> dict[str, Path]:
-    """Draws plots of the runs into a folder; returns the file of each in the first format.
+    """Draws plots of the runs into a folder. Returns the path of each plot in the first of the
+    `formats`.
 
-    Without names, it draws all plots that the runs have data for. `of` names the experiments of
-    each claim. If many were run, a plot shows those of its own claims, or the one of its own name.
-    Raises `UsageError` if a plot is named and there is no data for it.
+    `chosen` are names of plots; without any, all plots are drawn that the runs have data for. `of`
+    maps each claim to its experiments: a plot then shows only the experiments of its own claims, or
+    else the experiment of its own name. Raises `UsageError` if there is no data for a chosen plot.
     """
     named = (
         plot._replace(name=view.file_name) if view and plot.name == OVERVIEW else plot
@@ -84,7 +86,8 @@ def sketches(
     of: Mapping[str, Collection[str]] | None = None,
     view: View | None = None,
 ) -> Iterator[PendingPlot]:
-    """Draws the figures of the plots, without writing a file. `view` is for the overview."""
+    """Draws the figures of the plots in memory, and yields them for `write`. The arguments are as
+    for `draw`."""
     from testbed.reports.plots import _style
 
     modules = {name: load(name) for name in chosen} or every()
@@ -125,7 +128,8 @@ def write(
     begun: Begun = nullcontext,
     formats: Sequence[str] = FORMATS,
 ) -> dict[str, Path]:
-    """Writes the figures of plots, and their numbers as CSV. Returns each figure's file."""
+    """Saves the figures of plots, and their data as CSV. Returns the path of each figure. `begun`
+    may start the saving of a file in the background."""
     from testbed.reports.plots import _numbers, _style
 
     drawn = {}

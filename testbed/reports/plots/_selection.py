@@ -66,7 +66,7 @@ def left_out(tables: Sequence[RunTables], drawn: Iterable[Conditions]) -> str:
     shown = {*drawn}
     every = dict.fromkeys(cell for each in tables for cell in cell_conditions.of(each).values())
     omitted = [cell.settings for cell in every if cell not in shown]
-    which = labels.set_apart(omitted, [cell.settings for cell in shown])
+    which = labels.describe_subset(omitted, [cell.settings for cell in shown])
     return f" Not drawn: the runs with {which}." if which else _style.left_out(len(omitted))
 
 

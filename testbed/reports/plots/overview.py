@@ -16,10 +16,12 @@ CLAIMS: tuple[str, ...] = ()
 
 
 def draw(tables: Sequence[RunTables], view: _general.View | None = None) -> Figure | None:
-    return of_cells(*by_router.divided(tables, view or _general.View()))
+    return of_cells(*by_router.split_cells(tables, view or _general.View()))
 
 
 def of_cells(cells: Sequence[_general.Cell], view: _general.View, note: str = "") -> Figure | None:
-    cells, view = by_kind.assigned(cells, view)
-    fits = view.is_chosen or (len(cells) > 1 and layout.default_metrics(cells)[0])
-    return _general.draw(cells, view, note=note) if fits else None
+    """Draws the overview of some cells. Returns None if there is nothing to compare, and the user
+    chose no view."""
+    cells, view = by_kind.assign_metrics(cells, view)
+    is_worth_drawing = view.is_chosen or (len(cells) > 1 and layout.default_metrics(cells)[0])
+    return _general.draw(cells, view, note=note) if is_worth_drawing else None

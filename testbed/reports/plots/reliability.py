@@ -14,7 +14,7 @@ from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _general, _selection
-from testbed.reports.plots._general.predictions import MOST_NODES
+from testbed.reports.plots._general.predictions import MAX_NODES
 from testbed.simulator.oracles import reference
 
 TITLE = "hosts that push never reaches"
@@ -42,7 +42,7 @@ def _residue(cell: _general.Cell, _: str) -> float:
     """The mean that the independent reference draws."""
     own = cell.conditions
     assumed = (assume.FREE_TIMING, assume.setting("sources", "one"), *assume.LOSS_RATIO_ONLY)
-    if cell.is_users or own.nodes > MOST_NODES["reference"]:
+    if cell.is_users or own.nodes > MAX_NODES["reference"]:
         return math.nan
     if not assume.hold((*assumed, assume.LONG_HORIZON), [own]):
         return math.nan

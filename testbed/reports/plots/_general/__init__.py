@@ -1,9 +1,10 @@
 """The general plot: any metric against any setting.
 
-`cells` reads the settings and the table's row of each cell. `layout` gives each setting that varies
-a role: the x axis, the lines or the panels. `points` has the numbers, with those of `predictions`
-and `censoring`. `drawing` makes the figure from `scales`, `marks` and `labels`. `by_router` makes
-a cell for each router or level.
+`cells` reads the settings and the summary row of each cell. `layout` assigns each varying setting
+to the x axis, the lines or the panels. `points` computes the values to draw, using `predictions`
+for theory and `censoring` for unfinished runs. `drawing` makes the figure with the help of
+`scales`, `marks` and `labels`. `by_router` splits a cell's load by router, and `by_kind` assigns
+metrics to kinds of run.
 """
 
 from testbed.reports.plots._general.cells import Cell, cells_of

@@ -22,16 +22,18 @@ from topologies.parts.impairments import parse
 _IMPAIRMENTS = ("access", "access_up", "core", "core_up")
 """Parameters whose text, such as `loss_ratio=0.3,delay_ms=5`, may hold the number that varies."""
 COPY = "repetition"
-"""The setting that numbers cells with equal settings, as of two runs of one command."""
+"""An extra setting that numbers cells whose other settings are equal, as when one command was run
+twice."""
 
 
 @dataclass(frozen=True, eq=False)
 class Cell:
-    """All that the plot needs of a cell. It keeps no tables, so a sweep may have thousands."""
+    """The data that the plot needs of one cell. It holds no tables, so a sweep can keep thousands
+    in memory."""
 
     conditions: Conditions
     row: Row
-    """The row from which the terminal's table is made."""
+    """The cell's summary: the mean and interval of each metric, as in the terminal's table."""
     settings: Mapping[str, Any]
     lower_bounds: Mapping[str, censoring.LowerBound]
     is_users: bool
@@ -41,82 +43,103 @@ class Cell:
     routers: frozenset[str] | None = None
     """The routers whose load the row has, if `by_router` has divided the cell."""
     metrics: frozenset[str] | None = None
-    """The only metrics that are drawn of it; None for all."""
+    """The metrics that may be drawn for this cell; None for all."""
 
     def shows(self, metric: str) -> bool:
         return self.metrics is None or metric in self.metrics
 
     def key(self, settings: Iterable[str]) -> tuple[Any, ...]:
-        """Its values of these settings; None for a setting that it lacks."""
+        """Returns the cell's values of these settings, with None for a setting that it lacks."""
         return tuple(map(self.settings.get, settings))
 
 
-_cells: WeakKeyDictionary[RunTables, list[Cell]] = WeakKeyDictionary()
-"""Several plots and their tables need the summary of one directory."""
+_cache: WeakKeyDictionary[RunTables, list[Cell]] = WeakKeyDictionary()
+"""The cells of each run directory, which several plots need."""
 
 
 def cells_of(tables: Iterable[RunTables]) -> list[Cell]:
     cells = []
     for each in tables:
-        if each not in _cells:
-            _cells[each] = from_rows(each, cell_summary.rows(each))
-        cells += _cells[each]
+        if each not in _cache:
+            _cache[each] = from_rows(each, cell_summary.rows(each))
+        cells += _cache[each]
     return cells
 
 
 def from_rows(tables: RunTables, rows: Sequence[Row]) -> list[Cell]:
-    """The cells of a run directory whose summary is at hand."""
+    """Returns the cells of a run directory, given its summary rows."""
     conditions, runs = cell_conditions.of(tables), metrics.per_run(tables)
-    users = user_protocols.protocols([tables])
+    user_protocol_names = user_protocols.protocols([tables])
     negative = runs.select_dtypes("number").lt(0).any()
     signed = frozenset(negative.index[negative])
     cells = []
     for row in rows:
-        own = conditions[row["cell"]]
+        cell_setup = conditions[row["cell"]]
         healthy = (runs["cell"] == row["cell"]) & ~runs["voided"].astype(bool)
         bounds = censoring.lower_bounds(row, runs[healthy])
-        settings = {name.replace(" ", "."): value for name, value in own.settings.items()}
-        cells.append(Cell(own, row, settings, bounds, own.protocol in users, signed))
+        settings = {name.replace(" ", "."): value for name, value in cell_setup.settings.items()}
+        cells.append(
+            Cell(
+                cell_setup,
+                row,
+                settings,
+                bounds,
+                cell_setup.protocol in user_protocol_names,
+                signed,
+            )
+        )
     return cells
 
 
 def comparable(cells: Sequence[Cell]) -> list[Cell]:
-    """The cells with settings that mean the same in all of them, and tell any two apart."""
+    """Returns the cells with normalised settings: a name means the same in every cell, and no two
+    cells have equal settings."""
     settings = [dict(cell.settings) for cell in cells]
-    qualified = {name for each in settings for name in each if name.startswith("topology.")}
-    for cell, each in zip(cells, settings, strict=True):
+    qualified = {
+        name for cell_settings in settings for name in cell_settings if name.startswith("topology.")
+    }
+    for cell, cell_settings in zip(cells, settings, strict=True):
         for name in cell.conditions.parameters:
-            if f"topology.{name}" in qualified - each.keys():
-                each[f"topology.{name}"] = each.pop(name)
+            if f"topology.{name}" in qualified - cell_settings.keys():
+                cell_settings[f"topology.{name}"] = cell_settings.pop(name)
     for name in _IMPAIRMENTS:
-        for field, numbers in _varied_fields(cells, name).items():
-            for each, number in zip(settings, numbers, strict=True):
-                each.pop(name, None)
-                each[f"{name}.{field}"] = number
-    for name in {name for each in settings for name in each if name.endswith(".nodes")}:
-        _mark_shares(settings, name)
+        for field, numbers in _find_varying_fields(cells, name).items():
+            for cell_settings, number in zip(settings, numbers, strict=True):
+                cell_settings.pop(name, None)
+                cell_settings[f"{name}.{field}"] = number
+    for name in {
+        name for cell_settings in settings for name in cell_settings if name.endswith(".nodes")
+    }:
+        _mark_node_shares(settings, name)
     copies: dict[frozenset[Any], int] = {}
-    for cell, each in zip(cells, settings, strict=True):
-        key = frozenset([*each.items(), cell.metrics])
-        each[COPY] = copies[key] = copies.get(key, 0) + 1
-    return [replace(cell, settings=each) for cell, each in zip(cells, settings, strict=True)]
+    for cell, cell_settings in zip(cells, settings, strict=True):
+        key = frozenset([*cell_settings.items(), cell.metrics])
+        cell_settings[COPY] = copies[key] = copies.get(key, 0) + 1
+    return [
+        replace(cell, settings=cell_settings)
+        for cell, cell_settings in zip(cells, settings, strict=True)
+    ]
 
 
-def _mark_shares(settings: Sequence[dict[str, Any]], name: str) -> None:
-    """The `nodes` of a fault are a count or a share, and the two fit on no common axis."""
-    having = [each for each in settings if name in each]
-    shares = [each for each in having if isinstance(each[name], float)]
+def _mark_node_shares(settings: Sequence[dict[str, Any]], name: str) -> None:
+    """Marks the values of a fault's `nodes` that are shares and not counts, because the two cannot
+    share an axis."""
+    with_setting = [each for each in settings if name in each]
+    shares = [each for each in with_setting if isinstance(each[name], float)]
     for each in shares:
-        if len(shares) == len(having):
+        if len(shares) == len(with_setting):
             each[f"{name}.ratio"] = each.pop(name)
         else:
             each[name] = f"{100 * each[name]:g}%"
 
 
-def _varied_fields(cells: Sequence[Cell], parameter: str) -> dict[str, list[Any]]:
-    """The values of the fields of an impairment that vary; empty unless all cells name the same
-    fields, because a field that is left out need not be 0. Only a plain core is known to lose
-    nothing."""
+def _find_varying_fields(cells: Sequence[Cell], parameter: str) -> dict[str, list[Any]]:
+    """Returns each field of an impairment, such as `delay_ms`, that varies between cells, with its
+    value in each cell.
+
+    The result is empty unless all cells name the same fields, because a missing field need not be
+    0. The exception is a core without impairments, whose loss is known to be 0.
+    """
     texts = [split_core(cell.conditions.parameters.get(parameter) or "") for cell in cells]
     if len({routers for routers, _ in texts}) > 1:
         return {}
@@ -133,8 +156,8 @@ def _varied_fields(cells: Sequence[Cell], parameter: str) -> dict[str, list[Any]
 
 
 def values(cells: Iterable[Cell], setting: str) -> list[Any]:
-    """The different values of a setting: numbers ascending, and names as the experiment lists
-    them."""
+    """Returns the distinct values of a setting: numbers in ascending order, and names in the
+    experiment's order."""
     different = {cell.settings.get(setting): None for cell in cells}
     present = [value for value in different if value is not None]
     return sorted(present) if all(map(is_number, present)) else present
@@ -149,8 +172,9 @@ def is_numeric(cells: Iterable[Cell], setting: str) -> bool:
 
 
 def groups(cells: Sequence[Cell], settings: Sequence[str]) -> dict[tuple[Any, ...], list[Cell]]:
-    """The cells by their values of some settings, in the order of `values`."""
-    ranks = [{value: at for at, value in enumerate(values(cells, name))} for name in settings]
+    """Groups the cells by their values of some settings. The groups are in the order of
+    `values`."""
+    ranks = [{value: index for index, value in enumerate(values(cells, name))} for name in settings]
 
     def rank(cell: Cell) -> list[int]:
         return [each.get(value, -1) for each, value in zip(ranks, cell.key(settings), strict=True)]
@@ -162,5 +186,5 @@ def groups(cells: Sequence[Cell], settings: Sequence[str]) -> dict[tuple[Any, ..
 
 
 def count(cells: Iterable[Cell], settings: Sequence[str]) -> int:
-    """The number of `groups`."""
+    """Counts the distinct combinations of values that these settings have among the cells."""
     return len({cell.key(settings) for cell in cells})

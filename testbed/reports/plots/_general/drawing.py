@@ -21,20 +21,22 @@ from testbed.reports.plots._general.cells import Cell, comparable, groups, is_nu
 from testbed.reports.plots._general.points import Point
 from testbed.reports.plots._view import View
 
-ACROSS = {"": 4, "page": 4, "column": 1}
-"""The most panels side by side, by the size of the figure."""
+MAX_PANELS_PER_ROW = {"": 4, "page": 4, "column": 1}
+"""The maximum number of panels side by side, for the screen ("") and for each paper size."""
 WIDTHS = (7.4, 9.6, 12.0, 13.6)
-"""The width of a figure for the screen, in inches, by its panels side by side."""
+"""The width in inches of a figure for the screen, with one to four panels side by side."""
 DODGE = 0.25
-"""The distance of two series at one value of x, in font sizes: half a marker."""
-MOST_PREDICTED = 200
-"""A plot of more cells has no predictions, which would take longer than the plot."""
+"""The horizontal offset between two series at the same x, so that their markers do not hide each
+other. It is in font sizes: half a marker."""
+MAX_CELLS_WITH_PREDICTIONS = 200
+"""A plot of more cells shows no predictions, because computing them would take longer than
+drawing."""
 LONG_MS = 5000
-"""An axis that goes beyond this is in seconds."""
+"""A time axis that goes beyond this many milliseconds is labelled in seconds."""
 
 
 class Goal(NamedTuple):
-    """A level of a metric, which is drawn as a line."""
+    """A target value of a metric, which is drawn as a horizontal line."""
 
     metric: str
     value: float
@@ -57,8 +59,9 @@ def draw(
     predict: predictions.Predict = predictions.of,
     goal: Goal | None = None,
 ) -> Figure:
-    """The plot of some cells. The default title names the metrics and the setting; `note` is added
-    to the footnote. Raises `UsageError` if the cells lack a name of the view."""
+    """Draws the general plot of some cells. The default title names the metrics and the setting;
+    `note` is added to the footnote. Raises `UsageError` if the view names a metric or setting that
+    the cells lack."""
     cells = comparable(cells)
     plot = _Plot(cells, layout.of(cells, view), predict, goal)
     with _style.style_context():
@@ -79,19 +82,20 @@ class _Plot:
 
     @cached_property
     def points(self) -> Mapping[tuple[str, Cell], Point]:
-        predicts = self.layout.kind != "scatter" and len(self.cells) <= MOST_PREDICTED
+        predicts = self.layout.kind != "scatter" and len(self.cells) <= MAX_CELLS_WITH_PREDICTIONS
         predict = self.predict if predicts else None
-        pairs = ((name, cell) for name in self.layout.y for cell in self._having(name))
+        pairs = ((name, cell) for name in self.layout.y for cell in self._cells_showing(name))
         return {(name, cell): points.of(cell, name, predict) for name, cell in pairs}
 
     @cached_property
     def styles(self) -> Mapping[Cell, marks.Style]:
-        by = self.layout.hue or ("protocol",)
-        styles = marks.styles(self.cells, by, joined=self.layout.kind == "lines")
+        hue_settings = self.layout.hue or ("protocol",)
+        styles = marks.styles(self.cells, hue_settings, joined=self.layout.kind == "lines")
         for name in self.layout.shade:
-            among = values(self.cells, name)
+            shade_values = values(self.cells, name)
             styles = {
-                c: marks.shaded(style, c.settings[name], among) for c, style in styles.items()
+                c: marks.shaded(style, c.settings[name], shade_values)
+                for c, style in styles.items()
             }
         return styles
 
@@ -101,44 +105,44 @@ class _Plot:
 
     @cached_property
     def grid(self) -> Mapping[tuple[int, int], _Panel]:
-        """The panels by row and column. Panels side by side share their vertical axis, unless each
-        metric has only one."""
+        """Returns the panels by row and column. Panels side by side show the same metric, unless
+        the plot is a dot plot or each metric has only one panel."""
         x, y = self.layout.x, self.layout.y
         facets = groups(self.cells, self.layout.col).values()
         parts = [*product([x] if self.is_dots else [(name,) for name in x], facets)]
-        max_columns = ACROSS[_style.paper_size()]
+        max_columns = MAX_PANELS_PER_ROW[_style.paper_size()]
         if self.is_dots or len(parts) == 1:
             rows = [[_Panel(name, *part) for name in y] for part in parts]
             max_columns = min(max_columns, 3)
         else:
             rows = [[_Panel(name, *part) for part in parts] for name in y]
             max_columns = max(max_columns, 2)
-        folds = math.ceil(len(rows[0]) / max_columns)
-        across = math.ceil(len(rows[0]) / folds)
+        rows_per_group = math.ceil(len(rows[0]) / max_columns)
+        panels_per_row = math.ceil(len(rows[0]) / rows_per_group)
         return {
-            (folds * row + index // across, index % across): panel
+            (rows_per_group * row + index // panels_per_row, index % panels_per_row): panel
             for row, panels in enumerate(rows)
             for index, panel in enumerate(panels)
         }
 
     def figure(self, title: str, claim: str, note: str) -> Figure:
-        rows, columns = (1 + max(places) for places in zip(*self.grid, strict=True))
+        rows, columns = (1 + max(indexes) for indexes in zip(*self.grid, strict=True))
         em = _style.text_size() / 72
         width = _style.paper_width() or WIDTHS[columns - 1]
-        room = self._room(width / em, rows, columns)
-        height = em * rows * (room[1] + 3.6 + 1.6 * bool(self.layout.col))
+        panel_size = self._estimate_panel_size(width / em, rows, columns)
+        height = em * rows * (panel_size[1] + 3.6 + 1.6 * bool(self.layout.col))
         figure, panels = _style.grid_canvas([*self.grid], width, height)
-        for place, axes in zip(self.grid, panels, strict=True):
+        for position, axes in zip(self.grid, panels, strict=True):
             if axes.figure is figure:
-                self._panel(axes, self.grid[place], room)
-                self._drop_repeated_labels(axes, *place)
+                self._draw_panel(axes, self.grid[position], panel_size)
+                self._drop_repeated_labels(axes, *position)
             else:
-                user_room = [pixels / axes.figure.dpi / em for pixels in axes.bbox.size]
-                self._panel(axes, self.grid[place], user_room)
+                user_panel_size = [pixels / axes.figure.dpi / em for pixels in axes.bbox.size]
+                self._draw_panel(axes, self.grid[position], user_panel_size)
         all_points = [*self.points.values()]
         _style.title(figure, claim, title)
-        _style.footnote(figure, self._footnote(note))
-        _frame.legend_above(figure, panels, self._legend())
+        _style.footnote(figure, self._make_footnote(note))
+        _frame.legend_above(figure, panels, self._make_legend())
         varied = [name for name in layout.varied(self.cells) if values(self.cells, name)[1:]]
         # Without a role, the text of a network only follows other settings, such as the loss.
         varied = [name for name in varied if name != "network"]
@@ -146,99 +150,127 @@ class _Plot:
         _numbers.attach(figure, points.table(all_points, [*dict.fromkeys(roles)]))
         return figure
 
-    def _having(self, metric: str) -> list[Cell]:
+    def _cells_showing(self, metric: str) -> list[Cell]:
         return [cell for cell in self.cells if cell.shows(metric)]
 
-    def _legend(self) -> _frame.Entries:
+    def _make_legend(self) -> _frame.Entries:
         explanations = marks.explanations([*self.points.values()], self.is_dots)
-        is_single = len(values(self.cells, "protocol")) == 1 and not self.layout.shade
-        hue = self.layout.hue or (("protocol",) if is_single and explanations else ())
-        named = [(self.styles[c], labels.group(c, hue, self.cells)) for c, *_ in self.series if hue]
+        has_one_protocol = len(values(self.cells, "protocol")) == 1 and not self.layout.shade
+        hue = self.layout.hue or (("protocol",) if has_one_protocol and explanations else ())
+        labelled_styles = [
+            (self.styles[c], labels.group(c, hue, self.cells)) for c, *_ in self.series if hue
+        ]
         for name in self.layout.shade:
-            named = [(marks.coloured(style, _style.GREY), words) for style, words in named]
-            among, patch = values(self.cells, name), {"lw": _style.text_size() / 3, "mfc": ""}
-            for value in (among[round(step * (len(among) - 1) / 4)] for step in range(5)):
-                words = labels.value_of(name, labels.rounded(value))
-                named.append((marks.shaded(patch, value, among), words))
-        entries = [(Line2D([], [], **style), words) for style, words in named]
+            labelled_styles = [
+                (marks.coloured(style, _style.GREY), label) for style, label in labelled_styles
+            ]
+            shade_values, patch = (
+                values(self.cells, name),
+                {"lw": _style.text_size() / 3, "mfc": ""},
+            )
+            for value in (
+                shade_values[round(step * (len(shade_values) - 1) / 4)] for step in range(5)
+            ):
+                label = labels.value_of(name, labels.rounded(value))
+                labelled_styles.append((marks.shaded(patch, value, shade_values), label))
+        entries = [(Line2D([], [], **style), label) for style, label in labelled_styles]
         if self.goal:
             explanations.append((Line2D([], [], **marks.goal()), self.goal.label))
         return entries + explanations
 
-    def _room(self, width: float, rows: int, columns: int) -> tuple[float, float]:
-        """About the width and the height of each panel's axes, in font sizes like `width`."""
+    def _estimate_panel_size(self, width: float, rows: int, columns: int) -> tuple[float, float]:
+        """Estimates the width and the height of each panel's axes. They are in font sizes, as is
+        the figure's `width`."""
         if not self.is_dots:
-            across = (width - 1) / columns - 4.6
-            return across, min(
-                max(0.62 * across, 13 if _style.paper_size() else 17), 22 - 3 * (rows > 1)
+            panel_width = (width - 1) / columns - 4.6
+            return panel_width, min(
+                max(0.62 * panel_width, 13 if _style.paper_size() else 17), 22 - 3 * (rows > 1)
             )
-        names = self._names(self.layout.x).values()
+        names = self._make_category_labels(self.layout.x).values()
         label_width = max(map(_frame.text_width, names)) + 3
         lines = max(name.count("\n") for name in names) + 1
         max_dots_in_row = max(
             map(len, groups(self.cells, (*self.layout.x, *self.layout.col)).values())
         )
-        pitch = max(1.25 * lines + 0.6, 0.9 * max_dots_in_row + 1)
-        return (width - label_width) / columns - 1.5, max(pitch * len(names), 10)
+        row_height = max(1.25 * lines + 0.6, 0.9 * max_dots_in_row + 1)
+        return (width - label_width) / columns - 1.5, max(row_height * len(names), 10)
 
-    def _names(self, settings: Sequence[str]) -> dict[tuple[Any, ...], str]:
-        """The labels of an axis of names."""
-        room = 10 if _style.paper_size() == "column" else 17
+    def _make_category_labels(self, settings: Sequence[str]) -> dict[tuple[Any, ...], str]:
+        """Returns the tick labels of a categorical axis, one for each combination of values of
+        these settings."""
+        max_width = 10 if _style.paper_size() == "column" else 17
         return {
-            key: _frame.fold(labels.group(first, settings, self.cells, len(settings) == 1), room)
+            key: _frame.fold(
+                labels.group(first, settings, self.cells, len(settings) == 1), max_width
+            )
             for key, (first, *_) in groups(self.cells, settings).items()
         }
 
-    def _panel(self, axes: Axes, panel: _Panel, room: Sequence[float]) -> None:
+    def _draw_panel(self, axes: Axes, panel: _Panel, panel_size: Sequence[float]) -> None:
         sideways = self.is_dots or not is_numeric(self.cells, panel.x[0])
-        words, unit = labels.axis(panel.metric, self._having(panel.metric))
-        every = [self.points[panel.metric, cell] for cell in self._having(panel.metric)]
-        scale = scales.of_metric(every, unit == "%")
+        label, unit = labels.axis(panel.metric, self._cells_showing(panel.metric))
+        metric_points = [
+            self.points[panel.metric, cell] for cell in self._cells_showing(panel.metric)
+        ]
+        scale = scales.of_metric(metric_points, unit == "%")
         if unit == "ms" and scale.high > LONG_MS:
             scale, unit = replace(scale, divisor=1e3), "s"
         if self.goal and self.goal.metric == panel.metric:
             scale = scale.showing(self.goal.value)
             axes.axhline(self.goal.value, **marks.goal())
-        window = labels.window(panel.metric, self._having(panel.metric))
-        _set_axis(axes, "x" if sideways else "y", scale, words, unit, room, window)
-        places = (self._name_axis if sideways else self._number_axis)(axes, panel, room)
-        by = (*(self.layout.hue or ["protocol"]), *self.layout.shade)
-        series, drawn = groups([c for c in panel.cells if c.shows(panel.metric)], by), []
-        step = 0 if sideways or self.layout.shade else min(DODGE, 3 * DODGE / (len(series) or 1))
-        for order, members in enumerate(series.values()):
-            pen = marks.Pen(axes, sideways, step * (order - (len(series) - 1) / 2))
+        window = labels.window(panel.metric, self._cells_showing(panel.metric))
+        _set_axis(axes, "x" if sideways else "y", scale, label, unit, panel_size, window)
+        positions = (self._set_up_category_axis if sideways else self._set_up_numeric_axis)(
+            axes, panel, panel_size
+        )
+        series_settings = (*(self.layout.hue or ["protocol"]), *self.layout.shade)
+        series, drawn = (
+            groups([c for c in panel.cells if c.shows(panel.metric)], series_settings),
+            [],
+        )
+        dodge_step = (
+            0 if sideways or self.layout.shade else min(DODGE, 3 * DODGE / (len(series) or 1))
+        )
+        for index, members in enumerate(series.values()):
+            pen = marks.Pen(axes, sideways, dodge_step * (index - (len(series) - 1) / 2))
             first = members[0]
-            placed = [(at, self.points[panel.metric, c]) for c in members for at in places[c]]
+            placed = [
+                (position, self.points[panel.metric, c])
+                for c in members
+                for position in positions[c]
+            ]
             placed.sort(key=lambda pair: pair[0])
-            is_level = len(placed) > len(members) and placed[0][1].is_exact
-            style = self.styles[first] | ({"markevery": [0, -1]} if is_level else {})
-            name = labels.group(first, by, self.cells)
-            pen.series([at for at, _ in placed], [point for _, point in placed], style, name)
+            is_horizontal_line = len(placed) > len(members) and placed[0][1].is_exact
+            style = self.styles[first] | ({"markevery": [0, -1]} if is_horizontal_line else {})
+            name = labels.group(first, series_settings, self.cells)
+            pen.series(
+                [position for position, _ in placed], [point for _, point in placed], style, name
+            )
             drawn += placed
         if self.layout.kind != "scatter" and series:
-            self.omitted_counts += pen.write_counts(drawn, room, self.styles)
+            self.omitted_counts += pen.write_counts(drawn, panel_size, self.styles)
         if self.layout.col:
             name = labels.group(panel.cells[0], self.layout.col, self.cells)
-            axes.set_title(_frame.fold(name, room[0]), fontsize="medium")
+            axes.set_title(_frame.fold(name, panel_size[0]), fontsize="medium")
 
-    def _number_axis(
-        self, axes: Axes, panel: _Panel, room: Sequence[float]
+    def _set_up_numeric_axis(
+        self, axes: Axes, panel: _Panel, panel_size: Sequence[float]
     ) -> dict[Cell, list[float]]:
         """Sets up a numeric x axis, and returns the positions of each cell. A cell without the
         setting stands at both ends, which makes a horizontal line."""
         (name,) = panel.x
-        numbers, (words, unit) = values(self.cells, name), labels.setting(name, self.cells)
+        numbers, (label, unit) = values(self.cells, name), labels.setting(name, self.cells)
         scale = scales.of_setting(numbers, unit == "%", self.layout.kind == "scatter")
-        _set_axis(axes, "x", scale, words, unit, room)
-        own = {cell: cell.settings.get(name) for cell in panel.cells}
-        return {cell: [scale.low, scale.high] if at is None else [at] for cell, at in own.items()}
+        _set_axis(axes, "x", scale, label, unit, panel_size)
+        x_values = {cell: cell.settings.get(name) for cell in panel.cells}
+        return {cell: [scale.low, scale.high] if x is None else [x] for cell, x in x_values.items()}
 
-    def _name_axis(
-        self, axes: Axes, panel: _Panel, room: Sequence[float]
+    def _set_up_category_axis(
+        self, axes: Axes, panel: _Panel, panel_size: Sequence[float]
     ) -> dict[Cell, list[float]]:
         """Sets up a categorical y axis with a row for each label. Returns the position of each
         cell."""
-        names = self._names(panel.x)
+        names = self._make_category_labels(panel.x)
         axes.set_yticks(range(len(names)), [*names.values()])
         axes.set_ylim(len(names) - 0.5, -0.5)
         axes.tick_params(axis="y", length=0, pad=0.6 * _style.text_size())
@@ -246,15 +278,15 @@ class _Plot:
         for row in range(1, len(names), 2):
             axes.axhspan(row - 0.5, row + 0.5, color="#f5f5f5", lw=0, zorder=0)
         if len(panel.x) == 1 and panel.x != ("protocol",):
-            axes.set_ylabel(_frame.fold(labels.setting(panel.x[0])[0], room[1] + 2))
-        places = {}
+            axes.set_ylabel(_frame.fold(labels.setting(panel.x[0])[0], panel_size[1] + 2))
+        positions = {}
         for key, members in groups(
             [c for c in panel.cells if c.shows(panel.metric)], panel.x
         ).items():
             ordered = [cell for series in self.series for cell in series if cell in members]
-            for at, cell in enumerate(ordered, 1):
-                places[cell] = [[*names].index(key) - 0.5 + at / (len(ordered) + 1)]
-        return places
+            for rank, cell in enumerate(ordered, 1):
+                positions[cell] = [[*names].index(key) - 0.5 + rank / (len(ordered) + 1)]
+        return positions
 
     def _drop_repeated_labels(self, axes: Axes, row: int, column: int) -> None:
         panel = self.grid[row, column]
@@ -270,23 +302,26 @@ class _Plot:
         if below and (below.metric == panel.metric if self.is_dots else below.x == panel.x):
             axes.set_xlabel("")
 
-    def _unpredicted(self) -> Iterator[str]:
-        """A sentence for each metric that has predictions at only some cells."""
+    def _describe_missing_predictions(self) -> Iterator[str]:
+        """Yields a sentence for each metric that has a prediction in some cells but not in all."""
         for name in self.layout.y:
-            has = {
+            is_predicted = {
                 cell: math.isfinite(self.points[name, cell].predicted)
-                for cell in self._having(name)
+                for cell in self._cells_showing(name)
             }
-            having = [cell.settings for cell in has if has[cell]]
-            lacking = [cell.settings for cell in has if not has[cell]]
-            if having and lacking:
-                which = labels.set_apart(lacking, having) or f"{len(lacking)} of the points"
-                yield f"No prediction of {labels.metric(name, self.cells)[0]} for {which}."
+            predicted = [cell.settings for cell in is_predicted if is_predicted[cell]]
+            unpredicted = [cell.settings for cell in is_predicted if not is_predicted[cell]]
+            if predicted and unpredicted:
+                description = (
+                    labels.describe_subset(unpredicted, predicted)
+                    or f"{len(unpredicted)} of the points"
+                )
+                yield f"No prediction of {labels.metric(name, self.cells)[0]} for {description}."
 
-    def _footnote(self, note: str) -> str:
+    def _make_footnote(self, note: str) -> str:
         all_points = self.points.values()
         # The routers of a cell share its runs.
-        cells = self._having(self.layout.y[0])
+        cells = self._cells_showing(self.layout.y[0])
         cell_rows = {id(c.conditions if c.routers else c): c.row for c in cells}.values()
         runs = [*map(figures.healthy, cell_rows)]
         counts = " to ".join(f"{each:,}" for each in sorted({min(runs), max(runs)}))
@@ -339,7 +374,11 @@ class _Plot:
             )
         if self.layout.kind == "lines" and (None,) in groups(self.cells, self.layout.x):
             sentences.append(f"Level lines have no setting {self.layout.x[0]}.")
-        sentences += [*self._unpredicted(), note, labels.conditions(self.cells, self.layout)]
+        sentences += [
+            *self._describe_missing_predictions(),
+            note,
+            labels.conditions(self.cells, self.layout),
+        ]
         return " ".join(filter(None, dict.fromkeys(sentences)))
 
 
@@ -347,15 +386,15 @@ def _set_axis(
     axes: Axes,
     name: str,
     scale: scales.Scale,
-    words: str,
+    quantity: str,
     unit: str,
-    room: Sequence[float],
+    panel_size: Sequence[float],
     window: str = "",
 ) -> None:
-    axis, length = (axes.xaxis, room[0]) if name == "x" else (axes.yaxis, room[1])
+    axis, length = (axes.xaxis, panel_size[0]) if name == "x" else (axes.yaxis, panel_size[1])
     scale.apply(axis, name, length)
     remark = ", ".join(filter(None, [unit, "log scale" * scale.log]))
-    parts = [words, f"({remark})"] if remark else [words]
+    parts = [quantity, f"({remark})"] if remark else [quantity]
     fits = _frame.text_width(" ".join(parts)) <= length - 1
     label = (" " if fits else "\n").join(_frame.fold(p, length) for p in parts)
     axis.set_label_text(f"{label}\n{_frame.fold(window, length)}" if window else label)

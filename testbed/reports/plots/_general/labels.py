@@ -1,5 +1,5 @@
-"""The words of the general plot: settings and metrics with their units, the title and the
-conditions."""
+"""Makes the texts of the general plot: axis labels with units, legend entries, the title, and the
+footnote on conditions."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from testbed.reports.plots import _captions, _style
 from testbed.reports.plots._general.cells import COPY, Cell, count, is_number, values
 from testbed.reports.plots._general.layout import CROSSINGS, Layout, varied
 
-_SETTINGS = {
+_SETTING_LABELS = {
     **{info.name: info.words for info in describe(Grid) + describe(RunSettings) if info.words},
     "loss": "loss model",
     "fan_out": "fan-out",
@@ -27,8 +27,8 @@ _SETTINGS = {
     "core.loss_ratio": "loss on the core's links",
     "access.loss_ratio": "loss on the hosts' links",
 }
-"""Settings whose own name says too little."""
-_OF_FAULTS = {
+"""The labels of the settings whose names are not clear enough for a plot."""
+_FAULT_FIELD_LABELS = {
     "at_s": ("time of the {}", "s"),
     "at_round": ("round of the {}", ""),
     "for_s": ("length of the {}", "s"),
@@ -36,7 +36,7 @@ _OF_FAULTS = {
     "nodes": ("hosts hit by {}", ""),
     "nodes.ratio": ("hosts hit by {}", "%"),
 }
-"""Words and units of the fields of a fault, with a place for its kind."""
+"""The label and unit of each field of a fault. The fault's kind replaces the braces."""
 _UNITS = {
     "ratio": "%",
     "ms": "ms",
@@ -46,15 +46,15 @@ _UNITS = {
     "rounds": "rounds",
     "packets": "packets",
 }
-"""By the last word of a setting's name."""
+"""The unit of a setting, by the suffix of its name."""
 _WINDOWS = {"dissemination": "while the rumor spreads", "saturated": "while all hosts gossip"}
-_MOST_NAMED = 6
-"""More values would fill a footnote."""
+_MAX_LISTED_VALUES = 6
+"""The maximum number of values that a footnote lists."""
 _SELF_EXPLAINING = ("topology", "kind", "router")
 
 
 def setting(name: str, cells: Sequence[Cell] = ()) -> tuple[str, str]:
-    """The words and the unit of a setting."""
+    """Returns the label and the unit of a setting."""
     if name == "loss_ratio" and values(cells, "loss") == ["per_link"]:
         return "loss per link", "%"
     if name == "loss_ratio" and any(
@@ -63,37 +63,40 @@ def setting(name: str, cells: Sequence[Cell] = ()) -> tuple[str, str]:
     ):
         return "added packet loss", "%"
     fault = re.fullmatch(r"(\w+(?:\.\d+)?)\.(.+)", name)
-    if fault and fault[2] in _OF_FAULTS:
-        words, own_unit = _OF_FAULTS[fault[2]]
-        words = "hosts killed" if name.startswith("kill.nodes") else words
-        return words.format(fault[1].replace(".", " ")), own_unit
-    stem, _, ending = name.rpartition("_")
-    own_unit = _UNITS.get(ending, "") if stem and not stem.endswith("_per") else ""
-    words = (stem if own_unit else name).replace(".", ": ", 1).replace(".", " ").replace("_", " ")
-    return _SETTINGS.get(name, words), own_unit
+    if fault and fault[2] in _FAULT_FIELD_LABELS:
+        label, unit_text = _FAULT_FIELD_LABELS[fault[2]]
+        label = "hosts killed" if name.startswith("kill.nodes") else label
+        return label.format(fault[1].replace(".", " ")), unit_text
+    stem, _, suffix = name.rpartition("_")
+    unit_text = _UNITS.get(suffix, "") if stem and not stem.endswith("_per") else ""
+    label = (stem if unit_text else name).replace(".", ": ", 1).replace(".", " ").replace("_", " ")
+    return _SETTING_LABELS.get(name, label), unit_text
 
 
 def unit(name: str) -> str:
-    """The unit of a metric's numbers, as the table has them."""
-    own = metrics.load(name).UNIT.replace("period", "round")
-    return display(name).axis_unit or figures.figure(name).plural or own
+    """Returns the unit of a metric, as the terminal's table shows it."""
+    declared_unit = metrics.load(name).UNIT.replace("period", "round")
+    return display(name).axis_unit or figures.figure(name).plural or declared_unit
 
 
 def metric(name: str, cells: Sequence[Cell] = ()) -> tuple[str, str]:
-    """The words and the unit of a metric's axis."""
-    plain = name.replace("seconds_to", "time_to").replace("rounds_to", "time_to").replace("_", " ")
+    """Returns the label and the unit for a metric's axis."""
+    default_label = (
+        name.replace("seconds_to", "time_to").replace("rounds_to", "time_to").replace("_", " ")
+    )
     is_share = unit(name).startswith(("ratio", "share"))
-    words = display(name).words or plain
+    label = display(name).words or default_label
     if name == CROSSINGS and all(cell.conditions.has_central_core for cell in cells):
-        arrives = all(cell.conditions.loses_only_at_receivers for cell in cells)
-        words = "core load" if arrives else "offered core load"
+        core_is_lossless = all(cell.conditions.loses_only_at_receivers for cell in cells)
+        label = "core load" if core_is_lossless else "offered core load"
     if any(figures.hosts("dead", cell.row) for cell in cells):
-        words = re.sub(r"(?<=all )hosts|(?<=the )hosts|^hosts(?= missed)", "live hosts", words)
-    return words, "%" if is_share else unit(name)
+        label = re.sub(r"(?<=all )hosts|(?<=the )hosts|^hosts(?= missed)", "live hosts", label)
+    return label, "%" if is_share else unit(name)
 
 
 def window(name: str, cells: Sequence[Cell]) -> str:
-    """When a load was measured, for its axis; "" for other metrics, and for most streams."""
+    """Returns a phrase for a load's axis that says during which time it was measured; "" for other
+    metrics, and for most streams."""
     rows = [cell.row for cell in cells if name in cell.row]
     if _equal_terms.mixes_windows(name, rows):
         return "over unequal times: only some protocols stop"
@@ -107,12 +110,13 @@ def window(name: str, cells: Sequence[Cell]) -> str:
 
 
 def axis(name: str, cells: Sequence[Cell]) -> tuple[str, str]:
-    """As `metric`, with the words for a partial cost, and a warning of unequal rounds."""
-    words, own_unit = metric(name, cells)
+    """Returns the label and the unit as `metric` does. The label also says if a cost covers only
+    part of a run, or if the cells' rounds differ in length."""
+    label, unit_text = metric(name, cells)
     rows = [cell.row for cell in cells]
     if _equal_terms.rounds_distort(name, rows):
-        return f"{words} at unequal rounds", own_unit
-    return f"{words} {_equal_terms.cost_words(name, rows)}".rstrip(), own_unit
+        return f"{label} at unequal rounds", unit_text
+    return f"{label} {_equal_terms.cost_words(name, rows)}".rstrip(), unit_text
 
 
 def number(value: float) -> str:
@@ -122,13 +126,15 @@ def number(value: float) -> str:
 
 
 def rounded(value: float) -> float:
-    """A number that was drawn at random, with three digits."""
+    """Rounds a number to three significant digits, unless it is whole. This shortens the values
+    that a sweep drew at random."""
     return value if value % 1 == 0 else float(f"{value:.3g}")
 
 
 def value_of(name: str, value: Any, bare: bool = False) -> str:
-    """A setting with its value: `32 hosts`, `packet loss 30%`. If `bare`, only the value."""
-    words, own_unit = setting(name)
+    """Formats a setting with its value, as in `32 hosts` or `packet loss 30%`. With `bare`, it
+    formats only the value."""
+    label, unit_text = setting(name)
     if name == "protocol":
         return _style.words(value)
     if name == "evidence":
@@ -138,46 +144,53 @@ def value_of(name: str, value: Any, bare: bool = False) -> str:
     if name == "level" and isinstance(value, str) and not bare:
         return f"level {value}"
     if is_number(value):
-        text = f"{number(100 * value)}%" if own_unit == "%" else f"{number(value)} {own_unit}"
-        return (text if bare else f"{words} {text}").strip()
+        text = f"{number(100 * value)}%" if unit_text == "%" else f"{number(value)} {unit_text}"
+        return (text if bare else f"{label} {text}").strip()
     text = ("yes" if value else "no") if isinstance(value, bool) else str(value)
     text = text.strip("[]").replace(",", ", ").replace(",  ", ", ") or "default"
     if name.endswith(".nodes") and re.fullmatch(r"\d+(, \d+)*", text):  # no count, and 6 is not h6
         text = f"node{'s' * (',' in text)} {text}"
     text = "none" if name == "faults" and not value else text
-    return text if bare or name in _SELF_EXPLAINING else f"{words}: {text}"
+    return text if bare or name in _SELF_EXPLAINING else f"{label}: {text}"
 
 
 def group(cell: Cell, settings: Sequence[str], among: Sequence[Cell], bare: bool = False) -> str:
-    """The name of a line, a row or a panel. It leaves out an option that does not vary for the
-    cell's protocol."""
-    alike = [each for each in among if each.conditions.protocol == cell.conditions.protocol]
+    """Returns the label of a line, row or panel: the cell's values of `settings`. It leaves out an
+    option that has only one value for that protocol `among` the plot's cells."""
+    same_protocol = [each for each in among if each.conditions.protocol == cell.conditions.protocol]
     parts = [
         value_of(name, value, bare)
         for name, value in zip(settings, cell.key(settings), strict=True)
         if value is not None
         and not (
-            "protocol" in settings and name in cell.conditions.options and count(alike, [name]) == 1
+            "protocol" in settings
+            and name in cell.conditions.options
+            and count(same_protocol, [name]) == 1
         )
     ]
     return ", ".join(parts) or ("default" if settings else "")
 
 
-def set_apart(some: Sequence[Mapping[str, Any]], others: Sequence[Mapping[str, Any]]) -> str:
-    """Names some cells by values of their settings, or pairs of them, that the others lack:
-    `pull and 8 hosts`. "" if that does not name them all."""
-    names = dict.fromkeys(name for each in some for name in each)
-    differing = [name for name in names if len({each.get(name) for each in (*some, *others)}) > 1]
-    words = []
+def describe_subset(
+    subset: Sequence[Mapping[str, Any]], others: Sequence[Mapping[str, Any]]
+) -> str:
+    """Describes a subset of the cells by values that no other cell has, as in `pull and 8 hosts`.
+    Each cell is given as its settings. Returns "" if a few values, or pairs of values, do not cover
+    the subset."""
+    names = dict.fromkeys(name for each in subset for name in each)
+    differing = [name for name in names if len({each.get(name) for each in (*subset, *others)}) > 1]
+    phrases = []
     for chosen in (*combinations(differing, 1), *combinations(differing, 2)):
-        taken = {tuple(map(each.get, chosen)) for each in others}
-        keys = [tuple(map(each.get, chosen)) for each in some]
-        own = dict.fromkeys(key for key in keys if key not in taken and None not in key)
-        for key in own:
+        keys_of_others = {tuple(map(each.get, chosen)) for each in others}
+        keys = [tuple(map(each.get, chosen)) for each in subset]
+        unique_keys = dict.fromkeys(
+            key for key in keys if key not in keys_of_others and None not in key
+        )
+        for key in unique_keys:
             first, *second = map(value_of, (name.replace(" ", ".") for name in chosen), key)
-            words.append(f"{first} ({second[0]})" if second else first)
-        some = [each for each, key in zip(some, keys, strict=True) if key not in own]
-    return "" if some or not 0 < len(words) <= _MOST_NAMED else listed(words)
+            phrases.append(f"{first} ({second[0]})" if second else first)
+        subset = [each for each, key in zip(subset, keys, strict=True) if key not in unique_keys]
+    return "" if subset or not 0 < len(phrases) <= _MAX_LISTED_VALUES else listed(phrases)
 
 
 def listed(words: Sequence[str]) -> str:
@@ -193,23 +206,26 @@ def title(cells: Sequence[Cell], layout: Layout) -> str:
 
 
 def conditions(cells: Sequence[Cell], layout: Layout) -> str:
-    """What all cells share, and the settings that vary without a role."""
-    roles = (*layout.x, *layout.hue, *layout.shade, *layout.col)
-    timed = any(map(_equal_terms.in_seconds, layout.y)) and "round_s" not in roles
+    """Returns the footnote on the conditions: the settings that all cells share, and those that
+    vary but have no axis, line or panel."""
+    shown_settings = (*layout.x, *layout.hue, *layout.shade, *layout.col)
+    shows_seconds = any(map(_equal_terms.in_seconds, layout.y)) and "round_s" not in shown_settings
     drawn = (cell.conditions for cell in cells)
-    shared = _captions.conditions(drawn, in_seconds=timed, with_options=False)  # they are `others`
+    shared = _captions.conditions(
+        drawn, in_seconds=shows_seconds, with_options=False
+    )  # they are `others`
     if count(cells, ["protocol"]) == 1:
         shared = f"Protocol: {_style.words(cells[0].conditions.protocol)}. {shared}"
     rows = [cell.row for cell in cells if figures.has_result(cell.row)]
     for state, word in (("dead", figures.dead(rows)), ("cut_off", "cut off")):
         if any(hosts := [figures.hosts(state, row) for row in rows]):
-            ends = dict.fromkeys(figures.number(end, 3) for end in (min(hosts), max(hosts)))
+            count_range = dict.fromkeys(figures.number(end, 3) for end in (min(hosts), max(hosts)))
             aside = "" if figures.has_detection_only(rows) else ", which do not count as missed"
-            shared += f" Hosts {word} at the end{aside}: {' to '.join(ends)}."
+            shared += f" Hosts {word} at the end{aside}: {' to '.join(count_range)}."
     others = [
-        f"{setting(name)[0]} ({_range(cells, name)})"
+        f"{setting(name)[0]} ({_describe_range(cells, name)})"
         for name in varied(cells)
-        if name not in (*roles, "network", COPY) and len(values(cells, name)) > 1
+        if name not in (*shown_settings, "network", COPY) and len(values(cells, name)) > 1
         if "." in name or any(cell.conditions.counts(name) for cell in cells)
     ]
     also = f" The points also differ in {listed(others)}." if others else ""
@@ -220,7 +236,7 @@ def conditions(cells: Sequence[Cell], layout: Layout) -> str:
     return " ".join(filter(None, [shared + also, *partial, *sentences]))
 
 
-def _range(cells: Sequence[Cell], name: str) -> str:
+def _describe_range(cells: Sequence[Cell], name: str) -> str:
     different = values(cells, name)
     if all(map(is_number, different)):
         ends = map(rounded, (different[0], different[-1]))

@@ -1,9 +1,10 @@
-"""The numbers of the plot: for each cell and metric, the mean and interval of the terminal's table.
+"""Computes the points of the plot: for each cell and metric, the same mean and confidence interval
+as in the terminal's table.
 
-If a run did not finish, the point is censored, and stands at a lower bound.
+If a run did not finish, the point is censored, and is drawn at a lower bound.
 
-Student's interval fails for rare misses: without any miss it is [0, 0]. There it is widened to
-the binomial interval [Clopper and Pearson 1934] over all deliveries that were due.
+Student's interval fails for rare misses: without any miss it is [0, 0]. There it is widened to the
+binomial interval [Clopper and Pearson 1934] over all deliveries that were due.
 """
 
 from __future__ import annotations
@@ -22,7 +23,8 @@ from testbed.reports.plots._general import labels, predictions
 from testbed.reports.plots._general.cells import Cell
 
 RARE = 0.05
-"""Shares this near to 0 or 1 have a skewed distribution."""
+"""A share within this distance of 0 or 1 has a skewed distribution, so it needs the binomial
+interval."""
 
 
 @dataclass(frozen=True)
@@ -31,9 +33,10 @@ class Point:
     metric: str
     mean: figures.Mean
     value: float
-    """Where it is drawn. Infinite without any bound, and NaN if the cell lacks the metric."""
+    """The mean, or its lower bound if the point is censored. It is infinite if no run finished, and
+    NaN if the cell lacks the metric."""
     unfinished: int
-    """The runs that make it censored."""
+    """The number of runs that did not finish. If there are any, the point is censored."""
     predicted: float
     is_rough: bool = False
     """Whether Student's interval reaches below 0, so that the table writes "~" in its place."""
@@ -46,7 +49,7 @@ class Point:
 
     @property
     def lacks_runs(self) -> bool:
-        """Whether the mean is of fewer runs than the cell has, so that the table adds "(n=3)"."""
+        """Returns whether some valid runs of the cell have no value for this metric."""
         of_runs = metrics.load(self.metric).OF == "run"
         return of_runs and self.mean.runs < figures.healthy(self.cell.row)
 
@@ -56,12 +59,12 @@ class Point:
 
     @property
     def is_stopped(self) -> bool:
-        """Whether the horizon alone makes it censored."""
+        """Returns whether the point is censored only because runs were stopped at their horizon."""
         return 0 < self.unfinished <= figures.stopped(self.cell.row)
 
     @property
     def count(self) -> str:
-        """The runs of a censored point, counted as in the terminal's table."""
+        """Returns the label of a censored point: "59 of 60" finished runs, or "1/60 stopped"."""
         if self.is_stopped:
             return f"{self.unfinished}/{self.mean.runs} stopped"
         return f"{self.mean.runs - self.unfinished} of {self.mean.runs}"
@@ -76,21 +79,22 @@ def of(cell: Cell, metric: str, predict: predictions.Predict | None) -> Point:
         mean = figures.Mean(math.nan, math.nan, math.nan, mean.runs)
     predicted = predict(cell, metric) if predict else math.nan
     point = Point(cell, metric, mean, value, unfinished, figure.factor * predicted)
-    return _bounded(point) if value >= 0 and metric not in cell.signed else point
+    return _adjust_interval(point) if value >= 0 and metric not in cell.signed else point
 
 
-def _bounded(point: Point) -> Point:
-    """The point with an interval that holds only possible values."""
-    mean, top = point.mean, 1.0 if point.is_share or point.metric == "died_out" else math.inf
+def _adjust_interval(point: Point) -> Point:
+    """Returns the point with its interval clipped to the metric's range, and widened to the
+    binomial interval for rare events."""
+    mean, max_value = point.mean, 1.0 if point.is_share or point.metric == "died_out" else math.inf
     if metrics.load(point.metric).UNIT == "nodes" and mean.value <= point.cell.row["nodes"]:
-        top = point.cell.row["nodes"]
-    due = _trials(point)
-    is_rare = due and math.isfinite(mean.low) and not RARE < mean.value < 1 - RARE
-    if not (is_rare or mean.low <= 0 or mean.high >= top):
+        max_value = point.cell.row["nodes"]
+    trials = _count_binomial_trials(point)
+    is_rare = trials and math.isfinite(mean.low) and not RARE < mean.value < 1 - RARE
+    if not (is_rare or mean.low <= 0 or mean.high >= max_value):
         return point
-    low, high = max(mean.low, 0.0), min(mean.high, top)
-    if due:
-        binomial = Proportion(round(mean.value * due), due).interval(_style.LEVEL)
+    low, high = max(mean.low, 0.0), min(mean.high, max_value)
+    if trials:
+        binomial = Proportion(round(mean.value * trials), trials).interval(_style.LEVEL)
         point = replace(point, is_binomial=binomial.low < low or binomial.high > high)
         low, high = min(low, binomial.low), max(high, binomial.high)
     elif low == high:  # an event that no run had is not impossible
@@ -99,8 +103,9 @@ def _bounded(point: Point) -> Point:
     return replace(point, mean=replace(mean, low=low, high=high), is_rough=is_rough)
 
 
-def _trials(point: Point) -> int:
-    """In all runs together; 0 unless the metric is a share of deliveries or of runs."""
+def _count_binomial_trials(point: Point) -> int:
+    """Returns the denominator of a share, summed over the cell's runs: the deliveries that were
+    due, or the runs. Returns 0 for other metrics."""
     row = point.cell.row
     if point.metric == "died_out":
         return point.mean.runs
@@ -112,7 +117,8 @@ def _trials(point: Point) -> int:
 
 
 def table(points: Iterable[Point], settings: Sequence[str]) -> pd.DataFrame:
-    """A row for each point. Missing numbers stay missing."""
+    """Returns the plot's data for its CSV file, with a row for each point. Missing numbers are
+    NaN."""
     rows = []
     for point in points:
         numbers = {

@@ -21,9 +21,9 @@ from testbed.simulator.oracles._crossings import crossings_per_round
 
 Predict = Callable[[Cell, str], float]
 
-MOST_NODES = {"reference": 8192, "chain": 256, "residue": 2048}
-MOST_ROUNDS = 300
-"""Beyond these, the prediction of one point would take more than about a second."""
+MAX_NODES = {"reference": 8192, "chain": 256, "residue": 2048}
+MAX_ROUNDS = 300
+"""Beyond `MAX_NODES` or `MAX_ROUNDS`, predicting one point would take more than about a second."""
 _ONE_MULTICAST = (
     assume.setting("kind", "dissemination"),
     assume.setting("sources", "one"),
@@ -33,21 +33,22 @@ _ONE_MULTICAST = (
 
 
 def of(cell: Cell, metric: str) -> float:
-    """NaN if there is no prediction."""
-    own = cell.conditions
-    if cell.is_users or own.overlay or own.protocol not in ("push", "topology_aware"):
+    """Returns the mean that theory predicts for a metric in a cell, or NaN if there is no
+    prediction."""
+    conditions = cell.conditions
+    if cell.is_users or conditions.overlay or conditions.protocol not in ("push", "topology_aware"):
         return math.nan
     if metric in (figures.LOAD, by_router.PACKETS):
-        return _load(cell, metric) if metric in cell.row else math.nan
+        return _predict_load(cell, metric) if metric in cell.row else math.nan
     if metric not in _THEORIES or (metric == "residue" and figures.stopped(cell.row)):
         return math.nan
-    return _THEORIES[metric](own)
+    return _THEORIES[metric](conditions)
 
 
-def _rounds_to_all(cell: Conditions) -> float:
+def _predict_rounds_to_all(cell: Conditions) -> float:
     if not _reaches_all(cell):
         return math.nan
-    if cell.timing == "sync" and cell.protocol == "push" and cell.nodes <= MOST_NODES["chain"]:
+    if cell.timing == "sync" and cell.protocol == "push" and cell.nodes <= MAX_NODES["chain"]:
         return rules.expected_time(cell.nodes, cell.settings).value
     if not _has_reference(cell):
         return math.nan
@@ -58,19 +59,20 @@ def _rounds_to_all(cell: Conditions) -> float:
 
 def _reaches_all(cell: Conditions) -> bool:
     needs = (*_ONE_MULTICAST, assume.KEEP_GOSSIPING, *assume.LOSS_RATIO_ONLY)
-    return assume.hold(needs, [cell]) and assume.rounds_needed(cell) <= MOST_ROUNDS
+    return assume.hold(needs, [cell]) and assume.rounds_needed(cell) <= MAX_ROUNDS
 
 
 def _has_reference(cell: Conditions) -> bool:
-    if cell.timing != "free" or cell.nodes > MOST_NODES["reference"]:
+    if cell.timing != "free" or cell.nodes > MAX_NODES["reference"]:
         return False
     return cell.protocol == "push" or (
         assume.EQUAL_SUBNETS.holds(cell) and len(cell.subnet_sizes) > 1
     )
 
 
-def _residue(cell: Conditions) -> float:
-    """Delays change the order of the infections, but not their number."""
+def _predict_residue(cell: Conditions) -> float:
+    """Predicts the share of hosts that infect-and-die gossip misses. Link delays do not matter:
+    they change the order of the infections, but not their number."""
     needs = (
         *_ONE_MULTICAST,
         assume.setting("protocol", "push"),
@@ -78,36 +80,54 @@ def _residue(cell: Conditions) -> float:
         *(assume.WITH_REPLACEMENT, assume.UNIFORM_LOSS, assume.WHOLE_MESSAGES),
         *(assume.NO_DUPLICATES, assume.SPARE_CAPACITY),
     )
-    if cell.nodes > MOST_NODES["residue"] or not assume.hold(needs, [cell]):
+    if cell.nodes > MAX_NODES["residue"] or not assume.hold(needs, [cell]):
         return math.nan
     return infect_and_die_residue(cell.nodes, cell.options["fan_out"], cell.loss_ratio)
 
 
-def _load(cell: Cell, metric: str) -> float:
-    own = cell.conditions
-    if (saturated := predicted_load(own)) is not None:
-        return _at_place(saturated, cell, metric)
-    if own.engine or own.run.linger_rounds or figures.stopped(cell.row):
+def _predict_load(cell: Cell, metric: str) -> float:
+    conditions = cell.conditions
+    if (saturated := predicted_load(conditions)) is not None:
+        return _select_load(saturated, cell, metric)
+    if conditions.engine or conditions.run.linger_rounds or figures.stopped(cell.row):
         return math.nan
-    if not (_reaches_all(own) and _has_reference(own)) or own.options["retention"] != "forever":
+    if (
+        not (_reaches_all(conditions) and _has_reference(conditions))
+        or conditions.options["retention"] != "forever"
+    ):
         return math.nan
-    fan_out, subnets = own.options["fan_out"], len(own.subnet_sizes)
-    if own.protocol == "push":
+    fan_out, subnets = conditions.options["fan_out"], len(conditions.subnet_sizes)
+    if conditions.protocol == "push":
         # Any pair of hosts is as likely as another, however long the run takes. So each router has
         # its saturated load, times the share of the hosts that gossip in an average round.
-        gossiping = _reference_means.gossiping_hosts(own.nodes, {**own.settings, "subnets": 2})
-        whole = _at_place(network_load(own.graph, UNIFORM, fan_out), cell, metric)
-        return whole * gossiping / own.nodes
-    at_core = metric == figures.LOAD or cell.routers == own.graph.cores
-    plain = own.has_central_core and own.loses_only_at_receivers and own.nodes % subnets == 0
-    if not (at_core and plain and assume.WITH_REPLACEMENT.holds(own)):
+        gossiping = _reference_means.gossiping_hosts(
+            conditions.nodes, {**conditions.settings, "subnets": 2}
+        )
+        saturated_load = _select_load(
+            network_load(conditions.graph, UNIFORM, fan_out), cell, metric
+        )
+        return saturated_load * gossiping / conditions.nodes
+    at_core = metric == figures.LOAD or cell.routers == conditions.graph.cores
+    has_plain_core = (
+        conditions.has_central_core
+        and conditions.loses_only_at_receivers
+        and conditions.nodes % subnets == 0
+    )
+    if not (at_core and has_plain_core and assume.WITH_REPLACEMENT.holds(conditions)):
         return math.nan
-    arguments = own.nodes, fan_out, subnets, own.loss_ratio, rules.reference_runs(own.nodes)
+    arguments = (
+        conditions.nodes,
+        fan_out,
+        subnets,
+        conditions.loss_ratio,
+        rules.reference_runs(conditions.nodes),
+    )
     return _computed.prediction(("crossings", *arguments), lambda: crossings_per_round(*arguments))
 
 
-def _at_place(load: ExpectedLoad, cell: Cell, metric: str) -> float:
-    """The load of the core, of the cell's group of routers, or of all routers."""
+def _select_load(load: ExpectedLoad, cell: Cell, metric: str) -> float:
+    """Returns the part of a predicted load that the metric measures: that of the core, of the
+    cell's group of routers, or of all routers."""
     if metric == figures.LOAD:
         return load.core
     if cell.routers is None:
@@ -117,6 +137,6 @@ def _at_place(load: ExpectedLoad, cell: Cell, metric: str) -> float:
 
 
 _THEORIES: dict[str, Callable[[Conditions], float]] = {
-    "rounds_to_all": _rounds_to_all,
-    "residue": _residue,
+    "rounds_to_all": _predict_rounds_to_all,
+    "residue": _predict_residue,
 }

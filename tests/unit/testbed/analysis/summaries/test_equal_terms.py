@@ -222,7 +222,7 @@ def test_push_that_stops_does_not_load_the_core_more_than_endless_push(tmp_path:
     loads = [r for r in text_tables.compared(*groups, ()).rows if r.metric.endswith("per_round")]
     assert [(r.metric, r.difference) for r in loads if r.tested] == [(layout.CROSSINGS, 0)]
     cells = _general.cells_of([result.tables for result in results])
-    assert layout._headline_metrics([cell.row for cell in cells])[0][-1] == layout.CROSSINGS
+    assert layout._choose_headline_metrics([cell.row for cell in cells])[0][-1] == layout.CROSSINGS
     assert [labels.window(figures.LOAD, own) for own in (cells[:1], cells[1:], cells)] == [
         "until the protocol stopped",
         "while the rumor spreads",

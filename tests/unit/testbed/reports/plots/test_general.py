@@ -315,7 +315,7 @@ def test_predictions_are_not_joined_and_missing_ones_are_named(cell: Cell) -> No
 
 def test_one_cell_of_a_grid_is_named_by_two_settings() -> None:
     *others, last = ({"protocol": p, "nodes": n} for p, n in product(["push", "pull"], [4, 8]))
-    assert labels.set_apart([last], others) == "pull (8 hosts)"
+    assert labels.describe_subset([last], others) == "pull (8 hosts)"
 
 
 def test_a_long_time_is_in_seconds(cell: Cell) -> None:
