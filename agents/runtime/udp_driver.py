@@ -290,7 +290,7 @@ class UdpDriver:
             reads_left -= 1
 
     def _is_reading(self) -> bool:
-        """Whether the node still reads its socket."""
+        """Returns whether the node still reads its socket."""
         return True
 
     def _read(self) -> bool:

@@ -186,8 +186,8 @@ def _check_topologies(names: Sequence[str]) -> None:
 
 
 def _has_no_interval(cell: Cell) -> bool:
-    """Whether `interval_s` has no effect, because each source sends one multicast. A program's
-    stream always uses it, because its sources take turns within that interval."""
+    """Returns whether `interval_s` has no effect, because each source sends one multicast. A
+    program's stream always uses it, because its sources take turns within that interval."""
     take_turns = cell.run.kind == "stream" and programs.find(cell.protocol_source)
     return cell.run.messages == 1 and not take_turns
 
@@ -293,7 +293,7 @@ def _warn_of_repeated_field(key: str, value: str) -> None:
 
 
 def _has_effect(topology: str, cell: Cell, key: str) -> bool:
-    """Whether the network of a cell would differ without the parameter `key`."""
+    """Returns whether the network of a cell would differ without the parameter `key`."""
     parameters = {**cell.parameters, key: type(cell.parameters[key])()}
     try:
         other = build_graph(topology, cell.nodes, cell.loss_ratio, (*sorted(parameters.items()),))

@@ -42,8 +42,8 @@ class Order:
 
     @property
     def first_ns(self) -> int:
-        """When the first multicast of a source is due, in nanoseconds since the start of the
-        run."""
+        """Returns the time when the first multicast of a source is due, in nanoseconds since the
+        start of the run."""
         return due_ns(0, self.interval_s, self.warm_up_s)
 
     def _arguments(self, names: Iterable[str]) -> dict[str, Any]:

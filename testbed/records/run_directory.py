@@ -38,8 +38,8 @@ if TYPE_CHECKING:
 MANIFEST = "manifest.json"
 """A run directory is complete if it has this file."""
 HEADLINE = "headline.txt"
-"""The answer that the run gave."""
-_WORDING, _WORDING_VERSION = ".headline-version", "5"
+"""The file with the short summary of the result."""
+_HEADLINE_VERSION_FILE, _HEADLINE_VERSION = ".headline-version", "5"
 """Raise the version when stored headlines become wrong, so that they are made anew."""
 SWEEP = "sweep.json"
 """The plan of a sweep, in the folder that has its trials."""
@@ -48,7 +48,7 @@ LATEST = "latest"
 """The link in an experiment's folder that points to its newest run."""
 
 TABLES = ("runs", "events", "deliveries", "hosts", "counters", "batches")
-_LOADS = ("routers", "links")
+_LOAD_TABLES = ("routers", "links")
 """Tables that the run directories of older versions lack."""
 
 
@@ -108,7 +108,7 @@ def _point_latest(link: Path) -> None:
 
 
 class KeptElsewhere(ResultsError):
-    """The results folder does not take a run, but another folder does."""
+    """The run could not be written to the results folder, and was saved in another folder."""
 
 
 def write_run(directory: RunDirectory, write: Callable[[RunDirectory], object]) -> Path:
@@ -124,17 +124,17 @@ def write_run(directory: RunDirectory, write: Callable[[RunDirectory], object]) 
         # The partial directory takes up space that the next attempt may need.
         shutil.rmtree(directory.partial, ignore_errors=True)
         experiment = directory.final.parent
-        if (path := _written(directory, experiment.parent, write)) is not None:
+        if (path := _try_writing_to(directory, experiment.parent, write)) is not None:
             return path
         for folder in atomic_files.spare_folders():
-            if (path := _written(directory, folder, write)) is not None:
+            if (path := _try_writing_to(directory, folder, write)) is not None:
                 kept = f"the complete run is in {path}; move it to {experiment}"
                 raise KeptElsewhere(*error.keeping(kept).args) from error
             shutil.rmtree(folder, ignore_errors=True)
         raise
 
 
-def _written(
+def _try_writing_to(
     directory: RunDirectory, results: Path, write: Callable[[RunDirectory], object]
 ) -> Path | None:
     """Writes the same run into another results folder. Returns None if that fails too."""
@@ -151,8 +151,8 @@ def _written(
 def new_run(
     results: Path, experiment: str, seed: int, name: str | None = None
 ) -> Iterator[RunDirectory]:
-    """Opens `results/<experiment>/<UTC time>-<seed>/` for writing, or a copy of a run of that
-    `name`.
+    """Yields a new run directory `results/<experiment>/<UTC time>-<seed>/` for writing. A `name`
+    replaces the last part of that path.
 
     If the body raises an exception, the partial directory is removed. So after a Ctrl-C only whole
     runs remain.
@@ -163,9 +163,8 @@ def new_run(
     with atomic_files.catch_write_errors(run.partial):
         lock = atomic_files.locked(run.partial)
     try:
-        with atomic_files.catch_shortage(
-            experiment
-        ):  # the writers of results raise errors of their own
+        # The writers of results raise errors of their own.
+        with atomic_files.catch_shortage(experiment):
             yield run
     finally:
         shutil.rmtree(run.partial, ignore_errors=True)  # it does not exist if the run is whole
@@ -173,8 +172,8 @@ def new_run(
 
 
 def check_writable(results: Path) -> None:
-    """Raises `UsageError` if no run directories can be made below `results`, or if they would end
-    with the lab."""
+    """Raises `UsageError` if `results` is not writable, or lies in the lab's private /run, which
+    disappears when the command ends."""
     if lab_boundary.is_private_path(results):
         raise UsageError(
             f"results folder {results}: each run has its own /run, which ends with it; name "
@@ -192,34 +191,36 @@ def check_writable(results: Path) -> None:
 
 
 def remove_abandoned(results: Path) -> list[Path]:
-    """Deletes the partial directories of runs that were killed, and unfinished runs that have
-    finished nothing or are complete. Returns their paths.
+    """Deletes the leftovers of killed commands: partial run directories, and checkpoints that are
+    empty or no longer needed. Returns their paths.
 
     The directory of a run that is still going on is locked, and stays.
     """
-    gone = []
-    begun = [path for name in (PARTIAL, unfinished.PREFIX) for path in results.glob(f"*/{name}*")]
-    for path in sorted(begun):
+    removed = []
+    candidates = [
+        path for name in (PARTIAL, unfinished.PREFIX) for path in results.glob(f"*/{name}*")
+    ]
+    for path in sorted(candidates):
         if (lock := atomic_files.lock_of(path, fcntl.LOCK_NB)) >= 0:
             # It is deleted under the lock. If a command has just made the directory and waits for
             # its lock, it then notices that the directory is gone.
             if path.name.startswith(PARTIAL) or unfinished.is_obsolete(path):
                 shutil.rmtree(path, ignore_errors=True)
-                gone.append(path)
+                removed.append(path)
             os.close(lock)
-    return gone
+    return removed
 
 
 def find(name: str, results: Path) -> Path:
-    """The run directory that a user means by a path, an experiment's name (its latest run), or
-    `latest` (the newest of all). If no run of an experiment is complete, this is the newest
+    """Returns the run directory that a user means by a path, an experiment's name (its latest run),
+    or `latest` (the newest of all). If no run of an experiment is complete, this is the newest
     unfinished one."""
     for path in (text.user_path(name), results / name):
-        whole = is_complete_run(path) or unfinished.is_unfinished(path)
-        if path.name == LATEST and (whole or name != LATEST):
-            newest = _newest(path.parent)
+        is_run = is_complete_run(path) or unfinished.is_unfinished(path)
+        if path.name == LATEST and (is_run or name != LATEST):
+            newest = _find_newest_run(path.parent)
         else:
-            newest = path if whole else _newest(path)
+            newest = path if is_run else _find_newest_run(path)
         if newest is not None:
             return newest.resolve()
     runs = complete_runs(results)
@@ -232,14 +233,15 @@ def find(name: str, results: Path) -> Path:
 
 
 def sweep(name: str, results: Path) -> Path | None:
-    """The folder of the sweep that a user means by a path or a name; None if it is no sweep."""
+    """Returns the folder of the sweep that a user means by a path or a name; None if it is no
+    sweep."""
     places = (text.user_path(name), results / name, results / "sweeps" / name)
     return next((path.resolve() for path in places if os.path.isfile(path / SWEEP)), None)
 
 
 def trials(folder: Path) -> tuple[int, list[tuple[dict[str, Any], Path]]]:
-    """How many trials a sweep has, and the point and the run directory of each finished one, in the
-    order of the grid. Raises `RunError` if none is finished."""
+    """Returns the number of trials of a sweep, and the settings and run directory of each finished
+    one, in the order of the grid. Raises `RunError` if none is finished."""
     planned = sorted(schema_checks.document(folder / SWEEP)["trials"], key=itemgetter("index"))
     paths = {
         schema_checks.document(each).get("seed"): each.parent for each in complete_runs(folder)
@@ -250,24 +252,24 @@ def trials(folder: Path) -> tuple[int, list[tuple[dict[str, Any], Path]]]:
     return len(planned), finished
 
 
-def _newest(experiment: Path) -> Path | None:
-    """The run that `latest` points to. If that is missing, broken or a copy, the newest run by
-    name."""
+def _find_newest_run(experiment: Path) -> Path | None:
+    """Returns the run that the link `latest` points to. If that link is missing, broken or a copy,
+    returns the newest run by name."""
     if not os.path.isdir(experiment):
         return None
     latest = experiment / LATEST
     if latest.is_symlink() and (latest / MANIFEST).is_file():
         return latest
-    runs = _oldest_first(experiment.glob(f"*/{MANIFEST}"))
+    runs = _sort_oldest_first(experiment.glob(f"*/{MANIFEST}"))
     return runs[-1].parent if runs else next(iter(unfinished.newest_first(experiment)), None)
 
 
 def complete_runs(results: Path) -> list[Path]:
-    """The manifests of all whole runs below `results`, oldest first."""
-    return _oldest_first(results.glob(f"*/*/{MANIFEST}"))
+    """Returns the manifests of all whole runs below `results`, oldest first."""
+    return _sort_oldest_first(results.glob(f"*/*/{MANIFEST}"))
 
 
-def _oldest_first(manifests: Iterable[Path]) -> list[Path]:
+def _sort_oldest_first(manifests: Iterable[Path]) -> list[Path]:
     complete = [path for path in manifests if not path.parent.name.startswith(PARTIAL)]
     # A folder `latest` is a copy that followed the link. Its name does not tell the age of its run.
     return sorted(
@@ -276,18 +278,18 @@ def _oldest_first(manifests: Iterable[Path]) -> list[Path]:
     )
 
 
-_read: ContextVar[dict[Path, RunTables]] = ContextVar("read")
+_loaded_tables: ContextVar[dict[Path, RunTables]] = ContextVar("read")
 
 
 @contextmanager
 def cache_loaded_tables() -> Iterator[None]:
     """In this context, `load` returns the same object for a directory each time. So its metrics,
     which are cached by that object, are computed once."""
-    token = _read.set({})
+    token = _loaded_tables.set({})
     try:
         yield
     finally:
-        _read.reset(token)
+        _loaded_tables.reset(token)
 
 
 def load(path: Path) -> RunTables:
@@ -297,10 +299,10 @@ def load(path: Path) -> RunTables:
         return unfinished.load(path)
     if path.name.startswith(PARTIAL):
         raise RunError(f"{path}: this run was never finished; run the experiment again")
-    known, place = _read.get({}), Path(os.path.realpath(path))
-    if place not in known:
-        known[place] = _load_finished(path)
-    return known[place]
+    cache, real_path = _loaded_tables.get({}), Path(os.path.realpath(path))
+    if real_path not in cache:
+        cache[real_path] = _load_finished(path)
+    return cache[real_path]
 
 
 def _load_finished(path: Path) -> RunTables:
@@ -308,16 +310,16 @@ def _load_finished(path: Path) -> RunTables:
     schema_checks.manifest(manifest, path / "manifest.json", FORMAT)
     health = schema_checks.document(path / "health.json")
     schema_checks.health(health, path / "health.json")
-    has_loads = any((path / f"{name}.parquet").exists() for name in _LOADS)
-    names = (*TABLES, *_LOADS) if has_loads else TABLES
+    has_loads = any((path / f"{name}.parquet").exists() for name in _LOAD_TABLES)
+    names = (*TABLES, *_LOAD_TABLES) if has_loads else TABLES
     tables = {name: schema_checks.table(path / f"{name}.parquet", name) for name in names}
-    for name in _LOADS if has_loads else ():
+    for name in _LOAD_TABLES if has_loads else ():
         schema_checks.loads(tables[name], tables["batches"], path / f"{name}.parquet")
     return RunTables(manifest=manifest, health=health, **tables)
 
 
 def headline(run_dir: Path) -> str:
-    """The answer that the run gave; empty if no file has it, as in run directories of older
+    """Returns the stored summary of a run; "" if there is none, as in run directories of older
     versions."""
     try:
         return (run_dir / HEADLINE).read_text("utf-8").strip()
@@ -326,21 +328,22 @@ def headline(run_dir: Path) -> str:
 
 
 def keep_headline(run_dir: Path, text: str) -> None:
-    """Writes the answer beside the tables, so that a list of thousands of runs opens at once."""
+    """Stores the summary of a run beside its tables, so that listing thousands of runs needs no
+    analysis."""
     atomic_files.write_atomically(run_dir / HEADLINE, f"{text}\n")
-    atomic_files.write_atomically(run_dir / _WORDING, _WORDING_VERSION)
+    atomic_files.write_atomically(run_dir / _HEADLINE_VERSION_FILE, _HEADLINE_VERSION)
 
 
 def current_headline(run_dir: Path) -> str:
-    """`headline`, but empty if an earlier version has worded it."""
+    """Returns the stored summary of a run, or "" if it is missing or an older version wrote it."""
     with suppress(OSError, ValueError):
-        if (run_dir / _WORDING).read_text("utf-8") == _WORDING_VERSION:
+        if (run_dir / _HEADLINE_VERSION_FILE).read_text("utf-8") == _HEADLINE_VERSION:
             return headline(run_dir)
     return ""
 
 
 def verdicts(run_dir: Path) -> list[dict[str, Any]]:
-    """The rows of verdicts.json; none if nothing was judged."""
+    """Returns the rows of verdicts.json; none if nothing was judged."""
     path = run_dir / "verdicts.json"
     if not path.exists():
         return []
@@ -354,9 +357,8 @@ def discard(run_dir: Path) -> None:
     """Removes a run directory. If that is interrupted, the rest counts as a partial directory."""
     partial = run_dir.with_name(f"{PARTIAL}{run_dir.name}")
     try:
-        atomic_files.durable_rename(
-            run_dir, partial
-        )  # so that it does not become whole again after a power loss
+        # A durable rename, so that the run does not reappear after a power loss.
+        atomic_files.durable_rename(run_dir, partial)
     except OSError:  # some file systems that consist of layers do not rename every folder
         (run_dir / MANIFEST).unlink(missing_ok=True)
         shutil.rmtree(run_dir, ignore_errors=True)
@@ -364,7 +366,8 @@ def discard(run_dir: Path) -> None:
 
 
 def relocated_run(recorded: str, results: Path) -> Path:
-    """A run directory by its recorded path, or else by its name below `results`.
+    """Finds a run directory whose path was recorded earlier: by its name below `results`, or else
+    at that path.
 
     The results folder may have been moved or copied, and a relative path depends on the current
     folder. The name of a run is unique.
@@ -375,8 +378,8 @@ def relocated_run(recorded: str, results: Path) -> Path:
 
 
 def is_complete_run(path: Path) -> bool:
-    """Whether a path leads to a run directory. Also answers for paths that no file system
-    accepts."""
+    """Returns whether a path is a complete run directory. An invalid path gives False, not an
+    error."""
     return os.path.isfile(path / MANIFEST)
 
 

@@ -108,7 +108,7 @@ CELL = (
 """The columns of `runs` that distinguish cells in a table or a plot."""
 
 
-def _empty(name: str) -> pd.DataFrame:
+def _make_empty_table(name: str) -> pd.DataFrame:
     import pandas as pd
 
     return pd.DataFrame(columns=list(COLUMNS[name]))
@@ -139,16 +139,16 @@ class RunTables:
     hosts: pd.DataFrame
     counters: pd.DataFrame
     batches: pd.DataFrame
-    routers: pd.DataFrame = field(default_factory=partial(_empty, "routers"))
-    links: pd.DataFrame = field(default_factory=partial(_empty, "links"))
+    routers: pd.DataFrame = field(default_factory=partial(_make_empty_table, "routers"))
+    links: pd.DataFrame = field(default_factory=partial(_make_empty_table, "links"))
 
     @property
     def evidence(self) -> str:
-        """Where the numbers come from: `emulated` (hosts) or `simulated`."""
+        """Returns where the numbers come from: `emulated` (hosts) or `simulated`."""
         return str(self.manifest.get("evidence", "emulated"))
 
     def healthy(self) -> pd.DataFrame:
-        """The rows of `runs` that may be judged."""
+        """Returns the rows of `runs` that may be judged."""
         return self.runs[~self.runs["voided"].astype(bool)]
 
 
@@ -161,19 +161,19 @@ def cached_frame(compute: Callable[P, Rows]) -> Callable[P, Rows]:
     by_tables: WeakKeyDictionary[Any, dict[Any, Rows]] = WeakKeyDictionary()
 
     @wraps(compute)
-    def known(*given: P.args, **named: P.kwargs) -> Rows:
-        cache = by_tables.setdefault(given[0], {})
-        key = given[1:], tuple(named.items())
+    def cached(*args: P.args, **kwargs: P.kwargs) -> Rows:
+        cache = by_tables.setdefault(args[0], {})
+        key = args[1:], tuple(kwargs.items())
         if key not in cache:
-            cache[key] = compute(*given, **named)
+            cache[key] = compute(*args, **kwargs)
         return cache[key].copy(deep=False)
 
-    return known
+    return cached
 
 
 def select_runs(tables: RunTables, runs: Collection[int]) -> RunTables:
-    """Returns the tables of only some runs. Each batch must be one run. The manifest and the health
-    stay those of all runs."""
+    """Returns the tables with only these runs. Each batch must hold a single run. The manifest and
+    the health report still describe all runs."""
     kept = {
         "run": runs,
         "batch": tables.batches["batch"][tables.batches["first_run"].isin(runs)],

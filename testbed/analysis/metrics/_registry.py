@@ -29,7 +29,7 @@ def names() -> list[str]:
 
 
 def load(name: str) -> Metric:
-    """The metric of that name; raises `UsageError` with the near matches."""
+    """Returns the metric of that name; raises `UsageError` with the near matches."""
     if name not in _METRICS:
         raise UsageError(f"unknown metric {name!r}; {suggest_names(name, names())}")
     return _METRICS[name]
@@ -57,7 +57,8 @@ def per_run(tables: RunTables) -> pd.DataFrame:
 
 @cached_frame
 def per_batch(tables: RunTables) -> pd.DataFrame:
-    """`tables.batches` with the parameters of each cell and a column for each metric of a batch."""
+    """Returns `tables.batches` with the parameters of each cell and a column for each metric of a
+    batch."""
     run_columns = ["run", "seed", "boot", "start_ns", "stop_ns", "voided", "reasons", "causes"]
     run_columns += ["pending", "quiet_ns"]
     parameters = tables.runs.drop_duplicates("cell").drop(columns=run_columns, errors="ignore")

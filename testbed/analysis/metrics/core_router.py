@@ -285,8 +285,8 @@ def core_crossings_per_round(tables: RunTables) -> pd.Series[float]:
     run, time_ns, host, peer = events_of(tables, "send", "run", "time_ns", "host", "peer")
     until = (peer >= 0) & (time_ns <= by_row(last, run))
     run, host, peer = run[until], host[until], peer[until]
-    homes, boot = _homes(tables), by_row(of_run(tables, "boot"), run).astype(int)
-    counts = count_per_run(tables, run[homes[boot, host] != homes[boot, peer]])
+    subnet_of, boot = _map_nodes_to_subnets(tables), by_row(of_run(tables, "boot"), run).astype(int)
+    counts = count_per_run(tables, run[subnet_of[boot, host] != subnet_of[boot, peer]])
     periods = periods_to(tables, 1.0)
     rates: pd.Series[float] = counts.where(np.isfinite(last)) / periods.where(periods > 0)
     cells = tables.manifest.get("experiment", {}).get("cells", ())
@@ -302,13 +302,14 @@ def _has_single_core(cell: Mapping[str, Any]) -> bool:
     return bool(graph.cores) and graph.follows_tree
 
 
-def _homes(tables: RunTables) -> np.ndarray[tuple[int, int], np.dtype[np.int64]]:
-    """The number of each node's subnet: [boot, node]."""
+def _map_nodes_to_subnets(tables: RunTables) -> np.ndarray[tuple[int, int], np.dtype[np.int64]]:
+    """Returns the number of each node's subnet, in an array indexed by network (`boot`) and
+    node."""
     hosts = tables.hosts
     if "boot" not in hosts:
         hosts = hosts.assign(boot=0)
     boots, nodes = hosts["boot"].to_numpy(int), hosts["node"].to_numpy(int)
-    homes = np.full((boots.max(initial=0) + 1, nodes.max(initial=0) + 1), -1)
+    subnet_of = np.full((boots.max(initial=0) + 1, nodes.max(initial=0) + 1), -1)
     codes, _ = pd.factorize(hosts["subnet"])
-    homes[boots, nodes] = codes
-    return homes
+    subnet_of[boots, nodes] = codes
+    return subnet_of

@@ -1,9 +1,8 @@
-"""The conditions of each cell, as one typed record: all that the result of its runs depends on.
+"""The conditions of each cell, as one typed record: everything that its results depend on.
 
-Claims, plots and summaries ask this record what the network was; the architecture's test lists the
-files that still read the manifest. The record has the settings as they were given, and what they
-amount to: however a loss was asked for, it is in `path_loss`. Runs may be pooled only if their
-conditions are equal.
+Claims, plots and summaries read a cell's settings from this record, not from the manifest. It has
+the settings as they were given, and their combined effect: `path_loss`, for example, covers every
+way to configure loss. Runs may be pooled only if their conditions are equal.
 """
 
 from __future__ import annotations
@@ -32,20 +31,22 @@ from topologies.parts._core import split_core
 from topologies.parts._impairment_field import Effect
 
 EFFORT = ("repeats", "rounds", "datagrams_per_s", "agents", "max_horizon_rounds")
-"""Settings of `[run]` that say how much is measured, and by which processes. All other settings are
-conditions."""
+"""The settings of `[run]` that affect only how much is measured, and by which processes. They are
+not part of a cell's conditions."""
 WINDOW = ("warmup_rounds", "horizon_rounds", "linger_rounds")
-"""Settings of `[run]` that say for how long a run is watched. They do not change its course."""
+"""The settings of `[run]` that decide how long a run is observed. They do not change what happens
+in it."""
 UNRECORDED = "unrecorded"
 
-_IN_ROUNDS = ("push", "pull", "push_pull", "topology_aware", "rumor")
+_ROUND_BASED_PROTOCOLS = ("push", "pull", "push_pull", "topology_aware", "rumor")
 """Protocols that act once a round and have no timers, so that a round may have any length."""
 ENGINES_WITHOUT_NETWORK = ("rounds", "counts")
 """The engines that have no network. Their groups may be too large to build one."""
-_CHOSEN_CORE = ', "core_is_chosen": true'
-"""In the text of a network. It is the same network whether its core was named or chosen."""
-_LONGEST = 40
-"""The most characters of a value in `settings`. A longer one is replaced by its digest."""
+_CHOSEN_CORE_MARKER = ', "core_is_chosen": true'
+"""The part of a network's JSON that says that its core was chosen automatically. It is ignored when
+networks are compared."""
+_MAX_VALUE_CHARS = 40
+"""The maximum length of a value in `settings`. A longer one is shortened, and gets a hash."""
 
 
 @dataclass(frozen=True, eq=False)
@@ -59,7 +60,7 @@ class Conditions:
     parameters: Mapping[str, Any] = field(default_factory=dict)
     nodes: int = 2
     loss_ratio: float = 0.0
-    """The setting. The loss between two hosts is `path_loss`."""
+    """The setting `loss_ratio`. The resulting loss between two hosts is `path_loss`."""
     timing: str = "free"
     run: RunSettings = field(default_factory=RunSettings)
     faults: tuple[Fault, ...] = ()
@@ -68,12 +69,13 @@ class Conditions:
     overlay: str = ""
     evidence: str = "emulated"
     engine: str = ""
-    """The model of rounds that drew the runs; empty if the protocol's code ran."""
+    """The round-based model that produced the runs; empty if the protocol's own code ran."""
     impairment_rule: int = _rule_version.LATEST
     rounds_s: tuple[float, ...] = ()
-    """The lengths of a round that its runs had. A program without a period has none."""
+    """The round lengths that the cell's runs used; empty for an external program without a gossip
+    period."""
     link_use: LinkUse | None = None
-    """How near its runs came to the rates and queue limits; None if that is not known."""
+    """How close the runs came to the links' rate and queue limits; None if that is not known."""
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, Conditions) and not differences([self, other])
@@ -85,8 +87,8 @@ class Conditions:
 
     @cached_property
     def settings(self) -> Mapping[str, Any]:
-        """Every setting, by the name that users give it: `check_ms`, `kill at_s`. A parameter of
-        the topology whose name is taken is `topology.fan_out`."""
+        """Returns every setting under the name that users know, such as `check_ms` or `kill at_s`.
+        If a name is ambiguous, it gets a prefix, as in `topology.fan_out`."""
         values: dict[str, Any] = {
             "evidence": self.evidence,
             "engine": self.engine,
@@ -110,29 +112,29 @@ class Conditions:
             values[f"topology.{name}" if name in taken or name in self.options else name] = value
         if "grouping" not in self.parameters:  # of the older topologies, only one has new levels
             values["grouping"] = "subnets" if self.topology == "fat_tree" else "levels"
-        values["network"] = self.network and _digest(self.network.replace(_CHOSEN_CORE, ""))
+        values["network"] = self.network and _digest(self.network.replace(_CHOSEN_CORE_MARKER, ""))
         if self._has_outdated_links:
             values["impairment_rule"] = self.impairment_rule
         values["faults"] = ", ".join(fault.kind for fault in self.faults)
         values |= _fault_fields(self.faults)
         values |= {name: value for name, value in run.items() if name not in EFFORT}
-        return {name: _short(value) for name, value in values.items()}
+        return {name: _normalise_value(value) for name, value in values.items()}
 
     @property
     def effective_settings(self) -> dict[str, Any]:
-        """The `settings` that can change the result of these runs."""
+        """Returns the `settings` that can change the result of these runs."""
         return {name: value for name, value in self.settings.items() if self.counts(name)}
 
     @property
     def fault_settings(self) -> dict[str, Any]:
-        """The `settings` that are fields of faults."""
+        """Returns the `settings` that are fields of faults."""
         return {name: self.settings[name] for name, _ in _fault_fields(self.faults)}
 
     def counts(self, setting: str) -> bool:
-        """Whether a setting can change the result of these runs."""
+        """Returns whether a setting can change the result of these runs."""
         match setting:
             case "round_s":
-                return self._has_seconds
+                return self._depends_on_round_length
             case "concurrent":  # only on hosts do runs share the links
                 return self.evidence == "emulated" and self._runs_interfere
             case "clock":
@@ -159,19 +161,20 @@ class Conditions:
 
     @property
     def over_tcp(self) -> bool:
-        """Whether the simulator's model of TCP carries the messages."""
+        """Returns whether the simulator's model of TCP carries the messages."""
         return self.run.transport == "tcp" and not self.is_program
 
     @property
-    def _has_seconds(self) -> bool:
-        """Whether a delay, a rate or a timer is in seconds, and not in rounds."""
+    def _depends_on_round_length(self) -> bool:
+        """Returns whether the length of a round matters, because some delay, rate or timer is given
+        in seconds."""
         timed = any(
             getattr(fault, each.name) and each.name.endswith(("_s", "seconds", "profile"))
             for fault in self.faults
             for each in fields(fault)
         )
         return bool(
-            self.protocol not in _IN_ROUNDS
+            self.protocol not in _ROUND_BASED_PROTOCOLS
             or self.run._waits()
             or self.over_tcp
             or self.run.sending_s()
@@ -184,19 +187,21 @@ class Conditions:
 
     @cached_property
     def graph(self) -> Graph:
-        """The network. A large one takes seconds to build, and the other properties avoid that."""
+        """Returns the network. A large one takes seconds to build, and the other properties avoid
+        that."""
         names = ("network", "topology", "parameters", "nodes", "loss_ratio", "impairment_rule")
         return networks.graph({name: getattr(self, name) for name in names})
 
     @property
     def _has_outdated_links(self) -> bool:
-        """Whether the same settings give another network today, or none."""
+        """Returns whether an older version built this network, and today's rules would build a
+        different one from the same settings, or refuse them."""
         if self.impairment_rule == _rule_version.LATEST:
             return False
         rows = [row for fault in self.faults for row in fault.profile or ()]
         if self.loss_ratio and any("loss_ratio" in dict(row.fields) for row in rows):
             return True
-        if self.network or self._plain_links:
+        if self.network or self._has_plain_links:
             return False
         try:
             return self.graph != replace(self, impairment_rule=_rule_version.LATEST).graph
@@ -204,19 +209,20 @@ class Conditions:
             return True
 
     @cached_property
-    def _plain_links(self) -> bool:
+    def _has_plain_links(self) -> bool:
         return networks.has_plain_links(self.parameters, self.network)
 
     @cached_property
     def impairments(self) -> frozenset[Impairment]:
-        """The different impairments of all links, those of the hosts included."""
-        if self._plain_links:
+        """Returns the different impairments of all links, those of the hosts included."""
+        if self._has_plain_links:
             return frozenset({PERFECT, Impairment(loss_ratio=self.loss_ratio)})
         return frozenset(self.graph.impairments())
 
     @cached_property
     def subnet_sizes(self) -> tuple[int, ...]:
-        """The number of hosts in each subnet. A model of rounds knows only the lecture's two."""
+        """Returns the number of hosts in each subnet. For a round-based model, any topology but
+        `two_subnets` counts as one subnet."""
         if self.topology == "two_subnets" and not self.network:
             return tuple(sizes(self.nodes, self.parameters.get("hosts_per_subnet"), 2))
         if self.engine:
@@ -225,7 +231,8 @@ class Conditions:
 
     @cached_property
     def has_one_level(self) -> bool:
-        """Whether a node's only groups are its subnet and all nodes."""
+        """Returns whether the hierarchy is flat: a node belongs only to its subnet and to the whole
+        network."""
         if self.engine or (self.topology == "two_subnets" and not self.network):
             return True
         spans = [self.graph.span(subnet.name) for subnet in self.graph.subnets]
@@ -233,31 +240,34 @@ class Conditions:
 
     @cached_property
     def has_central_core(self) -> bool:
-        """Whether one core router gets all packets between subnets, and no others."""
-        named, _ = split_core(self.parameters.get("core", ""))
-        if self.topology == "two_subnets" and not (self.network or named):
+        """Returns whether one core router gets all packets between subnets, and no others."""
+        named_core, _ = split_core(self.parameters.get("core", ""))
+        if self.topology == "two_subnets" and not (self.network or named_core):
             return True
         if self.engine or len(self.graph.cores) != 1 or not self.graph.follows_tree:
             return False
         graph, (core,) = self.graph, self.graph.cores
-        homes = [subnet.router for subnet in graph.subnets]
-        if core in homes or len(homes) < 2:
+        subnet_routers = [subnet.router for subnet in graph.subnets]
+        if core in subnet_routers or len(subnet_routers) < 2:
             return False
-        firsts = [graph.span(subnet.name)[0] for subnet in graph.subnets]
-        sides = {graph.path(first, firsts[place - 1]) for place, first in enumerate(firsts)}
-        gates = {path[path.index(core) - 1] for path in sides if core in path}
-        return len(gates) == len(homes)
+        first_hosts = [graph.span(subnet.name)[0] for subnet in graph.subnets]
+        paths = {
+            graph.path(first, first_hosts[index - 1]) for index, first in enumerate(first_hosts)
+        }
+        core_neighbours = {path[path.index(core) - 1] for path in paths if core in path}
+        return len(core_neighbours) == len(subnet_routers)
 
     @cached_property
     def path_loss(self) -> tuple[float, float]:
-        """The smallest and the largest share of the packets that links lose between two hosts."""
-        if self._plain_links:
+        """Returns the smallest and the largest share of the packets that links lose between two
+        hosts."""
+        if self._has_plain_links:
             return self.loss_ratio, self.loss_ratio
         return networks.loss_range(self.graph)
 
     @property
     def uniform_loss(self) -> float | None:
-        """The loss of every path; None if paths differ."""
+        """Returns the loss of every path; None if paths differ."""
         low, high = self.path_loss
         if math.isclose(low, self.loss_ratio) and math.isclose(high, self.loss_ratio):
             return self.loss_ratio
@@ -265,26 +275,26 @@ class Conditions:
 
     @cached_property
     def loses_only_at_receivers(self) -> bool:
-        """Whether only the links into the hosts lose packets. Then no loss is before a router, and
-        no two receivers of a multicast share a loss."""
-        if self._plain_links:
+        """Returns whether packets are lost only on the last link to a host. Then routers count
+        every packet, and the receivers of a multicast lose it independently."""
+        if self._has_plain_links:
             return True
-        ways = [host.send for host in self.graph.hosts]
-        ways += [way for link in self.graph.links for way in (link.up, link.down)]
-        return not any(way.loss_ratio for way in ways)
+        directions = [host.send for host in self.graph.hosts]
+        directions += [direction for link in self.graph.links for direction in (link.up, link.down)]
+        return not any(direction.loss_ratio for direction in directions)
 
     @cached_property
     def reaching_core(self) -> tuple[float, ...]:
-        """For each subnet, the share of its packets for other subnets that is not lost before the
-        core router. It needs `has_central_core`."""
+        """Returns, for each subnet, the share of its packets to other subnets that reaches the core
+        router. This needs `has_central_core`."""
         if self.loses_only_at_receivers:
             return (1.0,) * len(self.subnet_sizes)
         return networks.reaching_core(self.graph)
 
     @cached_property
     def delay_ms(self) -> tuple[float, float]:
-        """The shortest and the longest way between two hosts, with the jitter of each link. Time in
-        queues and `check_ms` are not included."""
+        """Returns the smallest and the largest one-way delay between two hosts, including jitter.
+        Queueing and `check_ms` are not included."""
         if not _effects.any_has(self.impairments, "delays"):
             return 0.0, 0.0
         return networks.delay_range_ms(self.graph)
@@ -295,7 +305,9 @@ class Conditions:
 
     @property
     def has_bursts(self) -> bool:
-        return any(way.burst_packets and way.loss_ratio for way in self.impairments)
+        return any(
+            impairment.burst_packets and impairment.loss_ratio for impairment in self.impairments
+        )
 
     @property
     def corrupts(self) -> bool:
@@ -307,13 +319,13 @@ class Conditions:
 
     @property
     def has_queues(self) -> bool:
-        """Whether a link has a rate, or holds only so many packets."""
+        """Returns whether any link has a rate limit or a queue limit."""
         return _effects.any_has(self.impairments, *_effects.QUEUES)
 
     @property
     def queueing_ms(self) -> float:
-        """The time that links with a rate add to a message; 0 if it is not known. In synchronous
-        rounds, all messages of a round wait together."""
+        """Returns the time that links with a rate add to a message; 0 if it is not known. In
+        synchronous rounds, all messages of a round wait together."""
         if (use := self.link_use) is None:
             return 0.0
         waiting_ms = 1000 * use.busy_ratio * min(self.rounds_s) if self.timing == "sync" else 0.0
@@ -321,14 +333,15 @@ class Conditions:
 
     @property
     def may_overflow(self) -> bool:
-        """Whether a full queue may have dropped a packet."""
+        """Returns whether a full queue may have dropped a packet."""
         limited = _effects.any_has(self.impairments, "overflows")
         use = self.link_use
         return limited and (use is None or use.may_overflow or use.busy_ratio >= 1)
 
     @property
     def _runs_interfere(self) -> bool:
-        """Whether runs that share the links change each other's result; see `link_state`."""
+        """Returns whether runs that share the links change each other's result; see
+        `link_state`."""
         return (
             self.run.payload_bytes > MAX_SMALL
             or _effects.any_has(self.impairments, *_effects.STATE)
@@ -337,18 +350,21 @@ class Conditions:
 
     @property
     def _further_link_losses(self) -> list[str]:
-        """What loses packets on an idle link and is not in `path_loss`, such as "corruption"."""
+        """Returns the causes of loss on an idle link that `path_loss` leaves out, such as
+        "corruption"."""
         names = _effects.used(self.impairments, "loses")
         return [_effects.FIELDS[name].words for name in names if name != "loss_ratio"]
 
     @property
     def packets_a_message(self) -> int:
-        """The packets of a message with one payload. The loss of one loses the message."""
+        """Returns the number of packets in a message with one payload. If any of them is lost, so
+        is the message."""
         return packets(wire_bytes(self.run.payload_bytes))
 
     @property
     def lossy_faults(self) -> tuple[Fault, ...]:
-        """The faults that lose packets on their way, such as `loss`, `drop` and `partition`."""
+        """Returns the faults that lose packets on their way, such as `loss`, `drop` and
+        `partition`."""
         return tuple(
             fault
             for fault in self.faults
@@ -357,8 +373,8 @@ class Conditions:
         )
 
     def _replaces_loss(self, *, is_live: bool) -> bool:
-        """Whether a fault puts another loss in the place of `loss_ratio`. In a script it does; the
-        faults of an experiment add to it, except for a weather by an earlier rule."""
+        """Returns whether a fault overrides `loss_ratio` instead of adding to it. It does on an
+        interactive network (`is_live`), and for a `weather` fault in results of older versions."""
         rows = (row for fault in self.faults for row in fault.profile or ())
         by_weather = any("loss_ratio" in dict(row.fields) for row in rows)
         if is_live:
@@ -367,33 +383,34 @@ class Conditions:
 
     @property
     def other_losses(self) -> list[str]:
-        """What may lose packets besides `path_loss`, in words."""
+        """Returns a phrase for each cause of loss that `path_loss` leaves out."""
         return _other_losses([self])
 
     @property
     def loses_packets(self) -> bool:
-        """Whether anything may lose a packet: a link, corruption, a full queue, or a fault."""
+        """Returns whether anything may lose a packet: a link, corruption, a full queue, or a
+        fault."""
         return bool(self.path_loss[1] or _other_losses([self]))
 
 
 def of(tables: RunTables) -> Mapping[int, Conditions]:
-    """The conditions of each cell, by its index."""
-    if tables not in _made:
-        cells = {cell["index"]: cell for cell in _from_columns(tables)}
+    """Returns the conditions of each cell, by its index."""
+    if tables not in _cache:
+        cells = {cell["index"]: cell for cell in _read_cells_from_runs(tables)}
         for cell in tables.manifest.get("experiment", {}).get("cells", ()):
             cells[cell["index"]] = cells.get(cell["index"], {}) | cell
         if tables.manifest.get("programs"):  # older versions ran them with the machine's TCP
             for cell in cells.values():
                 cell["run"] = {"congestion_control": UNRECORDED, **cell.get("run", {})}
         origin = tables.evidence, str(tables.manifest.get("engine", ""))
-        rounds = _rounds_s(tables)
-        _made[tables] = {
+        rounds = _collect_round_lengths(tables)
+        _cache[tables] = {
             index: _with_link_use(
                 replace(from_cell(cell, *origin), rounds_s=rounds.get(index, ())), tables, index
             )
             for index, cell in cells.items()
         }
-    return _made[tables]
+    return _cache[tables]
 
 
 def _with_link_use(cell: Conditions, tables: RunTables, index: int) -> Conditions:
@@ -405,7 +422,7 @@ def _with_link_use(cell: Conditions, tables: RunTables, index: int) -> Condition
     return replace(cell, link_use=measure_link_use(tables, index, cell.graph))
 
 
-def _rounds_s(tables: RunTables) -> dict[int, tuple[float, ...]]:
+def _collect_round_lengths(tables: RunTables) -> dict[int, tuple[float, ...]]:
     programs, found = tables.manifest.get("programs", {}), dict[int, tuple[float, ...]]()
     columns = (tables.runs.get(name, ()) for name in ("cell", "protocol", "round_s"))
     for cell, protocol, round_s in dict.fromkeys(zip(*columns, strict=False)):
@@ -414,11 +431,11 @@ def _rounds_s(tables: RunTables) -> dict[int, tuple[float, ...]]:
     return found
 
 
-_made: WeakKeyDictionary[RunTables, dict[int, Conditions]] = WeakKeyDictionary()
+_cache: WeakKeyDictionary[RunTables, dict[int, Conditions]] = WeakKeyDictionary()
 
 
 def from_cell(cell: Mapping[str, Any], evidence: str = "emulated", engine: str = "") -> Conditions:
-    """The conditions of a cell of a manifest. A setting that an older version lacks has its
+    """Returns the conditions of a cell of a manifest. A setting that an older version lacks has its
     default."""
     run = {each.name for each in fields(RunSettings)} & cell.get("run", {}).keys()
     given = {each.name: cell[each.name] for each in fields(Conditions) if each.name in cell}
@@ -432,8 +449,8 @@ def from_cell(cell: Mapping[str, Any], evidence: str = "emulated", engine: str =
     return Conditions(**given)
 
 
-def _from_columns(tables: RunTables) -> Iterator[dict[str, Any]]:
-    """The cells as the table of runs has them, for tables that were made without a manifest."""
+def _read_cells_from_runs(tables: RunTables) -> Iterator[dict[str, Any]]:
+    """Yields the settings of each cell from the table `runs`, for tables that have no manifest."""
     wanted = ("protocol", "topology", "nodes", "loss_ratio", "timing")
     options, run = ("fan_out", "replacement", "retention"), ("kind", "sources", "round_s")
     if "cell" not in tables.runs:
@@ -452,8 +469,8 @@ def _from_columns(tables: RunTables) -> Iterator[dict[str, Any]]:
 
 
 def differences(cells: Sequence[Conditions], but: Collection[str] = ()) -> dict[str, list[Any]]:
-    """The settings in which cells differ, except those `but`, with the value of each cell. The
-    value is None where a protocol, topology or fault has no such setting."""
+    """Returns the settings in which cells differ, except those in `but`, with each cell's value.
+    The value is None if a cell has no such setting."""
     differing = {}
     for name in dict.fromkeys(name for cell in cells for name in cell.settings):
         values = [cell.settings.get(name) for cell in cells]
@@ -464,9 +481,9 @@ def differences(cells: Sequence[Conditions], but: Collection[str] = ()) -> dict[
 
 
 def loss_in_words(cells: Sequence[Conditions], *, name_faults: bool = True) -> str:
-    """The loss of some cells, for a footnote: "nothing is lost", "loss 10%", "loss 0% to 36%
-    between hosts, in bursts", "packets lost by the fault partition". Without `name_faults`, that is
-    "packets lost by faults"."""
+    """Describes the loss of some cells for a footnote, such as "loss 10%", "loss 0% to 36% between
+    hosts, in bursts" or "packets lost by the fault partition". Without `name_faults`, the last one
+    is "packets lost by faults"."""
     low, high = min(c.path_loss[0] for c in cells), max(c.path_loss[1] for c in cells)
     words = []
     if high:
@@ -480,7 +497,7 @@ def loss_in_words(cells: Sequence[Conditions], *, name_faults: bool = True) -> s
 
 
 def _other_losses(cells: Sequence[Conditions], *, name_faults: bool = True) -> list[str]:
-    """What may lose packets besides the loss of links."""
+    """Returns a phrase for each cause of loss other than the links' loss ratio."""
     kinds = dict.fromkeys(fault.kind for cell in cells for fault in cell.lossy_faults)
     limited = any(cell.may_overflow for cell in cells)
     faults = f"the fault{'s' * (len(kinds) > 1)} {' and '.join(kinds)}" if name_faults else "faults"
@@ -492,7 +509,8 @@ def _other_losses(cells: Sequence[Conditions], *, name_faults: bool = True) -> l
 
 
 def _only_delays(fault: Fault) -> bool:
-    """Whether a fault is a weather that loses no packet."""
+    """Returns whether a fault is of the kind `weather` (link conditions that change over time) and
+    loses no packet."""
     return bool(fault.profile) and not _weather_has(fault, "loses", "overflows")
 
 
@@ -502,22 +520,23 @@ def _weather_has(fault: Fault, *effects: Effect) -> bool:
 
 
 def _fault_fields(faults: Sequence[Fault]) -> Iterator[tuple[str, Any]]:
-    """The fields of all faults. If there are several faults of a kind, they are numbered from 1."""
+    """Yields the name and value of each field of the faults. Several faults of one kind are
+    numbered from 1."""
     kinds = [fault.kind for fault in faults]
-    for place, fault in enumerate(faults):
+    for index, fault in enumerate(faults):
         several = kinds.count(fault.kind) > 1
-        number = f" {kinds[: place + 1].count(fault.kind)}" if several else ""
+        number = f" {kinds[: index + 1].count(fault.kind)}" if several else ""
         for each in fields(fault):
             if each.name != "kind" and (value := getattr(fault, each.name)) is not None:
                 yield f"{fault.kind}{number} {each.name}", value
 
 
-def _short(value: Any) -> Any:
-    """A value that can be compared, hashed and shown."""
+def _normalise_value(value: Any) -> Any:
+    """Returns a setting's value in a form that is hashable and short enough to print."""
     if isinstance(value, list | tuple):
         value = json.dumps(value, default=repr, separators=(",", ":"))
-    if isinstance(value, str) and len(value) > _LONGEST:
-        return f"{value[: _LONGEST // 2]}... {_digest(value)}"
+    if isinstance(value, str) and len(value) > _MAX_VALUE_CHARS:
+        return f"{value[: _MAX_VALUE_CHARS // 2]}... {_digest(value)}"
     return value
 
 

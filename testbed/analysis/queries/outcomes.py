@@ -413,7 +413,8 @@ def _unanswered_rounds(cell: Conditions) -> float:
 
 
 def _pushes_while_hot(cell: Conditions) -> bool:
-    """Whether a host that still spreads a rumor sends it in each round without being asked."""
+    """Returns whether a host that still spreads a rumor sends it in each round without being
+    asked."""
     is_asked = cell.options.get("direction") == "pull" or cell.options.get("connection_limit")
     is_held_up = cell.over_tcp or cell.has_queues or any(f.record.turns for f in cell.faults)
     return cell.protocol == "rumor" and not (is_asked or is_held_up)

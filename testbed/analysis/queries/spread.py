@@ -28,7 +28,7 @@ def single_source(tables: RunTables) -> pd.DataFrame:
 
 
 def has_single_multicast(tables: RunTables) -> bool:
-    """Whether any run has a single multicast, which one source sends."""
+    """Returns whether any run has a single multicast, which one source sends."""
     return not single_source(tables).empty
 
 
@@ -180,7 +180,7 @@ def _list_faulty_nodes(tables: RunTables) -> pd.DataFrame:
 
 @cached_frame
 def reached(tables: RunTables) -> pd.Series[float]:
-    """The number of correct nodes that have the multicast at the end of each run."""
+    """Returns the number of correct nodes that have the multicast at the end of each run."""
     return count_per_run(tables, of_correct(tables, lasting_deliveries(tables))["run"])
 
 
@@ -220,13 +220,14 @@ def _select_nth_smallest(
 
 
 def seconds_to(tables: RunTables, share: float) -> pd.Series[float]:
-    """Seconds until `share` of the correct nodes are infected."""
+    """Returns the seconds until `share` of the correct nodes are infected."""
     return periods_to(tables, share) * of_run(tables, "round_s")
 
 
 @cached_frame
 def last_infection_ns(tables: RunTables) -> pd.Series[float]:
-    """When the last correct node was infected, on the run's clock; infinite if one never was."""
+    """Returns the time when the last correct node was infected, on the run's clock; infinite if one
+    never was."""
     survivors = of_run(tables, "survivors").to_numpy(float)
     ranks = np.maximum(reached(tables).to_numpy(), survivors)
     last = _select_nth_smallest(

@@ -42,11 +42,11 @@ class Fleet(Protocol):
 
     @property
     def pids(self) -> Mapping[int, int]:
-        """The process ids of the running processes, by their numbers."""
+        """Returns the process ids of the running processes, by their numbers."""
 
     @property
     def paused(self) -> Container[int]:
-        """The processes that `signal` has paused."""
+        """Returns the processes that `signal` has paused."""
 
     def process_of(self, node: int) -> int:
         """Returns the number of the process that runs a node's agent."""

@@ -218,7 +218,7 @@ class SharedProcesses:
 
 
 def processors() -> int:
-    """The number of processors that this process may use."""
+    """Returns the number of processors that this process may use."""
     return machine.processors()
 
 

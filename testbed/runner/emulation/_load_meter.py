@@ -35,7 +35,7 @@ class Snapshot:
 
     @property
     def time_ns(self) -> int:
-        """When the first router was read. The core comes first."""
+        """Returns the time when the first router was read. The core comes first."""
         return min(self.times_ns.values())
 
 
