@@ -94,7 +94,7 @@ def interpolate_rounds(left: float, missing: Floats) -> float:
 
 
 def _draw_on_network(arm: Arm, nodes: int, crashed: int) -> Floats:
-    round_s = float(arm.rows.loc[arm.rows["nodes"] == nodes, "round_s"].median())
+    round_s = _predicted_time.median_round_s(arm, nodes)
     choice = UNIFORM, int(arm.conditions["fan_out"]), bool(arm.conditions["replacement"])
     runs = rules.reference_runs(nodes)
     return infection_times(arm.cell(nodes).graph, *choice, round_s, runs, crashed)

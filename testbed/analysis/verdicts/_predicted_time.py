@@ -41,11 +41,15 @@ def reference_time(arm: Arm, nodes: int, law: str) -> Estimate:
     if _is_plain(arm, law):
         return _on_two_subnets(arm, nodes, law)
     stated, cell = user_protocols.like_push(arm).conditions, arm.cell(nodes)
-    round_s = float(arm.rows.loc[arm.rows["nodes"] == nodes, "round_s"].median())
     runs = int(np.clip(100_000 // nodes, 50, 2000))  # the times of large groups scatter less
     choice = law, int(stated["fan_out"]), bool(stated["replacement"])
-    times = rounds_to_all(cell.graph, *choice, round_s, runs)
+    times = rounds_to_all(cell.graph, *choice, median_round_s(arm, nodes), runs)
     return estimates.mean(times) if np.isfinite(times).all() else Estimate(math.nan, math.nan)
+
+
+def median_round_s(arm: Arm, nodes: int) -> float:
+    """Returns the median round length of an arm's runs with this number of nodes."""
+    return float(arm.rows.loc[arm.rows["nodes"] == nodes, "round_s"].median())
 
 
 def reference_exponent(arm: Arm, law: str) -> float:
