@@ -35,7 +35,7 @@ class Screen:
             outcome = work(self._display.enter_context(display))
         if self.as_json:
             return exits.present(outcome, True, self.junit)
-        outcome._show_rest()
+        outcome.show_findings()
         return exits._status(outcome, self.junit)
 
     def answer(self, outcome: Outcome) -> None:
@@ -44,6 +44,6 @@ class Screen:
         if not self.as_json:
             self._display.close()
             with suppress(OSError):  # the rest fails too, but only after the files are complete
-                outcome._show_answer()
+                outcome.show_answer()
             bar = self._display.enter_context(progress_bar())
             bar.note("judging and drawing plots" if self.plots else "judging")

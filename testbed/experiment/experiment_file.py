@@ -123,7 +123,7 @@ class Document:
                 options.pop(option, None)
         owners.setdefault(name or DEFAULT, {})[option] = value
 
-    def _choose(self, key: str, value: Any) -> None:
+    def assign_user_setting(self, key: str, value: Any) -> None:
         """Assigns a value that the user typed."""
         key = self._key_of_topo(key, value)
         self.chosen.add(key.rpartition(".")[2])

@@ -85,7 +85,7 @@ def load(
         if grid_protocols:
             _use_protocols(tables, grid_protocols)
         for setting in settings:
-            tables._choose(*_parse_setting(tables, setting))
+            tables.assign_user_setting(*_parse_setting(tables, setting))
         if repeats is not None:
             tables.assign("run.repeats", repeats)
         user_settings = {

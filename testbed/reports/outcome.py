@@ -93,10 +93,10 @@ class Outcome:
     def show(self) -> None:
         """Prints the headline, the tables, and the notes below them. A validation has a line for
         each claim in place of the tables, unless `details` is set."""
-        self._show_answer()
-        self._show_rest()
+        self.show_answer()
+        self.show_findings()
 
-    def _show_answer(self) -> None:
+    def show_answer(self) -> None:
         """Prints the headline and the table of cells. For an experiment, this can be done before
         claims are judged."""
         console = Terminal()
@@ -109,7 +109,7 @@ class Outcome:
             if remarks := self.remarks:
                 console.say(" ".join(remarks))
 
-    def _show_rest(self) -> None:
+    def show_findings(self) -> None:
         """Prints the verdicts, the warnings and notes, and the paths of the plots and results."""
         console = Terminal()
         one_screen = self.brief and not self.details

@@ -65,11 +65,11 @@ def _experiments_of(claim: Claim, tables: Sequence[RunTables]) -> tuple[str, ...
     undisturbed = {
         _experiment(each)
         for each in tables
-        if claim._baseline and _experiment(each) in (*claim.experiments, claim._baseline)
+        if claim.baseline and _experiment(each) in (*claim.experiments, claim.baseline)
         if ((each.runs["loss_ratio"] == 0) & (each.runs["faults"] == "")).any()
     }
-    if undisturbed == {claim._baseline} and {*map(_experiment, tables)} & {*claim.experiments}:
-        return (*claim.experiments, claim._baseline)
+    if undisturbed == {claim.baseline} and {*map(_experiment, tables)} & {*claim.experiments}:
+        return (*claim.experiments, claim.baseline)
     return claim.experiments
 
 

@@ -102,7 +102,7 @@ CLAIM = Claim(
     ),
     family="fault tolerance",
     looks=(0.3, 0.6, 1.0),
-    _baseline="latency",
+    baseline="latency",
     experiments=("half_the_nodes_die", "half_the_packets_die"),
 )
 

@@ -135,7 +135,7 @@ class Claim:
     requires: tuple[Assumption, ...] = ()
     """What all parts assume of the runs that judge them. Other runs get no verdict, but a finding
     that names the assumption. `assumptions` describes the setting for readers."""
-    _baseline: str = ""
+    baseline: str = ""
     """An experiment that has the same undisturbed cells as the claim's own. A quick validation that
     runs it anyway takes these runs from there."""
     rests_on: tuple[str | tuple[str, ...], ...] = ()

@@ -320,7 +320,7 @@ def _key(setting: str) -> str:
 def _without_repeated_cells(step: Step, wanted: Sequence[Claim], run: Collection[str]) -> Step:
     """Leaves out the undisturbed cells of a step, if the baseline of its claims is `run` anyway."""
     users = (claim for claim in wanted if step.experiment.name in claim.experiments)
-    baseline = next((claim._baseline for claim in users if claim._baseline in run), "")
+    baseline = next((claim.baseline for claim in users if claim.baseline in run), "")
     if not baseline:
         return step
     cells = tuple(cell for cell in step.experiment.cells if cell.loss_ratio or cell.faults)
