@@ -141,8 +141,8 @@ def _parse_setting(tables: Document, setting: str) -> tuple[str, Any]:
         raise UsageError(f"--set {setting}: write --set key=value")
     # A script's arguments are one string, also `5` and `star,5`.
     is_string = key.rpartition(".")[2] == "arguments" and tables.kind(key) is str
-    plain = is_string and not value.startswith(("[", '"'))
-    return key, value if plain else experiment_file.from_text(value)
+    is_literal = is_string and not value.startswith(("[", '"'))
+    return key, value if is_literal else experiment_file.from_text(value)
 
 
 def forget_files() -> None:

@@ -128,8 +128,8 @@ def write_run(directory: RunDirectory, write: Callable[[RunDirectory], object]) 
             return path
         for folder in atomic_files.spare_folders():
             if (path := _try_writing_to(directory, folder, write)) is not None:
-                kept = f"the complete run is in {path}; move it to {experiment}"
-                raise KeptElsewhere(*error.keeping(kept).args) from error
+                hint = f"the complete run is in {path}; move it to {experiment}"
+                raise KeptElsewhere(*error.keeping(hint).args) from error
             shutil.rmtree(folder, ignore_errors=True)
         raise
 
@@ -235,8 +235,8 @@ def find(name: str, results: Path) -> Path:
 def sweep(name: str, results: Path) -> Path | None:
     """Returns the folder of the sweep that a user means by a path or a name; None if it is no
     sweep."""
-    places = (text.user_path(name), results / name, results / "sweeps" / name)
-    return next((path.resolve() for path in places if os.path.isfile(path / SWEEP)), None)
+    candidates = (text.user_path(name), results / name, results / "sweeps" / name)
+    return next((path.resolve() for path in candidates if os.path.isfile(path / SWEEP)), None)
 
 
 def trials(folder: Path) -> tuple[int, list[tuple[dict[str, Any], Path]]]:
@@ -373,8 +373,8 @@ def relocated_run(recorded: str, results: Path) -> Path:
     folder. The name of a run is unique.
     """
     path = Path(recorded)
-    here = results / path.parent.name / path.name
-    return here if is_complete_run(here) else path
+    local_path = results / path.parent.name / path.name
+    return local_path if is_complete_run(local_path) else path
 
 
 def is_complete_run(path: Path) -> bool:

@@ -278,8 +278,8 @@ def unjudged(
     for name, graph in user_graphs.items():
         counts = [len(graph.span(subnet.name)) for subnet in graph.subnets]
         if len(counts) > 8:
-            ends = sorted({min(counts), max(counts)})
-            sizes = f"{len(counts)} subnets with {' to '.join(map(str, ends))} hosts"
+            size_range = sorted({min(counts), max(counts)})
+            sizes = f"{len(counts)} subnets with {' to '.join(map(str, size_range))} hosts"
         else:
             titles = (graph.router(subnet.router).title for subnet in graph.subnets)
             subnet_sizes = (
@@ -330,11 +330,11 @@ def _describe_program_events(tables: RunTables) -> Iterator[str]:
     events = program_runs.own_events(tables)
     rows = cell_summary.rows(tables) if len(events) else []
     for cell_name, row in zip(cell_summary.names(rows), rows, strict=True):
-        for name, found in events[events["cell"] == row["cell"]].groupby("name"):
+        for name, occurrences in events[events["cell"] == row["cell"]].groupby("name"):
             yield (
                 f"{cell_name}, {row['nodes']} nodes, loss {row['loss_ratio']:g}: {name} "
-                f"{len(found) / (row['runs'] - row['voided']):.3g} times in a run, at "
-                f"{found['seconds'].min():.1f} to {found['seconds'].max():.1f} s"
+                f"{len(occurrences) / (row['runs'] - row['voided']):.3g} times in a run, at "
+                f"{occurrences['seconds'].min():.1f} to {occurrences['seconds'].max():.1f} s"
             )
 
 

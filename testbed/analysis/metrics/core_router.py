@@ -137,11 +137,13 @@ def added_core_packets(tables: RunTables) -> pd.Series[float]:
     """
     batches = tables.batches
     packets = np.where(program_runs.batches(tables), np.nan, batches["core_packets"].astype(float))
-    for of_cell in _added_load.at_core(tables).values():
-        packets[of_cell.rows] = of_cell.packets[:, 0]
+    for cell_load in _added_load.at_core(tables).values():
+        packets[cell_load.rows] = cell_load.packets[:, 0]
     added: pd.Series[float] = pd.Series(packets, batches.index) / batches["runs"]
-    single = batches["cell"].isin(tables.runs["cell"][tables.runs["kind"] == "dissemination"])
-    return added.where(single & outcomes.with_multicasts(tables))
+    is_dissemination = batches["cell"].isin(
+        tables.runs["cell"][tables.runs["kind"] == "dissemination"]
+    )
+    return added.where(is_dissemination & outcomes.with_multicasts(tables))
 
 
 @metric(
@@ -283,16 +285,16 @@ def core_crossings_per_round(tables: RunTables) -> pd.Series[float]:
     if tables.hosts.empty:
         return last * np.nan
     run, time_ns, host, peer = events_of(tables, "send", "run", "time_ns", "host", "peer")
-    until = (peer >= 0) & (time_ns <= by_row(last, run))
-    run, host, peer = run[until], host[until], peer[until]
+    is_counted = (peer >= 0) & (time_ns <= by_row(last, run))
+    run, host, peer = run[is_counted], host[is_counted], peer[is_counted]
     subnet_of, boot = _map_nodes_to_subnets(tables), by_row(of_run(tables, "boot"), run).astype(int)
     counts = count_per_run(tables, run[subnet_of[boot, host] != subnet_of[boot, peer]])
     periods = periods_to(tables, 1.0)
     rates: pd.Series[float] = counts.where(np.isfinite(last)) / periods.where(periods > 0)
     cells = tables.manifest.get("experiment", {}).get("cells", ())
     meshes = [cell["index"] for cell in cells if not _has_single_core(cell)]
-    short = outcomes.by_run(tables)["window_rounds"] == 0
-    return rates.mask(short | of_run(tables, "cell").isin(meshes))
+    has_no_rates = outcomes.by_run(tables)["window_rounds"] == 0
+    return rates.mask(has_no_rates | of_run(tables, "cell").isin(meshes))
 
 
 def _has_single_core(cell: Mapping[str, Any]) -> bool:

@@ -103,13 +103,15 @@ class Conditions:
         run |= {"sources": "one"} if self.run.sources == "1" else {}
         if self.evidence == "simulated":
             run["round_s"] = self.run.planned_round_s
-        taken = {*values, *run}
+        reserved_names = {*values, *run}
         for name, value in self.options.items():
-            values[f"protocol.{name}" if name in taken else name] = value
+            values[f"protocol.{name}" if name in reserved_names else name] = value
         for name, value in {**networks.UNIMPAIRED, **self.parameters}.items():
             if name in run and value == run[name]:  # a saved script repeats these as parameters
                 continue
-            values[f"topology.{name}" if name in taken or name in self.options else name] = value
+            values[
+                f"topology.{name}" if name in reserved_names or name in self.options else name
+            ] = value
         if "grouping" not in self.parameters:  # of the older topologies, only one has new levels
             values["grouping"] = "subnets" if self.topology == "fat_tree" else "levels"
         values["network"] = self.network and _digest(self.network.replace(_CHOSEN_CORE_MARKER, ""))
@@ -423,12 +425,12 @@ def _with_link_use(cell: Conditions, tables: RunTables, index: int) -> Condition
 
 
 def _collect_round_lengths(tables: RunTables) -> dict[int, tuple[float, ...]]:
-    programs, found = tables.manifest.get("programs", {}), dict[int, tuple[float, ...]]()
+    programs, round_lengths = tables.manifest.get("programs", {}), dict[int, tuple[float, ...]]()
     columns = (tables.runs.get(name, ()) for name in ("cell", "protocol", "round_s"))
     for cell, protocol, round_s in dict.fromkeys(zip(*columns, strict=False)):
         if protocol not in programs or programs[protocol].get("period_s"):
-            found[cell] = (*found.get(cell, ()), round_s)
-    return found
+            round_lengths[cell] = (*round_lengths.get(cell, ()), round_s)
+    return round_lengths
 
 
 _cache: WeakKeyDictionary[RunTables, dict[int, Conditions]] = WeakKeyDictionary()
@@ -438,33 +440,37 @@ def from_cell(cell: Mapping[str, Any], evidence: str = "emulated", engine: str =
     """Returns the conditions of a cell of a manifest. A setting that an older version lacks has its
     default."""
     run = {each.name for each in fields(RunSettings)} & cell.get("run", {}).keys()
-    given = {each.name: cell[each.name] for each in fields(Conditions) if each.name in cell}
-    given |= {
+    field_values = {each.name: cell[each.name] for each in fields(Conditions) if each.name in cell}
+    field_values |= {
         "run": RunSettings(**{name: cell["run"][name] for name in run}),
         "faults": stored_faults.of_cell(cell),
         "evidence": evidence,
         "engine": engine if engine in ENGINES_WITHOUT_NETWORK else "",
         "impairment_rule": networks.impairment_rule(cell),
     }
-    return Conditions(**given)
+    return Conditions(**field_values)
 
 
 def _read_cells_from_runs(tables: RunTables) -> Iterator[dict[str, Any]]:
     """Yields the settings of each cell from the table `runs`, for tables that have no manifest."""
-    wanted = ("protocol", "topology", "nodes", "loss_ratio", "timing")
+    grid_columns = ("protocol", "topology", "nodes", "loss_ratio", "timing")
     options, run = ("fan_out", "replacement", "retention"), ("kind", "sources", "round_s")
     if "cell" not in tables.runs:
         return
-    shown = tables.runs.columns.isin(["cell", "options", "faults", *wanted, *options, *run])
-    for row in tables.runs.loc[:, shown].drop_duplicates("cell").to_dict("records"):
-        known = {name: value for name, value in row.items() if not pd.isna(value)}
-        common = {name: known[name] for name in options if name in known}
+    is_needed = tables.runs.columns.isin(
+        ["cell", "options", "faults", *grid_columns, *options, *run]
+    )
+    for row in tables.runs.loc[:, is_needed].drop_duplicates("cell").to_dict("records"):
+        present_values = {name: value for name, value in row.items() if not pd.isna(value)}
+        common = {name: present_values[name] for name in options if name in present_values}
         yield {
-            "index": known["cell"],
-            **{name: known[name] for name in wanted if name in known},
-            "options": common | json.loads(str(known.get("options", "{}"))),
-            "run": {name: known[name] for name in run if name in known},
-            "faults": [{"kind": word} for word in known.get("faults", "").split() if word in KINDS],
+            "index": present_values["cell"],
+            **{name: present_values[name] for name in grid_columns if name in present_values},
+            "options": common | json.loads(str(present_values.get("options", "{}"))),
+            "run": {name: present_values[name] for name in run if name in present_values},
+            "faults": [
+                {"kind": word} for word in present_values.get("faults", "").split() if word in KINDS
+            ],
         }
 
 
@@ -488,8 +494,8 @@ def loss_in_words(cells: Sequence[Conditions], *, name_faults: bool = True) -> s
     words = []
     if high:
         between = any(cell.uniform_loss != cell.loss_ratio for cell in cells)
-        ends = " to ".join(dict.fromkeys(f"{100 * end:.3g}%" for end in (low, high)))
-        words.append(f"loss {ends}{' between hosts' if between else ''}")
+        loss_range = " to ".join(dict.fromkeys(f"{100 * end:.3g}%" for end in (low, high)))
+        words.append(f"loss {loss_range}{' between hosts' if between else ''}")
         words += ["in bursts"] if any(cell.has_bursts for cell in cells) else []
     if others := _other_losses(cells, name_faults=name_faults):
         words.append(f"{'more ' if high else ''}packets lost by {' and '.join(others)}")

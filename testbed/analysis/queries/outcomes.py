@@ -216,13 +216,17 @@ def _count_multicasts(tables: RunTables) -> pd.Series[float]:
     """Counts the multicasts that were sent in each run. Outside streams that is 1, unless a fault
     stopped the source first."""
     (run,) = events_of(tables, "multicast", "run")
-    seen = count_per_run(tables, np.append(run, tables.deliveries["run"].to_numpy(int))) > 0
-    single = (seen | (of_run(tables, "faults") == "") | _is_thin(tables)).astype(float)
+    has_evidence = count_per_run(tables, np.append(run, tables.deliveries["run"].to_numpy(int))) > 0
+    single_multicast_count = (
+        has_evidence | (of_run(tables, "faults") == "") | _is_thin(tables)
+    ).astype(float)
     if not streams.has_streams(tables):
-        return single
+        return single_multicast_count
     sent = count_per_run(tables, streams.multicasts(tables)["run"])
-    planned = streams.should_send(tables.runs).set_axis(single.index)
-    return single.where(spread.no_stream(tables), planned if _is_thin(tables) else sent)
+    planned = streams.should_send(tables.runs).set_axis(single_multicast_count.index)
+    return single_multicast_count.where(
+        spread.no_stream(tables), planned if _is_thin(tables) else sent
+    )
 
 
 def _run_duration_ns(tables: RunTables) -> pd.Series[float]:

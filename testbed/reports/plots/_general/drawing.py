@@ -224,7 +224,7 @@ class _Plot:
             axes, panel, panel_size
         )
         series_settings = (*(self.layout.hue or ["protocol"]), *self.layout.shade)
-        series, drawn = (
+        series, drawn_points = (
             groups([c for c in panel.cells if c.shows(panel.metric)], series_settings),
             [],
         )
@@ -234,21 +234,24 @@ class _Plot:
         for index, members in enumerate(series.values()):
             pen = marks.Pen(axes, sideways, dodge_step * (index - (len(series) - 1) / 2))
             first = members[0]
-            placed = [
+            series_points = [
                 (position, self.points[panel.metric, c])
                 for c in members
                 for position in positions[c]
             ]
-            placed.sort(key=lambda pair: pair[0])
-            is_horizontal_line = len(placed) > len(members) and placed[0][1].is_exact
+            series_points.sort(key=lambda pair: pair[0])
+            is_horizontal_line = len(series_points) > len(members) and series_points[0][1].is_exact
             style = self.styles[first] | ({"markevery": [0, -1]} if is_horizontal_line else {})
             name = labels.group(first, series_settings, self.cells)
             pen.series(
-                [position for position, _ in placed], [point for _, point in placed], style, name
+                [position for position, _ in series_points],
+                [point for _, point in series_points],
+                style,
+                name,
             )
-            drawn += placed
+            drawn_points += series_points
         if self.layout.kind != "scatter" and series:
-            self.omitted_counts += pen.write_counts(drawn, panel_size, self.styles)
+            self.omitted_counts += pen.write_counts(drawn_points, panel_size, self.styles)
         if self.layout.col:
             name = labels.group(panel.cells[0], self.layout.col, self.cells)
             axes.set_title(_frame.fold(name, panel_size[0]), fontsize="medium")

@@ -100,14 +100,14 @@ def of_setting(values: Sequence[float], percent: bool, random: bool) -> Scale:
         values[0] >= 0
         and len(positive) > 2
         and positive[-1] >= (LOG_AXIS_RATIO if has_zero or percent or random else 4) * positive[0]
-        and _unevenness(np.log(positive).tolist()) < _unevenness(positive)
+        and _measure_unevenness(np.log(positive).tolist()) < _measure_unevenness(positive)
     )
     linear_below = _floor_to_power_of_ten(positive[0]) if log and has_zero else 0.0
     ticks = () if random and not all(isinstance(value, int) for value in values) else values
     return Scale(values[0], values[-1], percent, log, linear_below, ticks)
 
 
-def _unevenness(values: Sequence[float]) -> float:
+def _measure_unevenness(values: Sequence[float]) -> float:
     shares = (np.array(values) - values[0]) / (values[-1] - values[0])
     return float(np.abs(shares - np.linspace(0, 1, len(values))).sum())
 
