@@ -55,6 +55,11 @@ HIDDEN = ("index", "network", "left_out")
 """Fields of a cell that are not among the parameters on the page."""
 COMMANDS = ("run", "simulate", "validate", "sweep")
 """The commands that make run directories."""
+_FURTHER_RUNS = " (further runs)"
+_FURTHER_RUNS_NOTE = (
+    "Some claims needed further runs. The plots include these, so their means may differ from the "
+    "figures of a claim that was decided earlier."
+)
 
 
 _Class = TypeVar("_Class", bound=type)
@@ -174,6 +179,8 @@ class Runs:
     """What the rows of `table` have in common."""
     all_rows: list[Column] = field(default_factory=list)
     """The whole table; empty if the other one has all rows."""
+    remarks: list[str] = field(default_factory=list)
+    """Sentences below the table, such as the meaning of its signs."""
 
 
 @_second_order(
@@ -248,8 +255,9 @@ def of(run_dir: Path) -> tuple[Content, list[RunTables]]:
     else:  # an unfinished run has no such files
         manifest, health = dict(tables[0].manifest), dict(tables[0].health)
     summaries = [cell_summary.rows(each) for each in tables]
+    names = _name_experiments(tables)
     # The experiments take turns, so that none of them fills the page.
-    turns = zip_longest(*(_played(*each) for each in zip(tables, summaries, strict=True)))
+    turns = zip_longest(*(_played(*each) for each in zip(tables, summaries, names, strict=True)))
     animations = [played for turn in turns for played in turn if played is not None]
     shown = _with_room(animations)
     remarks = () if validated else _answer.of(summaries[0], verdicts).remarks
@@ -266,8 +274,8 @@ def of(run_dir: Path) -> tuple[Content, list[RunTables]]:
             of_script="script" in manifest,
         ),
         experiments=[
-            _runs(each, rows, kind)
-            for each, summary in zip(tables, summaries, strict=True)
+            _runs(each, rows, ", ".join(filter(None, [name, kind])))
+            for each, summary, name in zip(tables, summaries, names, strict=True)
             for kind, rows in _kinds.divided(summary).items()
         ],
         epidemics=shown,
@@ -281,6 +289,7 @@ def of(run_dir: Path) -> tuple[Content, list[RunTables]]:
         notes=[
             *remarks,
             *notes,
+            *[_FURTHER_RUNS_NOTE] * any(name.endswith(_FURTHER_RUNS) for name in names),
             *describe_looks(manifest),
             *(_clock_note(manifest) if validated else _clock_lines.of_runs(tables)),
         ],
@@ -306,7 +315,7 @@ def _of_sweep(folder: Path) -> tuple[Content, list[RunTables]]:
         rows += [{**row, **point} for row in trial_rows]
         played += [
             replace(one, name=", ".join(filter(None, [one.name, label])))
-            for one in _played(each, trial_rows)
+            for one in _played(each, trial_rows, each.manifest["experiment"]["name"])
         ]
     shown = _with_room(played)
     keys = list(dict.fromkeys(key for point in points for key in point))
@@ -325,7 +334,7 @@ def _of_sweep(folder: Path) -> tuple[Content, list[RunTables]]:
                 description=str(experiment.get("description", "")),
                 simulated=tables[0].evidence == "simulated",
                 table=text_tables.of_trials(rows, keys),
-                shared=" ".join(_answer.of(rows, swept=keys).remarks).removesuffix("."),
+                remarks=[*_answer.of(rows, swept=keys).remarks],
                 all_rows=[],
                 parameters=_parameters(cells),
             )
@@ -384,7 +393,6 @@ def _claims(
         if claim == BOUND and len({row.part for row in rows}) > 1:
             title = "the bounds that the experiment expects"
         speaking = _speaking(standing.deciding, parts)
-        facts = [_fact(row, parts.get(row.part), wording.part(row, rows)) for row in speaking]
         missing = [name for name in left_out if registered and name in registered.experiments]
         entries.append(
             Claim(
@@ -393,7 +401,7 @@ def _claims(
                 standing=standing.word,
                 facts=[
                     *_shown(standing),
-                    *facts,
+                    *_facts(speaking, parts, rows),
                     *_blocked(standing.deciding),
                     *outside_assumptions(rows),
                     *(
@@ -432,6 +440,21 @@ def _speaking(rows: Sequence[Verdict], parts: Mapping[str, RegisteredPart]) -> l
         if says.get(row.part) and row.verdict in wording.HELD:
             sentences.setdefault(says[row.part], row)
     return [*sentences.values()] or [first]
+
+
+def _facts(
+    speaking: Sequence[Verdict], parts: Mapping[str, RegisteredPart], rows: Sequence[Verdict]
+) -> list[str]:
+    """A paragraph for each verdict, without the sentences that the page has above it."""
+    facts, listed_means = [], []
+    for row in speaking:
+        part, name = parts.get(row.part), wording.part(row, rows)
+        if part and part.by_size:
+            means = part.by_size, wording.by_size(row)
+            part = replace(part, by_size="") if means in listed_means else part
+            listed_means.append(means)
+        facts.append(_fact(row if row.from_model else replace(row, shown=""), part, name))
+    return facts
 
 
 def _fact(row: Verdict, part: RegisteredPart | None, name: str) -> str:
@@ -473,30 +496,42 @@ def _unjudged(rows: Sequence[Verdict], parts: Mapping[str, RegisteredPart]) -> l
     return left if judged else []
 
 
-def _runs(tables: RunTables, rows: Sequence[Mapping[str, Any]], kind: str = "") -> Runs:
+def _runs(tables: RunTables, rows: Sequence[Mapping[str, Any]], name: str) -> Runs:
     experiment = tables.manifest["experiment"]
     answering = text_tables.answering(rows)
     columns = text_tables.of_cells(answering, rows)
     table, shared = text_tables.common(columns)
     remarks = [text_tables.explained(columns), *text_tables.health_remarks(tables.health)]
     return Runs(
-        name=", ".join(filter(None, [experiment["name"], kind])),
+        name=name,
         description=str(experiment.get("description", "")),
         simulated=tables.evidence == "simulated",
         table=table,
-        shared=". ".join(filter(None, [shared, *remarks])),
+        shared=shared,
+        remarks=[*map(_as_sentence, filter(None, remarks))],
         all_rows=text_tables.of_cells(rows) if len(answering) < len(rows) else [],
         parameters=_parameters(experiment["cells"]),
     )
 
 
-def _played(tables: RunTables, rows: Sequence[Mapping[str, Any]]) -> list[Played]:
+def _as_sentence(text: str) -> str:
+    """A name such as `round_s` at the beginning keeps its small letter."""
+    return f"{text[0].upper() if text.partition(' ')[0].isalpha() else text[0]}{text[1:]}."
+
+
+def _name_experiments(tables: Sequence[RunTables]) -> list[str]:
+    """A validation may run an experiment again, if claims are open after its first runs."""
+    keys = [(each.manifest["experiment"]["name"], each.evidence) for each in tables]
+    return [key[0] + _FURTHER_RUNS * (key in keys[:at]) for at, key in enumerate(keys)]
+
+
+def _played(tables: RunTables, rows: Sequence[Mapping[str, Any]], experiment: str) -> list[Played]:
     """The epidemics of a run directory with the names of their cells, those that the headline is
     about first. Of many protocols, the best ones lead."""
     cells = {
         row["cell"]: (name, row) for name, row in zip(cell_summary.names(rows), rows, strict=True)
     }
-    experiment, simulated = tables.manifest["experiment"]["name"], tables.evidence == "simulated"
+    simulated = tables.evidence == "simulated"
     answered = about.rows if (about := varied.of(rows)) else []
     asked = {row["loss_ratio"] for row in answered}
     best = {row["cell"] for row in figures.of(rows).best(answered)}

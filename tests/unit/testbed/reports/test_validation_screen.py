@@ -122,6 +122,12 @@ def test_the_page_gives_the_rounds_before_the_exponent() -> None:
     assert "2.2, 4.5 and 5.9 for 8, 64 and 256 hosts" in claim.fact and "N^" not in claim.fact
 
 
+def test_the_page_gives_a_law_and_its_means_once() -> None:
+    law = verdict("C12", "load: form", shown="the core's load is constant")
+    (claim,) = content._claims([law, verdict("C12", "load: constant")])
+    assert claim.fact.count("load is constant") == claim.fact.count("for 8, 64 and 256 hosts") == 1
+
+
 def test_the_page_quotes_the_cell_that_broke_a_bound() -> None:
     rows = [
         verdict(BOUND, "rounds at most 5", verdict=word, measured=share, conditions={"nodes": n})

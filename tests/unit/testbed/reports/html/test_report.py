@@ -15,6 +15,7 @@ import pandas as pd
 import pytest
 from PIL import Image
 
+import testbed
 from testbed.analysis.verdicts.verdict import Verdict
 from testbed.cli import main
 from testbed.records import run_directory
@@ -97,6 +98,15 @@ def test_a_validation_whose_runs_are_gone_still_shows_its_verdicts(stored: Path,
     assert "C11: uniform choice" in page.text
     assert "rounds to all" in page.text  # of the runs that are left
     assert re.search(r"Its runs are not shown: \S*core_load\S* missing", page.text)
+
+
+def test_further_runs_of_an_experiment_are_named_apart(stored: Path) -> None:
+    (path,) = (stored / "validation").glob("2*/manifest.json")
+    assert "further runs" not in Page(html.write(path.parent).read_text()).text
+    manifest = json.loads(path.read_text())
+    path.write_text(json.dumps({**manifest, "runs": [*manifest["runs"], manifest["runs"][0]]}))
+    text = Page(html.write(path.parent).read_text()).text
+    assert " (further runs), on hosts" in text and "The plots include these" in text
 
 
 def test_the_page_of_a_sweep_has_a_row_and_an_epidemic_of_each_point(
@@ -241,3 +251,15 @@ def test_arrow_keys_move_through_time_and_the_numbers_agree(stored: Path) -> Non
     counts = [int(each.replace(",", "")) for each in said]
     assert counts == sorted(counts, reverse=True) and counts[0] > counts[-1]
     assert not found["open"]
+
+
+@pytest.mark.browser
+@pytest.mark.parametrize("subnets", [2, 5])
+def test_the_counts_of_links_do_not_overlap(tmp_path: Path, subnets: int) -> None:
+    settings = ["protocol=push", "topology=star", f"subnets={subnets}", "nodes=30", "repeats=1"]
+    result = testbed.simulate("latency", settings=settings, seed=1, results=tmp_path)
+    with chromium.opened(f"file://{html.write(result.run_dir)}", tmp_path / "browser") as page:
+        boxes = page.do("""return [...document.querySelectorAll(".load")].map((text) =>
+            text.getBoundingClientRect()).map((box) => [box.left, box.right]);""")
+    assert len(boxes) == subnets
+    assert all(left[1] < right[0] for left, right in pairwise(sorted(boxes)))
