@@ -16,3 +16,9 @@ def of_cells(cells: Iterable[Conditions]) -> str:
 
 def of_runs(tables: Iterable[RunTables]) -> str:
     return of_cells(cell for each in tables for cell in cell_conditions.of(each).values())
+
+
+def column(cells: Iterable[Conditions]) -> dict[str, str]:
+    """The field `clock` for a row of a table; empty if no cell ran on hosts."""
+    clock = of_cells(cells)
+    return {"clock": clock} if clock else {}

@@ -54,13 +54,15 @@ def conditions(
 ) -> str:
     """Sentences with the settings that all cells share, except those `but`, and with their network
     and faults. A plot `in_seconds` also gets the length of a round. `with_options` adds the options
-    that the protocols set differently."""
+    that the protocols set differently, and the settings that change with the size."""
     cells = [cell for each in drawn for cell in (each.cells if isinstance(each, Arm) else [each])]
     evidence = _style.either((EVIDENCE[cell.evidence] for cell in cells), "and")
     words = [evidence, *_shared_settings(cells, but), *_transport(cells), *_network(cells)]
     sentences = [f"Conditions: {', '.join(words)}"]
-    if with_options and (options := [*_unequal_options(cells, but)]):
+    if with_options and (options := [*_describe_unequal_options(cells, but)]):
         sentences.append(f"The protocols differ in {'; '.join(options)}")
+    if with_options:
+        sentences += _describe_paired_settings(cells, but)
     if any(cell.faults for cell in cells):
         sentences.append(f"Faults: {_faults(cells)}")
     rounds = round_words((cell.protocol, each) for cell in cells for each in cell.rounds_s)
@@ -85,15 +87,37 @@ def _shared_settings(cells: Sequence[Conditions], but: Collection[str]) -> Itera
         yield f"idle time skipped{'' if all(skipping) else ' in some cells'} (clock = skip)"
 
 
-def _unequal_options(cells: Sequence[Conditions], but: Collection[str]) -> Iterator[str]:
-    """`fan_out: 2 for push, 1 for pull`. The legend has those that one protocol varies."""
+def find_unequal_options(cells: Iterable[Conditions]) -> dict[str, dict[str, str]]:
+    """The options that the protocols set differently and none of them varies, with the value of
+    each protocol: `{"fan_out": {"push": "2", "pull": "1"}}`."""
     settings = [{**cell.options, "protocol": cell.protocol} for cell in cells]
     settings = [{name: _settings.value_words(each[name]) for name in each} for each in settings]
-    left_out = {"protocol", *but, *_settings.varied_by_protocol(settings)}
-    for name in _settings.differing(settings):
-        if name not in left_out:
-            values = {each["protocol"]: each[name] for each in settings if name in each}
+    left_out = {"protocol", *_settings.varied_by_protocol(settings)}
+    return {
+        name: {each["protocol"]: each[name] for each in settings if name in each}
+        for name in _settings.differing(settings)
+        if name not in left_out
+    }
+
+
+def _describe_unequal_options(cells: Sequence[Conditions], but: Collection[str]) -> Iterator[str]:
+    """`fan_out: 2 for push, 1 for pull`."""
+    for name, values in find_unequal_options(cells).items():
+        if name not in but:
             yield f"{name}: " + ", ".join(f"{v} for {_style.words(p)}" for p, v in values.items())
+
+
+def _describe_paired_settings(cells: Sequence[Conditions], but: Collection[str]) -> Iterator[str]:
+    """`With N, payload_bytes changes too: 100 at N = 8, 20000 at N = 16`."""
+    settings = [cell.effective_settings for cell in sorted(cells, key=lambda cell: cell.nodes)]
+    for name in _settings.paired(settings):
+        if name not in but and hasattr(cells[0].run, name):
+            values = dict.fromkeys(
+                f"{_settings.value_words(each[name])} at N = {each['nodes']:,}"
+                for each in settings
+                if name in each
+            )
+            yield f"With N, {name} changes too: {', '.join(values)}"
 
 
 def _transport(cells: Sequence[Conditions]) -> Iterator[str]:
@@ -124,7 +148,7 @@ def _faults(cells: Sequence[Conditions]) -> str:
     described = {"; ".join(map(_describe_fault, cell.faults)) or "none" for cell in cells}
     if len(described) > _MOST_FAULTS or any(len(cell.faults) > _MOST_FAULTS for cell in cells):
         return ", ".join(sorted({fault.kind for cell in cells for fault in cell.faults}))
-    return _style.either(described)
+    return ", or ".join(sorted(described))
 
 
 def _describe_fault(fault: Fault) -> str:

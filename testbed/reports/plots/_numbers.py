@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Any
 from weakref import WeakKeyDictionary
 
@@ -16,8 +16,12 @@ from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 from numpy.typing import ArrayLike
 
+from testbed.analysis.queries import _host_clock
+from testbed.analysis.queries.cell_conditions import Conditions
+
 _attached: WeakKeyDictionary[Figure, pd.DataFrame] = WeakKeyDictionary()
 _true_x: WeakKeyDictionary[Artist, ArrayLike] = WeakKeyDictionary()
+_clocks: WeakKeyDictionary[Artist, str] = WeakKeyDictionary()
 
 
 def attach(figure: Figure, table: pd.DataFrame) -> None:
@@ -27,6 +31,13 @@ def attach(figure: Figure, table: pd.DataFrame) -> None:
 def stands_for(line: Line2D, x: ArrayLike) -> None:
     """Gives the true x of points that were moved aside, so that they hide no others."""
     _true_x[line] = x
+
+
+def record_clock(axes: Axes, cells: Iterable[Conditions]) -> None:
+    """Gives the clock of these cells to the lines that were drawn since the last call."""
+    clock = _host_clock.of_cells(cells)
+    for line in axes.lines:
+        _clocks.setdefault(line, clock)
 
 
 def of(figure: Figure) -> pd.DataFrame:
@@ -42,6 +53,9 @@ def of(figure: Figure) -> pd.DataFrame:
             texts = {"panel": panel, "series": name.lstrip("_") if is_named else str(place)}
             texts |= {"x_axis": axes.get_xlabel(), "y_axis": axes.get_ylabel()}
             words = {key: text.replace("\n", " ") for key, text in texts.items()}
+            line = artist.lines[0] if isinstance(artist, ErrorbarContainer) else artist
+            if isinstance(line, Line2D) and _clocks.get(line):
+                columns["clock"] = _clocks[line]
             frames.append(pd.DataFrame(words | columns))
     frames = [frame for frame in frames if len(frame)]
     return pd.concat(frames) if frames else pd.DataFrame()

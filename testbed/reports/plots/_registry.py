@@ -18,6 +18,7 @@ from testbed.records.tables import RunTables
 from testbed.reports.plots._view import FORMATS, OVERVIEW, View
 
 if TYPE_CHECKING:
+    import pandas as pd
     from matplotlib.figure import Figure
 
     from testbed.reports.plots._style import Begun
@@ -147,10 +148,18 @@ def write(
         else:
             numbers = {suffix: _numbers.of(figure) for suffix, figure in figures.items()}
         numbers |= {key: table(shown) for key, table in getattr(module, "FURTHER", {}).items()}
-        clock = _host_clock.of_runs(shown)
         for suffix, table in numbers.items():
-            if clock and "clock" not in table:
-                table = table.assign(clock=clock)
-            to_csv = partial(spreadsheet.write, table)
+            to_csv = partial(spreadsheet.write, _add_clock(table, shown))
             _style.write_whole(folder / f"{name}{suffix}{size}.csv", to_csv)
     return drawn
+
+
+def _add_clock(table: pd.DataFrame, shown: Sequence[RunTables]) -> pd.DataFrame:
+    """Adds the column `clock` to a table without it, if all runs on hosts have the same clock."""
+    clock = _host_clock.of_runs(shown)
+    if "clock" in table or clock not in ("real", "skip"):
+        return table
+    table = table.assign(clock=clock)
+    if "evidence" in table:
+        table["clock"] = table["clock"].where(table["evidence"] == "emulated")
+    return table

@@ -173,7 +173,7 @@ def glyph(letter: str) -> Outline:
 
 
 OPTIONS = ("fan_out", "replacement", "retention")
-"""Conditions that are options of a protocol: they do not tell it from another one."""
+"""Conditions that are options of a protocol. They are None for a protocol without them."""
 HOLLOW = (Line2D([], [], color=GREY, marker="o", mfc="white", lw=0.9), "hollow: simulated")
 """The entry of a legend that explains hollow markers."""
 
@@ -191,6 +191,8 @@ def protocol_label(protocol: str, variant: str) -> str:
 def plain_settings(text: str) -> str:
     """The settings of a variant in the words of the axes: `fan-out 2, loss 30%, 8 hosts`."""
     text = re.sub(r"(^|, |\()(?:b|fan_out) = (\d+)(\.0\b)?", r"\1fan-out \2", text)
+    text = re.sub(r"(^|, |\()replacement = [Tt]rue", r"\1with replacement", text)
+    text = re.sub(r"(^|, |\()replacement = [Ff]alse", r"\1without replacement", text)
     text = re.sub(r"(^|, |\()nodes = (\d+)", r"\1\2 hosts", text)
     return re.sub(
         r"(^|, |\()loss(?:_ratio)? = (\d[\d.e-]*)",
@@ -208,18 +210,19 @@ def names(arms: Sequence[Arm]) -> list[str]:
 def differences(arms: Sequence[Arm]) -> list[str]:
     """How each arm differs from the others; "" where only the protocol differs.
 
-    Arms of different protocols are compared in the conditions that both have, not in their options.
+    An option that only one of two protocols has is no difference.
     """
     return [distinguishing_conditions(_stated(arm), _beside(arm, arms)) for arm in arms]
 
 
 def _beside(arm: Arm, arms: Sequence[Arm]) -> list[dict[str, Any]]:
-    return [
-        _stated(each)
-        if each.protocol == arm.protocol
-        else _stated(arm) | {k: v for k, v in each.conditions.items() if k not in OPTIONS}
-        for each in arms
-    ]
+    """The conditions of all `arms`. Another protocol gets the options that it lacks from `arm`."""
+    stated = []
+    for other in arms:
+        shared = {k: v for k, v in other.conditions.items() if v is not None or k not in OPTIONS}
+        shared |= {"parameters": other.parameters, "options": arm.options | other.options}
+        stated.append(_stated(other) if other.protocol == arm.protocol else _stated(arm) | shared)
+    return stated
 
 
 def _stated(arm: Arm) -> dict[str, Any]:

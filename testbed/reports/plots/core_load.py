@@ -23,7 +23,7 @@ from testbed.analysis.verdicts import _predicted_load
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts.selection import Arm, saturated
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _captions, _general, _selection, _style
+from testbed.reports.plots import _captions, _general, _numbers, _selection, _style
 
 TITLE = "packets through the core router per round"
 NEEDS = (
@@ -70,6 +70,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     fitting = [not _unmet(arm) for arm in arms]
     for arm, name, is_predicted in zip(arms, names, fitting, strict=True):
         entries += _draw_arm(axes, arm, name, styles[arm.protocol, name], is_predicted)
+        _numbers.record_clock(axes, arm.cells)
     _style.size_axis(axes, sorted({n for arm in arms for n in arm.sizes}))
     axes.set_yscale("log", base=2)
     axes.yaxis.set_minor_locator(NullLocator())

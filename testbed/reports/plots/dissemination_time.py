@@ -68,6 +68,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     for arm, name in zip(arms, names, strict=True):
         called = _style.protocol_label(arm.protocol, name)
         own = _draw_arm(axes, arm, called, styles[arm.protocol, name])
+        _numbers.record_clock(axes, arm.cells)
         entries += own if len(arms) <= FORMULAS else own[:1]
     modelled = [arm for arm in arms if rules.has_reference(arm)]
     if predicted := [line for arm in modelled for line in _draw_reference(axes, arm)]:
@@ -79,7 +80,8 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     axes.set_ylabel(_style.with_unit(words, "rounds_to_all"))
     calm = [arm for arm in arms if arm.meets(assume.NO_FAULTS)]
     _style.title(figure, _captions.claims(calm, {"push": "C1", "topology_aware": "C12"}), TITLE)
-    _style.footnote(figure, _note(arms))
+    left_out = [_style.words(p) for p in protocols if all(arm.protocol != p for arm in arms)]
+    _style.footnote(figure, _note(arms) + f" Not drawn: {', '.join(left_out)}." * bool(left_out))
     _captions.legend(figure, axes, entries)
     return figure
 

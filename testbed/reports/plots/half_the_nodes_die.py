@@ -62,7 +62,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     _style.footnote(
         figure,
         f"Markers: means, {_style.span(runs)} runs a size with dead hosts; bars: their "
-        f"{LEVEL:.0%} interval. The dead are killed before the start, and nobody knows. "
+        f"{LEVEL:.0%} interval. Hosts are killed before the start, and their peers are not told. "
         f"{_captions.conditions(filter(None, [dead, lossy]))}"
         f"{_style.left_out(len(failed) - 1)}",
     )

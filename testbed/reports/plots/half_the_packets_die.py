@@ -68,7 +68,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     axes.set_ylim(bottom=0)
     ratios = [mean_time(lossy, n).value / mean_time(clean, n).value for n in _sizes(lossy, clean)]
     factor = " to ".join(dict.fromkeys(f"{end(ratios):.1f}" for end in (min, max)))
-    _style.title(figure, "" if unmet else "C5", f"{TITLE}: {factor} times the rounds")
+    _style.title(figure, "" if unmet else "C5", f"{TITLE}: {factor} times the mean time")
     drawn = [arm for arm in (lossy, clean, doubled) if arm]
     lecture = unmet and f"The lecture's factor of 2 {unmet}. "
     _style.footnote(
@@ -101,6 +101,7 @@ def line(axes: Axes, arm: Arm, look: int, shift: float, *, at: float = 1.0) -> A
     places = [n * at * 2**shift for n in arm.sizes]
     bars = _style.intervals(axes, places, means, _style.nth_style(look))
     _numbers.stands_for(bars.lines[0], [n * at for n in arm.sizes])
+    _numbers.record_clock(axes, arm.cells)
     return bars
 
 

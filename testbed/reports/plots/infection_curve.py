@@ -24,7 +24,7 @@ from testbed.analysis.verdicts import rules
 from testbed.analysis.verdicts.assumptions import LOSS_RATIO_ONLY, NO_FAULTS
 from testbed.analysis.verdicts.selection import Arm, dissemination
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _captions, _partitions, _selection, _style
+from testbed.reports.plots import _captions, _numbers, _partitions, _selection, _style
 
 TITLE = "how a multicast spreads"
 NEEDS = "it needs disseminations, such as those of the experiment latency"
@@ -72,6 +72,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         for label, artist in _draw_panel(panel, arm, curve, nodes, end, style).items():
             artist.set_label(label)
             entries.setdefault(label, artist)
+        _numbers.record_clock(panel, arm.cells)
         round_s = float(arm.values("round_s", nodes)[0])
         entries |= _partitions.mark_healing(panel, tables, [arm.cell(nodes)], round_s)
         panel.set_title(_style.wrap(name, 36))

@@ -22,12 +22,13 @@ from matplotlib.font_manager import FontProperties, findfont, get_font
 from matplotlib.patheffects import withStroke
 
 from testbed.analysis import metrics
-from testbed.analysis.queries import cell_conditions, loads
+from testbed.analysis.queries import _host_clock, cell_conditions, loads
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.summaries import variant_names
 from testbed.records.tables import RunTables
 from testbed.reports import _map_layout
 from testbed.reports.plots import _captions, _selection, _style
+from testbed.reports.plots._general import labels
 from testbed.reports.plots._view import RED
 from topologies.graph import Graph
 
@@ -70,7 +71,9 @@ def draw(tables: Sequence[RunTables]) -> dict[str, Figure] | None:
 def table(tables: Sequence[RunTables]) -> pd.DataFrame:
     """Each direction of each link."""
     return pd.concat(
-        panel.links.assign(protocol=panel.name, topology=panel.graph.name)
+        panel.links.assign(
+            protocol=panel.name, topology=panel.graph.name, **_host_clock.column([panel.cell])
+        )
         for panels in _panels(tables)
         for panel in panels
     )
@@ -129,7 +132,7 @@ def _figure(panels: Sequence[_Panel], left_out: str) -> Figure:
         columns,
         rows=rows,
         width=PANEL_INCHES * columns * (1 + 0.025 * columns),
-        height=rows * (height * POINTS / 72 + 0.9) + 0.85 + 0.4 * (columns == 1),
+        height=rows * (height * POINTS / 72 + 0.9) + 1.1 + 0.4 * (columns == 1),
         shared=False,
     )
     figure.set_layout_engine("constrained", w_pad=0.012 * figure.get_figwidth(), h_pad=0.1)
@@ -139,10 +142,13 @@ def _figure(panels: Sequence[_Panel], left_out: str) -> Figure:
         axes.set_axis_off()
     thickest = min(each.thickest for each in maps.values())
     evidence = [panel.cell.evidence for panel in panels]
+    unequal = _captions.find_unequal_options(panel.cell for panel in panels)
     for axes, panel, load in zip(grid, panels, packets, strict=False):
         shares = {str(name): share for name, share in (load / most).items()}
         _draw(axes, panel.graph, maps[panel.graph], shares, thickest)
-        name = panel.name + _style.evidence_label(panel.cell.evidence, evidence)
+        options = [labels.value_of(n, v) for n, v in panel.cell.options.items() if n in unequal]
+        name = ", ".join([panel.name, *options])
+        name += _style.evidence_label(panel.cell.evidence, evidence)
         axes.set_title(
             _style.wrap(name, 50), loc="left", fontweight="bold", pad=3 * _style.text_size()
         )

@@ -21,7 +21,7 @@ from testbed.analysis.claims.twins import pairs_of
 from testbed.analysis.queries._same_records import is_twins_skip
 from testbed.analysis.verdicts.selection import Arm, dissemination
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _captions, _selection, _style
+from testbed.reports.plots import _captions, _numbers, _selection, _style
 
 TITLE = "runs on hosts and their simulated twins"
 NEEDS = "it needs runs on hosts and simulated ones of the experiment twins"
@@ -110,7 +110,9 @@ def _draw_pair(
             continue
         colour = _style.nth_style(sizes.index(nodes)).colour
         (shown,) = axes.step(mine, _share(mine), line, color=colour, lw=3.2, alpha=0.6)
+        _numbers.record_clock(axes, arm.cells)
         (thin,) = axes.step(other, _share(other), line, color=_style.INK, lw=0.9)
+        _numbers.record_clock(axes, twin.cells)
         entries |= {f"N = {nodes}, on hosts": shown, "simulated": thin} if line == "-" else {}
     return entries
 

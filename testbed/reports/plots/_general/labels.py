@@ -141,6 +141,8 @@ def value_of(name: str, value: Any, bare: bool = False) -> str:
         return _captions.EVIDENCE.get(value, str(value))
     if name == "nodes":
         return f"{value:,} hosts"
+    if name == "replacement" and isinstance(value, bool) and not bare:
+        return f"{'with' if value else 'without'} replacement"
     if name == "level" and isinstance(value, str) and not bare:
         return f"level {value}"
     if is_number(value):
@@ -155,20 +157,21 @@ def value_of(name: str, value: Any, bare: bool = False) -> str:
 
 
 def group(cell: Cell, settings: Sequence[str], among: Sequence[Cell], bare: bool = False) -> str:
-    """Returns the label of a line, row or panel: the cell's values of `settings`. It leaves out an
-    option that has only one value for that protocol `among` the plot's cells."""
-    same_protocol = [each for each in among if each.conditions.protocol == cell.conditions.protocol]
+    """Returns the label of a line, row or panel: the cell's values of `settings`. A protocol comes
+    with the options that another one sets differently, and without those that have one value."""
+    options = cell.conditions.options if "protocol" in settings else {}
     parts = [
         value_of(name, value, bare)
         for name, value in zip(settings, cell.key(settings), strict=True)
-        if value is not None
-        and not (
-            "protocol" in settings
-            and name in cell.conditions.options
-            and count(same_protocol, [name]) == 1
-        )
+        if value is not None and not (name in options and len(values(among, name)) == 1)
     ]
+    unequal = _find_unequal_options(among) if options else ()
+    parts += [value_of(n, options[n]) for n in unequal if n in options and n not in settings]
     return ", ".join(parts) or ("default" if settings else "")
+
+
+def _find_unequal_options(cells: Sequence[Cell]) -> list[str]:
+    return [*_captions.find_unequal_options(cell.conditions for cell in cells)]
 
 
 def describe_subset(
@@ -188,6 +191,7 @@ def describe_subset(
         )
         for key in unique_keys:
             first, *second = map(value_of, (name.replace(" ", ".") for name in chosen), key)
+            first = f"kind {first}" if chosen[0] == "kind" else first  # it follows "runs with"
             phrases.append(f"{first} ({second[0]})" if second else first)
         subset = [each for each, key in zip(subset, keys, strict=True) if key not in unique_keys]
     return "" if subset or not 0 < len(phrases) <= _MAX_LISTED_VALUES else listed(phrases)
@@ -202,7 +206,20 @@ def title(cells: Sequence[Cell], layout: Layout) -> str:
     measured = listed([metric(name, cells)[0] for name in layout.y])
     if layout.kind == "dots":
         return f"{measured} by {setting(layout.x[0])[0]}"
-    return f"{measured} against {listed([setting(name, cells)[0] for name in layout.x])}"
+    against = (*layout.x, *find_paired(cells, layout))
+    return f"{measured} against {listed([setting(name, cells)[0] for name in against])}"
+
+
+def find_paired(cells: Sequence[Cell], layout: Layout) -> list[str]:
+    """The settings of `[run]` that change along the lines, because they are paired with x."""
+    lines = (*layout.hue, *layout.shade, *layout.col)
+    return [
+        name
+        for name in varied(cells)
+        if layout.kind == "lines" and name not in layout.x and hasattr(RunSettings, name)
+        if any(cell.conditions.counts(name) for cell in cells)
+        if count(cells, [*lines, name]) > count(cells, lines)
+    ]
 
 
 def conditions(cells: Sequence[Cell], layout: Layout) -> str:
@@ -211,9 +228,8 @@ def conditions(cells: Sequence[Cell], layout: Layout) -> str:
     shown_settings = (*layout.x, *layout.hue, *layout.shade, *layout.col)
     shows_seconds = any(map(_equal_terms.in_seconds, layout.y)) and "round_s" not in shown_settings
     drawn = (cell.conditions for cell in cells)
-    shared = _captions.conditions(
-        drawn, in_seconds=shows_seconds, with_options=False
-    )  # they are `others`
+    # `group` names the options in which protocols differ.
+    shared = _captions.conditions(drawn, in_seconds=shows_seconds, with_options=False)
     if count(cells, ["protocol"]) == 1:
         shared = f"Protocol: {_style.words(cells[0].conditions.protocol)}. {shared}"
     rows = [cell.row for cell in cells if figures.has_result(cell.row)]
@@ -222,6 +238,8 @@ def conditions(cells: Sequence[Cell], layout: Layout) -> str:
             count_range = dict.fromkeys(figures.number(end, 3) for end in (min(hosts), max(hosts)))
             aside = "" if figures.has_detection_only(rows) else ", which do not count as missed"
             shared += f" Hosts {word} at the end{aside}: {' to '.join(count_range)}."
+    if "protocol" in shown_settings:
+        shown_settings += tuple(_find_unequal_options(cells))
     others = [
         f"{setting(name)[0]} ({_describe_range(cells, name)})"
         for name in varied(cells)

@@ -16,6 +16,7 @@ from dataclasses import dataclass, replace
 import pandas as pd
 
 from testbed.analysis import metrics
+from testbed.analysis.queries import _host_clock
 from testbed.analysis.stats.estimates import Proportion
 from testbed.analysis.summaries import figures
 from testbed.reports.plots import _style
@@ -134,5 +135,7 @@ def table(points: Iterable[Point], settings: Sequence[str]) -> pd.DataFrame:
             "cost_until": figures.figure(point.metric).counted([point.cell.row]),
         }
         names = [f"protocol.{name}" if name in numbers else name for name in settings]
-        rows.append(dict(zip(names, point.cell.key(settings), strict=True)) | numbers)
+        row = dict(zip(names, point.cell.key(settings), strict=True)) | numbers
+        row.pop("clock", None)  # a simulation has the setting, but no such clock
+        rows.append(row | _host_clock.column([point.cell.conditions]))
     return pd.DataFrame(rows).replace({"mean": math.inf, "at_least": math.inf}, math.nan)

@@ -91,6 +91,8 @@ def _predict_load(cell: Cell, metric: str) -> float:
         return _select_load(saturated, cell, metric)
     if conditions.engine or conditions.run.linger_rounds or figures.stopped(cell.row):
         return math.nan
+    if not assume.ONE_PACKET.holds(conditions):  # the reference counts messages, not packets
+        return math.nan
     if (
         not (_reaches_all(conditions) and _has_reference(conditions))
         or conditions.options["retention"] != "forever"

@@ -322,3 +322,68 @@ def test_the_curve_under_churn_names_the_protocols_that_it_lacks(runs: Runs) -> 
     tables = runs("churn", "protocol=push,pull", "nodes=8", "repeats=2")
     assert "Not drawn: the runs with" in (text := footnote("partition_heals", tables))
     assert "pull" in text
+
+
+@pytest.mark.parametrize(
+    "name", ["overview", "dissemination_time", "infection_curve", "network_map"]
+)
+def test_legends_name_an_option_that_two_protocols_set_differently(runs: Runs, name: str) -> None:
+    small = (
+        "nodes=8,12,16",
+        "repeats=3",
+        "topology=ring",
+    )
+    figure = drawn(name, runs("latency", *small, "protocol.topology_aware.fan_out=1"))
+    names = [text for text in labels(figure) if text != figure.get_supxlabel()]
+    assert any("push" in text and "fan-out 2" in text for text in names)
+    assert any("aware" in text and "fan-out 1" in text for text in names)
+    equal = drawn(name, runs("latency", *small))
+    assert not any("fan-out" in text for text in labels(equal) if text != equal.get_supxlabel())
+
+
+def test_a_footnote_names_a_setting_that_is_paired_with_the_sizes(runs: Runs) -> None:
+    small = ("protocol=push", "nodes=4,8,16", "repeats=3")
+    paired = footnote("dissemination_time", runs("latency", *small, "payload_bytes=10,100,9000"))
+    assert "payload_bytes changes too: 10 at N = 4, 100 at N = 8, 9000 at N = 16." in paired
+    assert "changes too" not in footnote("dissemination_time", runs("latency", *small))
+
+
+def test_a_protocol_without_a_line_over_the_sizes_is_named(runs: Runs) -> None:
+    both = runs("latency", "protocol=push,pull", "nodes=4,8,16", "repeats=3")
+    assert footnote("dissemination_time", both).endswith("Not drawn: pull.")
+
+
+def test_a_title_names_a_setting_that_is_paired_with_the_x_axis(runs: Runs) -> None:
+    small = ("protocol=push", "nodes=4,8,16", "repeats=3")
+    paired = drawn("overview", runs("latency", *small, "payload_bytes=10,100,9000"))
+    assert " ".join(paired.get_suptitle().split()).endswith("against number of hosts and payload")
+    assert drawn("overview", runs("latency", *small)).get_suptitle().endswith("number of hosts")
+
+
+def test_no_load_is_predicted_for_messages_of_several_packets(runs: Runs) -> None:
+    small = ("protocol=push", "nodes=4,8,16", "repeats=3", "payload_bytes=10,100,9000")
+    rows = _numbers.of(drawn("overview", runs("latency", *small)))
+    loads = rows[rows["metric"] == "core_packets_per_round"]
+    assert [*loads["predicted"].notna()] == [True, True, False]
+
+
+@pytest.mark.parametrize(
+    ("name", "column", "protocols"),
+    [
+        ("overview", "protocol", ("push", "topology_aware", "pull")),
+        ("dissemination_time", "series", ("uniform push", "topology-aware", "predicted")),
+        ("infection_curve", "panel", ("uniform push", "topology-aware", "pull")),
+        ("network_map", "protocol", ("uniform push", "topology-aware", "pull")),
+    ],
+)
+def test_each_row_of_a_csv_file_has_its_own_clock(
+    runs: Runs, tmp_path: Path, name: str, column: str, protocols: tuple[str, ...]
+) -> None:
+    small = ("nodes=8,12,16", "repeats=3", *["topology=ring"] * (name == "network_map"))
+    real = on_hosts(runs("latency", *small, "protocol=push"))
+    skip = on_hosts(runs("latency", *small, "protocol=topology_aware", "clock=skip"))
+    simulated = runs("latency", *small, "protocol=pull")
+    plots.draw([real, skip, simulated], tmp_path, [name], formats=["svg"])
+    rows = pd.read_csv(tmp_path / f"{name}.csv", keep_default_na=False)
+    clocks = [{*rows["clock"][rows[column].str.startswith(each)]} for each in protocols]
+    assert clocks == [{"real"}, {"skip"}, {""}]
