@@ -11,7 +11,7 @@ from testbed.records.tables import RunTables
 _T = TypeVar("_T")
 
 results: WeakKeyDictionary[RunTables, dict[str, Any]] = WeakKeyDictionary()
-predictions: dict[str, float] = {}
+predictions: dict[str, Any] = {}
 
 
 def result(tables: RunTables, name: str, compute: Callable[[], _T]) -> _T:
@@ -23,9 +23,10 @@ def result(tables: RunTables, name: str, compute: Callable[[], _T]) -> _T:
     return value
 
 
-def prediction(key: tuple[Any, ...], compute: Callable[[], float]) -> float:
-    """Computes a number once that depends on nothing but the key, such as a mean of the
-    reference."""
+def prediction(key: tuple[Any, ...], compute: Callable[[], _T]) -> _T:
+    """Computes a number or a list of numbers once that depends on nothing but the key, such as a
+    mean of the reference."""
     if repr(key) not in predictions:
-        predictions[repr(key)] = float(compute())
-    return predictions[repr(key)]
+        predictions[repr(key)] = compute()
+    value: _T = predictions[repr(key)]
+    return value

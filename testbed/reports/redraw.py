@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
+from contextlib import nullcontext
 from dataclasses import replace
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from testbed.analysis import claims
 from testbed.errors import UsageError
@@ -16,6 +18,9 @@ from testbed.records.tables import RunTables
 from testbed.reports import plots
 from testbed.reports.plots._view import FORMATS, OVERVIEW, View
 
+if TYPE_CHECKING:
+    from testbed.reports.plots._style import Begun
+
 
 def redraw(
     run_dir: Path,
@@ -25,9 +30,11 @@ def redraw(
     view: View | None = None,
     formats: Sequence[str] = (),
     size: str = "",
+    begun: Begun = nullcontext,
 ) -> dict[str, Path]:
     """Draws plots into the folder `plots/` of a run or sweep. Returns the file of each plot, in the
     first of the `formats`: by default PNG and SVG. `size` is "column" or "page" for a paper.
+    `begun` may render one format on another processor.
 
     If none is `chosen` and `view` has no roles, it draws all plots for which there is data. They
     also show the runs of the `further` directories. Raises `UsageError` for an unknown plot or one
@@ -47,7 +54,13 @@ def redraw(
     try:
         with atomic_files.plots_lock(run_dir / "plots"), _style.sized(size):
             drawn = plots.draw(
-                tables, run_dir / "plots", chosen, of=of, view=view, formats=formats or FORMATS
+                tables,
+                run_dir / "plots",
+                chosen,
+                of=of,
+                view=view,
+                formats=formats or FORMATS,
+                begun=begun,
             )
     except ResultsError as error:
         raise error.keeping("the run itself is complete") from error

@@ -48,8 +48,11 @@ class Fit:
     predict: Callable[[Floats], Floats]
 
 
-def fit(sizes: Sequence[int], means: Sequence[estimates.Estimate]) -> dict[str, Fit]:
-    """All laws, by name. Needs at least three sizes, each at least 2 (log log N)."""
+def fit(
+    sizes: Sequence[int], means: Sequence[estimates.Estimate], *, with_power: bool = True
+) -> dict[str, Fit]:
+    """All laws, by name. Needs at least three sizes, each at least 2 (log log N). The power law
+    imports SciPy's optimizers, which takes half a second."""
     if len(sizes) < 3 or min(sizes) < 2:
         raise ValueError(f"laws of growth need three sizes of 2 or more, not {list(sizes)}")
     n = np.asarray(sizes, dtype=float)
@@ -60,7 +63,8 @@ def fit(sizes: Sequence[int], means: Sequence[estimates.Estimate]) -> dict[str, 
     sd = np.maximum([m.se for m in means], 1e-3 * scale)
     fits = {CONSTANT: _affine(CONSTANT, _ONE, n, y, sd)}
     fits |= {law: _affine(law, shape, n, y, sd) for law, shape in AFFINE.items()}
-    fits[POWER] = _power(n, y, sd)
+    if with_power:
+        fits[POWER] = _power(n, y, sd)
     best = min(f.aic for f in fits.values())
     total = sum(math.exp((best - f.aic) / 2) for f in fits.values())
     return {

@@ -76,15 +76,27 @@ def plot(
     Without these and without a PLOT, it draws all plots that fit the run. The numbers of each plot
     are written beside it as CSV.
     """
-    from testbed.records import run_directory
-    from testbed.reports import plots, redraw
+    from testbed.runner import background, fast_imports
+
+    with fast_imports.imports("pandas"):
+        from testbed.records import run_directory
+        from testbed.reports import plots, redraw
 
     run_dir, *others = (
         run_directory.sweep(each, results) or run_directory.find(each, results)
         for each in (run, *further)
     )
     view = plots.View(x, tuple(name.strip() for each in y for name in each.split(",")), hue, col)
-    drawn = redraw.redraw(run_dir, names, others, view=view, formats=formats, size=size or "")
+    fast_imports.import_matplotlib()
+    drawn = redraw.redraw(
+        run_dir,
+        names,
+        others,
+        view=view,
+        formats=formats,
+        size=size or "",
+        begun=background.in_background,
+    )
     files = {name: str(path) for name, path in drawn.items()}
     if as_json:
         print_json({"schema": 1, "run_dir": str(run_dir), "plots": files})

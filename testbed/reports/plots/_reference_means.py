@@ -19,7 +19,7 @@ def rounds_to_all(nodes: int, conditions: Mapping[str, Any], *, aware: bool) -> 
         sample = rules.reference_sample(nodes, conditions, topology_aware=aware)
         return float(sample.rounds_to_all.mean())
 
-    return _computed.prediction(("rounds", aware, nodes, *_key(conditions)), compute)
+    return _computed.prediction(("rounds", aware, nodes, *key_of(conditions)), compute)
 
 
 def gossiping_hosts(nodes: int, conditions: Mapping[str, Any]) -> float:
@@ -30,9 +30,9 @@ def gossiping_hosts(nodes: int, conditions: Mapping[str, Any]) -> float:
         turns = np.ceil(sample.sends / conditions["fan_out"])
         return float((turns / np.maximum(sample.rounds_to_all, 1)).mean())
 
-    return _computed.prediction(("gossiping", nodes, *_key(conditions)), compute)
+    return _computed.prediction(("gossiping", nodes, *key_of(conditions)), compute)
 
 
-def _key(conditions: Mapping[str, Any]) -> list[float]:
+def key_of(conditions: Mapping[str, Any]) -> list[float]:
     """The conditions that `rules.reference_sample` reads."""
     return [float(conditions[name]) for name in ("fan_out", "subnets", "replacement", "loss_ratio")]

@@ -66,6 +66,7 @@ def draw(
     of: Mapping[str, Collection[str]] | None = None,
     view: View | None = None,
     formats: Sequence[str] = FORMATS,
+    begun: Begun = nullcontext,
 ) -> dict[str, Path]:
     """Draws plots of the runs into a folder. Returns the path of each plot in the first of the
     `formats`.
@@ -78,7 +79,7 @@ def draw(
         plot._replace(name=view.file_name) if view and plot.name == OVERVIEW else plot
         for plot in sketches(tables, chosen, of, view)
     )
-    return write(named, folder, formats=formats)
+    return write(named, folder, begun, formats)
 
 
 def sketches(

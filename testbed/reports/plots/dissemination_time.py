@@ -134,7 +134,7 @@ def _draw_arm(
     if len(means) < LEAST_SIZES or np.isinf(arm.healthy["rounds_to_all"]).any():
         return [measured]
     smooth = np.geomspace(min(means), max(means), 50)
-    law = growth_fit.fit(list(means), list(means.values()))["log N"]
+    law = growth_fit.fit(list(means), list(means.values()), with_power=False)["log N"]
     (line,) = axes.plot(
         smooth, law.predict(smooth), series_style.line, color=series_style.colour, zorder=2
     )

@@ -23,8 +23,16 @@ from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules
 from testbed.analysis.verdicts.assumptions import LOSS_RATIO_ONLY, NO_FAULTS
 from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.records import _computed
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _captions, _numbers, _partitions, _selection, _style
+from testbed.reports.plots import (
+    _captions,
+    _numbers,
+    _partitions,
+    _reference_means,
+    _selection,
+    _style,
+)
 
 TITLE = "how a multicast spreads"
 NEEDS = "it needs disseminations, such as those of the experiment latency"
@@ -154,10 +162,9 @@ def _draw_panel(
         entries = {"single run": line}
     loss = float(arm.conditions["loss_ratio"])
     if rules.has_reference(arm):
-        aware = arm.protocol == "topology_aware"
-        drawn = rules.reference_sample(nodes, arm.conditions, topology_aware=aware)
-        middle = np.median(share_of(drawn.infected_at, times), axis=0)
-        (line,) = axes.plot(times, middle, "--", color=_style.INK, lw=1.4)
+        (line,) = axes.plot(
+            times, _predict_median(arm, nodes, times), "--", color=_style.INK, lw=1.4
+        )
         entries["predicted"] = line
     if arm.protocol == "push" and rules.has_reference(arm):
         fan_out = int(arm.conditions["fan_out"])
@@ -165,3 +172,15 @@ def _draw_panel(
         (line,) = axes.plot(times, model, ":", color=_style.INK, lw=1.8)
         entries["lecture's model"] = line
     return entries
+
+
+def _predict_median(arm: Arm, nodes: int, times: Floats) -> list[float]:
+    """The median share of infected nodes in the reference's epidemics, at evenly spaced times."""
+    aware = arm.protocol == "topology_aware"
+
+    def compute() -> list[float]:
+        sample = rules.reference_sample(nodes, arm.conditions, topology_aware=aware)
+        return [*map(float, np.median(share_of(sample.infected_at, times), axis=0))]
+
+    key = "median", aware, nodes, float(times[-1]), *_reference_means.key_of(arm.conditions)
+    return _computed.prediction(key, compute)

@@ -9,6 +9,7 @@ import pytest
 import testbed
 from testbed.analysis import metrics
 from testbed.analysis.summaries import cell_summary
+from testbed.analysis.verdicts import rules
 from testbed.records import _analysis_cache, _computed, run_directory
 from testbed.reports import redraw
 
@@ -33,6 +34,17 @@ def test_the_stored_results_equal_new_ones(run_dir, monkeypatch) -> None:
     (tables,) = redraw.tables_of(run_dir)
     assert cell_summary.rows(tables) == rows
     assert metrics.per_run(tables)[metrics_of(per_run)].equals(per_run[metrics_of(per_run)])
+
+
+def test_plots_are_redrawn_alike_without_sampling_the_reference(tmp_path, monkeypatch) -> None:
+    options = {"seed": 1, "results": tmp_path, "plots": True, "progress": False}
+    run_dir = testbed.simulate("latency", nodes=[4, 8, 16], repeats=3, **options).run_dir
+    before = {path: path.read_bytes() for path in (run_dir / "plots").glob("*.csv")}
+    monkeypatch.setattr(_computed, "predictions", {})
+    monkeypatch.delattr(rules, "reference_sample")
+    redraw.redraw(run_dir, ["overview", "dissemination_time", "infection_curve"], formats=["svg"])
+    assert b"predicted" in before[run_dir / "plots" / "infection_curve.csv"]
+    assert {path: path.read_bytes() for path in before} == before
 
 
 def metrics_of(frame) -> list[str]:
