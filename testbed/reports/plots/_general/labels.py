@@ -141,8 +141,8 @@ def value_of(name: str, value: Any, bare: bool = False) -> str:
         return _captions.EVIDENCE.get(value, str(value))
     if name == "nodes":
         return f"{value:,} hosts"
-    if name == "replacement" and isinstance(value, bool) and not bare:
-        return f"{'with' if value else 'without'} replacement"
+    if name == "replacement" and isinstance(value, bool):
+        return ("with" if value else "without") + " replacement" * (not bare)
     if name == "level" and isinstance(value, str) and not bare:
         return f"level {value}"
     if is_number(value):
