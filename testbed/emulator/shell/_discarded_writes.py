@@ -42,7 +42,10 @@ def begin(script: Path) -> None:
             if usual and _is_behind_others(folder := Path(usual).resolve(), folders):
                 folders += _without_mounts(folder, mounts)
     # The folders are opened first, because an overlay hides the folders below it.
-    lower = {folder: os.open(folder, os.O_PATH) for folder in sorted({*folders})}
+    lower = {}
+    for folder in sorted({*folders}):
+        with suppress(FileNotFoundError):  # another program has just removed its temporary folder
+            lower[folder] = os.open(folder, os.O_PATH)
     for mount, place in places.items():
         if _has_files(place):
             _make_read_only(mount, place)
