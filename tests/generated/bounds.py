@@ -28,6 +28,8 @@ def check(screen: Screen, sentence: str, cells: Sequence[Cell], goes_on: tables.
     words = Counter(row["verdict"] for row in rows)
     if all_open := re.fullmatch(r"The (?:(\d+) bounds are|bound is) still open\.", sentence):
         sentence = "0 of {0} bounds are kept, {0} are still open.".format(all_open[1] or 1)
+    sentence = sentence.replace("The bound is kept", "1 of 1 bounds is kept")
+    sentence = sentence.replace("The bound is broken", "0 of 1 bounds are kept, 1 is broken")
     found = re.fullmatch(SUM, sentence)
     if not found:
         raise Untrue(f"the sentence on bounds is not understood: {sentence!r}")

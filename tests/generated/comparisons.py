@@ -61,13 +61,14 @@ UNIT = (
 )
 RATIO = rf"(?:{NUMBER} times|{NUMBER}%|about)"
 DOUBT = (
-    rf"(?:; \d runs show only large differences|; about {NUMBER} more runs of each would decide)?"
+    r"(?:; (?:\d runs|so few rounds) show only large differences"
+    rf"|; about {NUMBER} more runs of each would decide)?"
 )
 SERIES = rf"(?:\d+ variants|{NAMES})"
 
 VERB = (
     rf"(?:grew|fell)(?: {NUMBER}(?:- to {NUMBER})?-fold| like (?:log )?N| no faster than log N)?"
-    rf"|showed no clear trend|may have (?:grown|fallen)|stayed level"
+    rf"|showed no clear trend|may have (?:grown|fallen)|changed little"
     rf"|(?:stayed at|went from|peaked at|dipped to) {NUMBER}(?: to {NUMBER})?{UNIT}"
 )
 ENDS = rf"{NUMBER} to {NUMBER}{UNIT}"
@@ -245,7 +246,7 @@ def _check_trend(verb: str, ends: str, alpha: float, sizes: Sequence[int], value
         require(not (is_above or is_under), f"the ends hide the middle of {means}")
     if verb.startswith("went"):
         check_numbers(stated[:2], [means[0], means[-1]], "the ends")
-    elif verb.startswith("stayed"):
+    elif verb.startswith(("stayed", "changed little")):
         require(max(means) <= 1.5 * min(means), f"{means} are not level")
         if " to " in verb:
             check_numbers(stated[:2], [min(means), max(means)], "the range")
@@ -314,7 +315,8 @@ def check_ranking(
     text: str, rivals: Sequence[Cell], count: int, cell_of: Callable[[str], Cell], topic: str
 ) -> None:
     """`count` of the rivals are ranked: those that missed no host, or all."""
-    amount = rf"{NUMBER}{UNIT}"
+    _check_doubt(text, rivals)
+    text, amount = re.sub(f"{DOUBT}$", "", text), rf"{NUMBER}{UNIT}"
     winner = re.fullmatch(rf"({NAME}) ([a-z ]+) \(({amount})\)(?:, and ({NAME}) (.+))?", text)
     spread = re.fullmatch(
         rf"({NOUN}) (?:ranged from (?:({amount}) for ({NAME}) to ({amount}) for ({NAME})|({ENDS}))"

@@ -75,8 +75,10 @@ TIME = rf"in (?:a mean of )?(?:about )?{NUMBER} (?:rounds?|ms|seconds?)"
 COST = rf"{NUMBER} (?:{'|'.join(COSTS)})(?:{TERMS})?"
 RUNS = rf"({NUMBER}) of ({NUMBER}) runs?(?: overall| of ({NAMES}))?({SETTINGS})"
 CAUSE = (
-    r"(the multicast died out(?: in (\d+) of \d+ runs)?)?(?:, and )?"
-    rf"(?:(the runs?|\d+ of \d+ runs) ended at horizon_rounds(?:, after ({NUMBER}) rounds?)?)?"
+    r"(the multicast died out(?: in (\d+) of \d+ runs)?)?(?:, (?:and )?)?"
+    rf"(?:(the runs?|\d+ of \d+ runs) ended at horizon_rounds(?:, after ({NUMBER}) rounds?)?"
+    rf"|no host sent a payload in the last ({NUMBER}) rounds of (the runs?|\d+ of \d+ runs))?"
+    rf"(?:(?:, and )?({NUMBER}) hosts? (?:was|were) cut off)?"
 )
 
 
@@ -335,14 +337,19 @@ class Headline:
         if cell.kind != "saturated" and not is_whole(cell, topic):
             self._cause(cell, topic, *cause)
 
-    def _cause(
-        self, cell: Cell, topic: str, died: str, count: str, which: str, rounds: str
-    ) -> None:
+    def _cause(self, cell: Cell, topic: str, *groups: str) -> None:
         """A multicast that died out reaches no further host if it gets more time."""
+        died, count, which, rounds, idle, stalled, cut_off = groups
+        which = which or stalled
         self.explained.append(cell)
         short = [run for run in cell.runs if run.sent and run.hosts["missed"]]
         stopped = int([*numbers_in(which), len(cell.runs)][0]) if which else 0
         dead = int(count or len(cell.runs)) if died else 0
+        if idle:
+            silent = [run for run in short if run.rounds_since_payload >= number(idle) - 1e-6]
+            require(len(silent) >= stopped, f"only {len(silent)} runs were silent for so long")
+        parted = mean_of(cell, "hosts_cut_off") * (cell.kind == "stream")
+        check_range(cut_off or "0", [parted], "the hosts that were cut off", cell.nodes)
         if topic != "noticed":
             require(stopped + dead == len(short), f"{len(short)} runs missed hosts")
             tables.check_stopped(stopped, number(rounds or "0"), cell.runs, self.goes_on)
@@ -403,7 +410,7 @@ class Headline:
         require(len(self.scope) == [*total, count][0], f"there are {len(self.scope)} rivals")
         comparisons.check_ranking(text, self.scope, count, self._cell, self.topic)
 
-    def _what_ran(self, protocols: str, sizes: str) -> None:
+    def _what_ran(self, protocols: str, sizes: str, result: str) -> None:
         ran = {cell.protocol for cell in self.cells}
         named = set(_items(protocols))
         require(named in (ran, {f"{len(ran)} protocols"}), f"the protocols were {ran}")
@@ -413,6 +420,19 @@ class Headline:
         has_reason |= any(run.outdated is None or run.hosts["missed"] for run in replicas)
         require(has_reason, "the headline could give figures")
         check_range(sizes, [cell.nodes for cell in self.cells], "the size")
+        if not result:
+            return
+        if result.startswith("and sent no packets"):
+            self._no_load(protocols, result.removeprefix("and sent no packets "))
+        elif result.startswith("but faults left no receiver"):
+            left = [mean_of(c, "hosts_reached") + mean_of(c, "hosts_missed") for c in self.sending]
+            require(max(left) <= 1 + 1e-9, f"{left} hosts were left")
+        else:
+            require(all(is_whole(cell, self.topic) for cell in self.sending), "one fell short")
+
+    def _no_load(self, protocols: str, place: str) -> None:
+        named = [c for c in self.cells if c.protocol in _items(protocols) or protocols[0].isdigit()]
+        self._did(f"sent 0 packets a round {place}", named)
 
     def _not_ranked(self) -> None:
         require(len(self.cells) > 1 and any(c.faults for c in self.cells), "there are no faults")
@@ -593,8 +613,9 @@ class Headline:
         "the difference in coverage may be chance": _unclear,
         r"(\d+) of (\d+) cells fell short": _some_short,
         "each figure is from one run": _single_runs,
-        rf"(.+) ran with ({RANGE}) hosts": _what_ran,
+        rf"(.+) ran with ({RANGE}) hosts(?:, (.+))?": _what_ran,
         rf"hosts made (?:up to )?({NUMBER}) false convictions? a run": _false_alarms,
+        "(.+) sent no packets (.+)": _no_load,
         "no multicast was sent": _none_sent,
         "faults came too late or struck unequally, so no cells are ranked": _not_ranked,
         rf"({NAME}) sent no payload, and with timing = (restart|immediate), "

@@ -92,6 +92,11 @@ class Run:
         run = self.cell.run
         return max(0.0, self.seconds - float((run["messages"] - 1) * run["interval_s"]))
 
+    @property
+    def rounds_since_payload(self) -> float:
+        sent_ns = [each.time_ns for each in self.sends if each.type in self.cell.data_types]
+        return float((self.seconds - max(sent_ns, default=0) / 1e9) / self.row.round_s)
+
     @cached_property
     def sent(self) -> dict[Multicast, float]:
         """When each multicast was sent."""

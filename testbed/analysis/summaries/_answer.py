@@ -72,7 +72,7 @@ def _write(writer: Writer, kind: str) -> list[Sentence]:
     says of which `kind` it is."""
     if kind:
         del writer.measures[1:]
-    findings = [*writer.failures(), *writer.cheapest(), *writer.findings()]
+    findings = [*writer.failures(), *writer.cheapest(), *writer.findings(), *writer.idle()]
     if kind == _kinds.SATURATED:
         findings = [replace(each, conditions=_commas(kind, each.conditions)) for each in findings]
     return writer.complete(findings)
@@ -91,11 +91,14 @@ class Writer:
 
     def complete(self, findings: Sequence[Sentence]) -> list[Sentence]:
         """The findings with their remarks. If none of them fits, it says what ran."""
-        if not any(each.can_fit for each in findings):
+        if not any(each.can_fit for each in findings if each.rank != FAULTS):
             protocols = [*dict.fromkeys(row["protocol"] for row in self.rows)]
             sizes = figures.span([row["nodes"] for row in self.rows])
-            subjects = wording.listed(protocols, "protocols"), f"{len(self.rows)} cells"
-            findings = [Sentence(FINDING, [f"{each} ran with {sizes} hosts" for each in subjects])]
+            count = f"{len(protocols)} protocols" if len(protocols) > 1 else "the protocol"
+            subjects = wording.listed(protocols, "protocols"), count
+            result = _results.describe_uncompared(self.rows, self.shown)
+            wordings = [f"{each} ran with {sizes} hosts{result}" for each in subjects]
+            findings = [Sentence(FINDING, wordings)]
         answered = [*{id(row): row for each in findings for row in each.rows}.values()]
         explained = [each.rows[0] for each in findings if each.rank == FAILURE]
         of_faults = _remarks.of_faults(self.rows, self.shown, self.swept)
@@ -210,6 +213,15 @@ class Writer:
         ranks = dict.fromkeys(main[2:], FURTHER_FINDING) | dict.fromkeys(main[1:2], SECOND_FINDING)
         return [replace(each, rank=ranks.get(each, each.rank)) for each in found]
 
+    def idle(self) -> Iterator[Sentence]:
+        """The protocols that have no load at all, and are therefore in no other sentence."""
+        topic, loaded = self.shown.topic, {cell.row["protocol"] for cell in self.cells}
+        if topic and topic.best is None and loaded:
+            judged = dict.fromkeys(row["protocol"] for row in self.rows if figures.has_result(row))
+            if names := [name for name in judged if name not in loaded]:
+                text = f"{wording.listed(names, 'protocols')} {_results.describe_no_load(topic)}"
+                yield Sentence(FAULTS, [text], is_remark=True)
+
     def _plain_results(self, preferred: Sequence[Cell] = ()) -> list[Sentence]:
         """The results of one or two cells that did not fail, unless faults would distort them."""
         cells = [cell for cell in self.cells if cell not in self.failed]
@@ -241,7 +253,7 @@ class Writer:
                         measure,
                         [cell.row for cell in line],
                         axis,
-                        [along(axis, [cell]) for cell in line],
+                        [self._describe_point(axis, cell, line) for cell in line],
                         len(lines),
                     )
                     for line in alike
@@ -255,11 +267,21 @@ class Writer:
                 held = self._conditions(cells, but=[axis, *self.grid.paired * (axis == "nodes")])
                 yield Sentence(
                     FINDING if is_main else FURTHER_FINDING,
-                    _add_doubt(_comparisons.describe_trends(measure, trends), unclear),
+                    _add_doubt(_comparisons.describe_trends(measure, trends), measure, unclear),
                     _commas(held, self._trend_conditions(axis, alike[0])[1]),
                     [cell.row for cell in cells],
                     may_continue=True,
                 )
+
+    def _describe_point(self, axis: str, cell: Cell, line: Sequence[Cell]) -> str:
+        """A cell of a series, with the settings that change along with the size: `with 6 hosts and
+        check_ms = 300`."""
+        paired = [
+            _settings.words(name, cell.settings[name])
+            for name in self.grid.paired * (axis == "nodes")
+            if name in cell.settings and len({each.settings.get(name) for each in line}) > 1
+        ]
+        return " and ".join([along(axis, [cell]), *paired])
 
     def _trend_conditions(self, axis: str, line: Sequence[Cell]) -> tuple[str, str]:
         """The size and loss of a series, and its ends: `from 8 to 16 hosts`."""
@@ -272,11 +294,22 @@ class Writer:
         return repr([first.row[key] for key in ("nodes", "loss_ratio") if key != axis]), ends
 
     def _contests(self, rivals: Sequence[Cell]) -> Iterator[Sentence]:
-        """If each of a few protocols has two variants, these are compared with each other first."""
+        """If each of a few protocols has two variants, these are compared with each other first.
+        A pair that shows no difference must not displace the ranking, which may show one."""
         pairs = group(rivals, lambda cell: cell.row["protocol"])
         has_pairs = 1 < len(pairs) <= wording.NAMED and all(len(pair) == 2 for pair in pairs)
+        unclear = []
         for pair in pairs * has_pairs:
-            yield from self._pair(pair, len(pairs))
+            one, other = (cell.row for cell in pair)
+            results = {each.test(one, other, len(pairs)) for each in self.fair_measures(pair)}
+            if results <= {CHANCE}:
+                unclear += [replace(s, rank=FURTHER_FINDING) for s in self._pair(pair, len(pairs))]
+            else:
+                yield from self._pair(pair, len(pairs))
+        yield from self._rank_rivals(rivals)
+        yield from unclear
+
+    def _rank_rivals(self, rivals: Sequence[Cell]) -> Iterator[Sentence]:
         for position, measure in enumerate(self.measures):
             cells = [cell for cell in rivals if measure.applies(cell.row)]
             if len(cells) == 2:
@@ -318,9 +351,10 @@ class Writer:
             return
         if wordings := _comparisons.describe_pair(measures, rivals, test):
             if test(first) == CHANCE:
-                more = _count_more_runs(first, one, other)
+                # The load of a saturated run gets more exact with more rounds.
+                more = 0 if figures.is_saturated([one]) else _count_more_runs(first, one, other)
                 advice = [f"{wordings[0]}; about {more:,} more runs of each would decide"]
-                wordings = advice * (more > 1) + _add_doubt(wordings, [one, other])
+                wordings = advice * (more > 1) + _add_doubt(wordings, first, [one, other])
             yield self._sentence(FINDING if is_main else SECOND_FINDING, wordings, cells)
 
     def _ranking(self, measure: Measure, cells: Sequence[Cell], rank: int) -> Iterator[Sentence]:
@@ -333,6 +367,8 @@ class Writer:
         kind = "protocols" if len(protocols) >= total else "variants"
         among = f"among {f'{len(cells)} of ' * (len(cells) < total)}the {total} {kind}"
         rows, conditions = [*rivals.values()], _commas(self._conditions(cells), among)
+        if wordings and _comparisons.is_tie(measure, rows):
+            wordings = _add_doubt(wordings, measure, rows)
         if wordings:
             yield Sentence(rank, wordings, conditions, rows, may_continue=True)
 
@@ -360,10 +396,13 @@ class Writer:
         return self.grid.conditions(cells, but, with_size=not self.shown.time)
 
 
-def _add_doubt(wordings: Sequence[str], unclear: Sequence[Row]) -> list[str]:
+def _add_doubt(wordings: Sequence[str], measure: Measure, unclear: Sequence[Row]) -> list[str]:
     """Says so if the `unclear` rows have too few runs to show much."""
     runs = max(map(healthy, unclear), default=0)
     doubt = f"; {runs} runs show only large differences" * (1 < runs < _FEW_RUNS)
+    if figures.is_saturated(unclear):  # their samples are batches of rounds
+        batches = max(measure.figure.mean(row).runs for row in unclear)
+        doubt = "; so few rounds show only large differences" * (batches < _FEW_RUNS)
     return [text + doubt for text in wordings]
 
 

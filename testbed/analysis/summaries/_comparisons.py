@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from testbed.analysis.stats import _growth
-from testbed.analysis.summaries import _results, figures, wording
+from testbed.analysis.summaries import _fitting, _results, figures, wording
 from testbed.analysis.summaries._axes import group
 from testbed.analysis.summaries._measures import (
     ALIKE,
@@ -92,7 +92,8 @@ def find_trend(
     if result == CLEAR:
         ratio = measure.value(high) / measure.value(low) if measure.value(low) else math.nan
         return Trend(_GREW if high is rows[-1] else _FELL, ends, ratio)
-    if all(measure.test(rows[0], row) == SAME for row in rows[1:]):
+    is_equal = result == UNTESTED and measure.value(ordered[0]) == measure.value(ordered[-1])
+    if is_equal or all(measure.test(rows[0], row) == SAME for row in rows[1:]):
         return Trend(_STAYED, ordered)
     # The table's 95% intervals can be apart, although the stricter test here does not decide.
     if result == CHANCE and replace(measure, alpha=0.05).test(low, high) == CLEAR:
@@ -108,9 +109,12 @@ def describe_trends(measure: Measure, trends: Mapping[str, Trend]) -> list[str]:
     before = ""
     for name, trend in trends.items():
         verb, rest = _describe_trend(measure, name, trend, unit=not clauses or len(terms) > 1)
-        clauses.append(rest if verb == before else f"{verb} {rest}")
-        before = verb
-    wordings = [f"{measure.noun} {_join_clauses(clauses)}"]
+        if verb == before and rest == f"for {name}":  # the figures are in the verb
+            clauses[-1] += f" and {name}"
+        else:
+            clauses.append(rest if verb == before else f"{verb} {rest}")
+        before, _ = _describe_trend(measure, name, trend, unit=len(terms) > 1)
+    wordings = [f"{measure.noun} {_fitting.join_clauses(clauses)}"]
     if any(trend.extreme or trend.verb == _WENT for trend in trends.values()):
         return wordings  # these say nothing without their figures
     if any(each.verb == _NO_TREND and _is_large(measure, *each.rows) for each in trends.values()):
@@ -126,11 +130,11 @@ def describe_trends(measure: Measure, trends: Mapping[str, Trend]) -> list[str]:
         if measure.kind == TIME and len(alike) == len(trends) and ends:
             change = "slower" if first.verb == _GREW else "faster"
             return [*wordings, f"{names} got {' to '.join(ends)} times {change}"]
-        verb = "stayed level" if first.verb == _STAYED else first.verb
+        verb = "changed little" if first.verb == _STAYED else first.verb
         clauses.append(
             f"{verb} {'- to '.join(ends)}-fold for {names}" if ends else f"{verb} for {names}"
         )
-    return [*wordings, f"{measure.noun} {_join_clauses(clauses)}"]
+    return [*wordings, f"{measure.noun} {_fitting.join_clauses(clauses)}"]
 
 
 def _describe_trend(measure: Measure, name: str, trend: Trend, *, unit: bool) -> tuple[str, str]:
@@ -212,15 +216,14 @@ def describe_ranking(measure: Measure, rivals: Mapping[str, Row], *, is_main: bo
     said only of the measure that `is_main`."""
     names = sorted(rivals, key=lambda name: measure.value(rivals[name]))
     best, *others = (rivals[name] for name in names)
-    # Any of the rivals could come first by chance, but each only in one direction.
-    results = [measure.test(best, row, math.ceil(len(names) / 2)) for row in others]
+    results = _test_against_best(measure, [best, *others])
     ends = measure.amounts([best, others[-1]], " to ")
     if set(results) == {CLEAR} and measure.value(best):
         won, lost = _RANKING_CLAUSES[measure.kind]
         ratio = _multiple(measure.value(others[-1]) / measure.value(best))
         winner = f"{names[0]} {won.format(place=measure.place)} ({measure.amounts([best])})"
         return [f"{winner}, and {names[-1]} {lost.format(ratio=ratio)}", winner]
-    if not {CLEAR, UNTESTED} & set(results):
+    if is_tie(measure, [best, *others]):
         return [f"{measure.noun} did not clearly differ ({ends})"] * is_main
     tie = ", without a clear winner" * bool({SAME, CHANCE} & set(results))
     lowest, highest = measure.amounts([best]), measure.amounts(others[-1:], unit=False)
@@ -229,6 +232,17 @@ def describe_ranking(measure: Measure, rivals: Mapping[str, Row], *, is_main: bo
     # Without the names, a tie beside a wide range would read as if no rival were ahead.
     spreads = f"{lowest} for {names[0]} to {highest} for {names[-1]}{tie}", ends
     return [f"{measure.noun} ranged from {spread}" for spread in spreads]
+
+
+def is_tie(measure: Measure, rivals: Sequence[Row]) -> bool:
+    """Whether each rival was tested against the best one, and none clearly differs from it."""
+    return not {CLEAR, UNTESTED} & {*_test_against_best(measure, rivals)}
+
+
+def _test_against_best(measure: Measure, rivals: Sequence[Row]) -> list[str]:
+    best, *others = sorted(rivals, key=measure.value)
+    # Any of the rivals could come first by chance, but each only in one direction.
+    return [measure.test(best, row, math.ceil(len(rivals) / 2)) for row in others]
 
 
 def _is_large(measure: Measure, one: Row, other: Row) -> bool:
@@ -244,7 +258,3 @@ def _ratio(ratio: float) -> str:
 def _multiple(ratio: float) -> str:
     """`2.6 times`, or `12%`."""
     return f"{_ratio(ratio)} times" if ratio > 1 else f"{figures.numbers([100 * ratio, 100])[0]}%"
-
-
-def _join_clauses(clauses: Sequence[str]) -> str:
-    return ", and ".join(filter(None, [", ".join(clauses[:-1]), clauses[-1]]))

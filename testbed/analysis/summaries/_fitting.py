@@ -94,6 +94,11 @@ def fit(sentences: Sequence[Sentence]) -> Answer:
     )
 
 
+def join_clauses(clauses: Sequence[str]) -> str:
+    """`this, that, and the third`."""
+    return ", and ".join(filter(None, [", ".join(clauses[:-1]), *clauses[-1:]]))
+
+
 def _render(wordings: Mapping[Sentence, str]) -> str:
     texts, before = [], ""
     for sentence, text in wordings.items():

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator, Sequence
 
-from testbed.analysis.summaries import figures, wording
+from testbed.analysis.summaries import _fitting, figures, wording
 from testbed.analysis.summaries.figures import Figure, Figures, Row, healthy, part_of
 
 
@@ -60,8 +60,36 @@ def cause_of_misses(row: Row, among: Sequence[Row], *, brief: bool) -> str:
         which = f"{count:,} of {runs:,} runs" if count < runs else f"the run{'s' * (runs > 1)}"
         limit = "duration_s" if row.get("duration_s") else "horizon_rounds"
         rounds = figures.figure("rounds_to_all").say(figures.horizon(row))
-        causes.append(f"{which} ended at {limit}" + f", after {rounds}" * (not brief))
-    return ", and ".join(causes)
+        if idle := row.get("stalled_rounds"):
+            causes.append(f"no host sent a payload in the last {idle:,} rounds of {which}")
+        else:
+            causes.append(f"{which} ended at {limit}" + f", after {rounds}" * (not brief))
+    # Only the share of a stream counts the hosts that were cut off as missed.
+    if figures.STREAM.metric in row and (cut_off := figures.hosts("cut_off", row)):
+        hosts = part_of(cut_off, row["nodes"])
+        causes.append(f"{hosts} {'host was' if hosts == '1' else 'hosts were'} cut off")
+    return _fitting.join_clauses(causes)
+
+
+def describe_uncompared(rows: Sequence[Row], shown: Figures) -> str:
+    """The little that is true of all of some rows that cannot be compared; "" if there is nothing.
+    It continues a sentence that says what ran."""
+    topic, rows = shown.topic, [*filter(figures.has_result, rows)]
+    if topic and topic.best is None:
+        return f", and {describe_no_load(topic)}" * (not any(map(shown.share, rows)))
+    if not any(map(figures.has_receiver, rows)):
+        return ", but faults left no receiver that was up and connected"
+    if topic is None or figures.has_detection_only(rows):
+        return ""
+    if all(has_figures(row, shown) and shown.is_whole(row) for row in rows):
+        hosts = "all hosts" + " that were up and connected" * any(map(figures.removed, rows))
+        return f", and {topic.whole.format(hosts)}"
+    return ""
+
+
+def describe_no_load(topic: figures.Topic) -> str:
+    """`sent no packets through the core router`."""
+    return topic.part.format("no", s="s").replace(" a round", "")
 
 
 def waits_for_first_round(row: Row) -> bool:
@@ -81,7 +109,8 @@ def achievement(row: Row, shown: Figures, *, brief: bool = False) -> str:
     is_whole = shown.is_whole(row)
     if is_whole or topic is figures.SINGLE:
         lost = ("dead", "cut_off") if is_whole else ("dead", "cut_off", "missed")
-        count = nodes - sum(figures.hosts(state, row) for state in lost)
+        # Without the error of the subtraction, it is rounded as in the table.
+        count = round(nodes - sum(figures.hosts(state, row) for state in lost), 9)
         hosts = f"{part_of(count, nodes)} of {nodes:,} hosts"
         varies = figures.vary(lost, [row])
         hosts += " on average" * bool(varies)

@@ -19,6 +19,7 @@ from testbed.analysis.queries import (
     _added_load,
     _costs,
     _missed_hosts,
+    _stalls,
     cell_conditions,
     loads,
     membership,
@@ -157,6 +158,7 @@ def _endings(tables: RunTables, healthy: pd.DataFrame, cell: Conditions) -> dict
     """How many healthy runs of a cell ended in a way that a reader must know of."""
     runs = outcomes.by_run(tables).loc[healthy["run"]]
     stopped = outcomes.watched_rounds(tables)[runs.index[runs["ended"] == outcomes.HORIZON]]
+    stalled = _stalls.stalled_rounds(tables)[stopped.index].min(skipna=False) if len(stopped) else 0
     waiting = healthy["run"].isin(membership.seconds_waited(tables, FAILED).index)
     planned = streams.should_send(healthy).max() if cell.run.kind == "stream" else 1
     harmful = [fault for fault in cell.faults if not fault.record.lifts]
@@ -167,6 +169,7 @@ def _endings(tables: RunTables, healthy: pd.DataFrame, cell: Conditions) -> dict
         "stopped_runs": len(stopped),
         # On hosts, a run is stopped some milliseconds after its horizon.
         "stopped_after_rounds": math.floor(stopped.min() + 1e-6) if stopped.notna().any() else None,
+        "stalled_rounds": math.floor(stalled + 1e-6) if stalled > 0 else None,
         "cost_until": _costs.counted_until(tables, healthy, cell),
         "ends_at_last_delivery": _costs.planned_end(tables, healthy, cell) == _costs.UNTIL_LAST,
         "runs_cut_short": int(_costs.is_cut_short(healthy).sum()),

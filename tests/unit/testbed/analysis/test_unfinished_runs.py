@@ -71,7 +71,8 @@ def test_a_pending_report_breaks_only_a_bound_that_has_passed(
     text = f"{KILL}nodes = 1\nat_s = 1\n[expect]\nseconds_to_conviction = {{ most = {most} }}"
     result = simulate(text, protocols="cassandra", kind="stream", messages=4, interval_s=0.5)
     assert [row.verdict for row in result.verdicts] == [verdict]
-    assert result.remarks[0].startswith("6 of 6 runs ended with failure reports outstanding; see")
+    printed = " ".join([result.headline, *result.remarks])
+    assert "6 of 6 runs ended with failure reports outstanding; see" in printed
 
 
 def test_a_bound_under_a_fault_that_never_came_stays_open(simulate: Simulate) -> None:

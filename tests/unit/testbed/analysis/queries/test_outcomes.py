@@ -13,7 +13,7 @@ import pytest
 import testbed
 from testbed.analysis import metrics
 from testbed.analysis.queries import loads, outcomes
-from testbed.analysis.summaries import cell_summary
+from testbed.analysis.summaries import cell_summary, headline
 from testbed.errors import Notice
 from testbed.experiment import load
 from testbed.progress import Progress
@@ -89,6 +89,18 @@ def test_only_a_default_horizon_grows(simulate: Simulate, run: str) -> None:
     assert (row["stopped_runs"], row["stopped_after_rounds"]) == (4, 9)
     row = row_of(simulate(f"{run}max_horizon_rounds = 50", FOREVER, "loss_ratio = 0.999"))
     assert (row["stopped_runs"], row["stopped_after_rounds"]) == (4, 50)
+
+
+def test_the_horizon_is_not_blamed_if_hosts_had_long_stopped_sending(simulate: Simulate) -> None:
+    """The pause outlasts the run, so the multicast cannot be said to have died out."""
+    once = '[protocol.default]\nretention = "infect_and_die"\n'
+    pause = fault('kind = "pause"\nnodes = 1\nat_s = 0\nfor_rounds = 100')
+    stalled = row_of(simulate("horizon_rounds = 30", once + pause, "loss_ratio = 0.5"))
+    assert stalled["stopped_runs"] and 15 <= stalled["stalled_rounds"] <= 30
+    assert "no host sent a payload in the last" in headline.of([stalled])
+    spreading = row_of(simulate("horizon_rounds = 30", FOREVER + pause, "loss_ratio = 0.99"))
+    assert spreading["stalled_rounds"] is None
+    assert "ended at horizon_rounds" in headline.of([spreading])
 
 
 def test_latency_grows_unless_a_horizon_is_given() -> None:

@@ -285,7 +285,7 @@ def test_programs_are_compared_by_the_packets_that_a_multicast_adds() -> None:
 
 def test_cells_without_common_conditions_are_not_ranked() -> None:
     rows = [row(name, rounds_to_all=n) | {"nodes": 8 * n} for n, name in enumerate("abc", 1)]
-    assert headline.of(rows) == "A, b and c ran with 8 to 24 hosts."
+    assert headline.of(rows) == "A, b and c ran with 8 to 24 hosts, and reached all hosts."
 
 
 def test_a_tie_hides_no_loser() -> None:
@@ -366,7 +366,54 @@ def test_the_rival_that_missed_the_most_hosts_comes_first() -> None:
 
 def test_a_source_without_receivers_has_no_time() -> None:
     rows = [row("push", rounds_to_all=0, hosts_cut_off=7)]
-    assert headline.of(rows).startswith("Push ran with") and "rounds to all" not in table(rows)
+    assert headline.of(rows).startswith("Push ran with 8 hosts, but faults left no receiver")
+    assert "rounds to all" not in table(rows)
+
+
+def test_an_idle_core_is_the_answer_of_a_saturated_run() -> None:
+    rows = [row("push", core_packets_per_round=0) | {"sources": "all"}]
+    assert (
+        headline.of(rows) == "Push ran with 8 hosts, and sent no packets through the core router."
+    )
+
+
+def test_a_protocol_without_load_is_named_beside_one_with_load() -> None:
+    loads = {"push": 9, "srm": 0}
+    rows = [row(name, core_packets_per_round=n) | {"sources": "all"} for name, n in loads.items()]
+    assert headline.of(rows).endswith(". srm sent no packets through the core router.")
+
+
+def test_unclear_pairs_of_variants_do_not_hide_the_ranking() -> None:
+    rows = [
+        row(name) | {"settings": {"timing": timing}, "rounds_to_all": cell_summary.describe(times)}
+        for name, times in (("tree", [1, 2, 3, 2, 1]), ("pull", [31, 52, 43, 32, 41]))
+        for timing in ("free", "poisson")
+    ]
+    assert headline.of(rows).startswith("Among the 4 variants, the time to reach all hosts ranged")
+
+
+def test_hosts_that_were_cut_off_explain_a_stream_that_fell_short() -> None:
+    rows = [row("tree", delivery_ratio=5 / 7, hosts_cut_off=2)]
+    assert headline.of(rows).partition(". ")[0].endswith(": 2 hosts were cut off")
+
+
+def test_variants_with_equal_figures_share_a_clause() -> None:
+    rows = [
+        row(name, 1) | {"nodes": nodes, "rounds_to_all": cell_summary.describe([time])}
+        for name, times in (("tree", (2, 4)), ("star", (2, 4)), ("mail", (1, 1)))
+        for nodes, time in zip((8, 64), times, strict=True)
+    ]
+    assert "from 2 to 4 rounds for tree and star, and stayed at 1 for mail" in headline.of(rows)
+
+
+def test_a_peak_names_the_setting_that_is_paired_with_its_size() -> None:
+    rows = [
+        row("tree", 1)
+        | {"nodes": nodes, "rounds_to_all": cell_summary.describe([time])}
+        | {"settings": {"check_ms": check_ms}}
+        for nodes, check_ms, time in ((4, 0, 1), (6, 300, 9), (12, 8, 2))
+    ]
+    assert "peaked at 9 rounds for tree with 6 hosts and check_ms = 300" in headline.of(rows)
 
 
 @pytest.mark.parametrize(
@@ -504,4 +551,4 @@ def test_missed_hosts_come_first_also_if_a_name_leaves_no_room() -> None:
 
 def test_names_that_leave_no_room_give_way_to_a_count() -> None:
     rows = [row(letter * 120, rounds_to_all=n) for n, letter in enumerate("ab", 1)]
-    assert headline.of(rows) == "2 cells ran with 8 hosts."
+    assert headline.of(rows) == "2 protocols ran with 8 hosts, and reached all hosts."
