@@ -387,3 +387,18 @@ def test_each_row_of_a_csv_file_has_its_own_clock(
     rows = pd.read_csv(tmp_path / f"{name}.csv", keep_default_na=False)
     clocks = [{*rows["clock"][rows[column].str.startswith(each)]} for each in protocols]
     assert clocks == [{"real"}, {"skip"}, {""}]
+
+
+def test_the_names_of_all_protocols_fit_into_the_plot_of_the_choice(runs: Runs) -> None:
+    tables = runs(
+        "third_approach",
+        "nodes=8",
+        "loss_ratio=0.1",
+        "repeats=2",
+        "protocol=push,pull,push_pull,topology_aware,pbcast,srm",
+    )
+    with _style.style_context():
+        figure = drawn("choice", tables)
+        assert legibility.faults(figure) == []
+    assert "topology_aware (fan-out 2)" in [text.get_text() for text in figure.axes[0].texts]
+    assert "replacement: true for uniform push" in footnote("choice", tables)
