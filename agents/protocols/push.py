@@ -27,7 +27,7 @@ class PushRumour(Message):
 
     __slots__ = ()
     TYPE = 0x10
-    DRAWN = "uniform"
+    DRAWN = "uniform"  # its receivers are drawn uniformly from all other nodes
 
 
 class Push(Protocol):
@@ -45,7 +45,7 @@ class Push(Protocol):
         options.check(nodes)
 
     def draw(self) -> list[NodeId]:
-        """The b targets of one rumor in one round."""
+        """Draws the b random targets of one rumor in one round."""
         options = self.options
         return targets.others(self.rng, self.view, options.fan_out, options.replacement)
 

@@ -57,6 +57,7 @@ cannot block the loop."""
 GOODBYE_S = 5.0
 """The timeout for sending the last report if the runner's queue is full. No other report waits."""
 COMMAND_BYTES = 1 << 18
+"""The maximum size of one command from the runner."""
 IN_A_ROW = 4 * _pieces.BURST
 """The maximum number of datagrams that are read in a row. Reading must outpace sending."""
 BEHIND_NS = 5_000_000
@@ -139,6 +140,7 @@ class UdpDriver:
         self.ahead_s = 0.0
         """Seconds by which the clock of the protocols is ahead."""
         self.drops = False
+        """Whether a fault keeps the protocols from sending payloads."""
         self.unsent = _pieces.SendQueue()
         self._reassembly = _pieces.Reassembly()
         self._default_buffer_bytes = 0
@@ -171,6 +173,7 @@ class UdpDriver:
         return 0
 
     def enqueue(self, message: _pieces.Outgoing) -> None:
+        """Queues a large message, which the loop sends in bursts of datagrams."""
         self.unsent.messages.append(message)
 
     def store(self, run: int, key: str, value: bytes) -> None:
@@ -194,6 +197,7 @@ class UdpDriver:
         }
 
     def wake(self, due_ns: int, serial: int, run: ProtocolRun, name: str | int) -> None:
+        """Sets a timer of a run, which fires at `due_ns`."""
         heappush(self.wakes, (due_ns, serial, run, name))
 
     def report(self, message: dict[str, Any]) -> None:

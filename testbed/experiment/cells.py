@@ -42,8 +42,8 @@ class Cell:
     overlay: str = ""
     """The text of the file that `run.overlay` names."""
     checked: bool = True
-    """Whether a node must have received a payload before it may deliver it, see `agents.receipts`.
-    Without that check, no claim can be supported."""
+    """Whether deliveries are checked: a node may deliver only a payload that it has received, see
+    `agents.receipts`. Without that check, no claim can be supported."""
     impairment_rule: int = _rule_version.LATEST
     """For the manifest: the version of the rule by which impairments of one link combine."""
     left_out: tuple[str, ...] = ()

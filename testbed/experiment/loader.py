@@ -74,73 +74,75 @@ def load(
     if reread:
         forget_files()
     try:
-        tables = experiment_file.read(name, variant)
+        document = experiment_file.read(name, variant)
     except (OptionError, GraphError) as error:
         raise UsageError(f"{name}: {error}") from error
-    shipped_settings = dict(tables.run) if tables.folder == experiment_file.FOLDER else {}
+    shipped_settings = dict(document.run) if document.folder == experiment_file.FOLDER else {}
     try:
         grid_protocols = (
-            [*_add_baseline_protocol(protocols, tables.names("protocol")[0])] if protocols else []
+            [*_add_baseline_protocol(protocols, document.names("protocol")[0])] if protocols else []
         )
         if grid_protocols:
-            _use_protocols(tables, grid_protocols)
+            _use_protocols(document, grid_protocols)
         for setting in settings:
-            tables.assign_user_setting(*_parse_setting(tables, setting))
+            document.assign_user_setting(*_parse_setting(document, setting))
         if repeats is not None:
-            tables.assign("run.repeats", repeats)
+            document.assign("run.repeats", repeats)
         user_settings = {
-            key: value for key, value in tables.run.items() if value != shipped_settings.get(key)
+            key: value for key, value in document.run.items() if value != shipped_settings.get(key)
         }
-        _program_settings.replace_saturation(tables, user_settings)
+        _program_settings.replace_saturation(document, user_settings)
         has_baseline = (
-            len(grid_protocols) > len(protocols) and tables.names("protocol") == grid_protocols
+            len(grid_protocols) > len(protocols) and document.names("protocol") == grid_protocols
         )
-        tables.pair_lists()
-        _use_topology_sizes(tables, settings)
+        document.pair_lists()
+        _use_topology_sizes(document, settings)
         for old, new in stand_ins.items():
-            _replace_protocol(tables, old, new)
-        claims = plugin_index.check_claims(tables.claims) if tables.claims else ()
-        cells = _program_settings.with_their_period([*_make_cells(tables, network)])
+            _replace_protocol(document, old, new)
+        claims = plugin_index.check_claims(document.claims) if document.claims else ()
+        cells = _program_settings.with_their_period([*_make_cells(document, network)])
         if not cells:
             raise UsageError(f"{name}: [run] repeats: 0 for every protocol and size; raise one")
         _check_names(cells)
-        _check_topologies(tables.names("topology"))
-        _warn_of_unused_length(tables.name, cells, user_settings)
-        grid = {key: value for key, value in tables.grid.items() if not tables.is_default(key)}
+        _check_topologies(document.names("topology"))
+        _warn_of_unused_length(document.name, cells, user_settings)
+        user_grid = {
+            key: value for key, value in document.grid.items() if not document.is_default(key)
+        }
         _engines.check_experiment(cells, user_settings)
-        _program_settings.warn_of_unused(cells, user_settings | grid)
+        _program_settings.warn_of_unused(cells, user_settings | user_grid)
         _tcp_settings.warn_of_unused(cells)
         if network:
-            _warn_of_unused_times(tables.name, cells, user_settings)
-            _warn_of_unused_impairments(cells, tables.names("topology"))
+            _warn_of_unused_times(document.name, cells, user_settings)
+            _warn_of_unused_impairments(cells, document.names("topology"))
             link_state.warn(cells)
             _large_payloads.warn(
                 [c for c in cells if c.run.messages and not programs.find(c.protocol_source)]
             )
     except (OptionError, GraphError) as error:
         raise UsageError(
-            f"{name}: {error}{_explain_decimal_comma(tables, settings, error)}"
+            f"{name}: {error}{_explain_decimal_comma(document, settings, error)}"
         ) from error
     return Experiment(
-        tables.name,
-        tables.description,
+        document.name,
+        document.description,
         claims,
-        tuple(tables.variants),
+        tuple(document.variants),
         variant,
         cells,
-        tables.expect,
-        programs.load(tables.names("protocol")[0]).name if has_baseline else "",
-        by_size=tables.settings_by_size(),
-        sources=collect_sources(tables, (cell.protocol_source for cell in cells)),
+        document.expect,
+        programs.load(document.names("protocol")[0]).name if has_baseline else "",
+        by_size=document.settings_by_size(),
+        sources=collect_sources(document, (cell.protocol_source for cell in cells)),
     )
 
 
-def _parse_setting(tables: Document, setting: str) -> tuple[str, Any]:
+def _parse_setting(document: Document, setting: str) -> tuple[str, Any]:
     key, equals, value = (part.strip() for part in setting.partition("="))
     if not equals or not key:
         raise UsageError(f"--set {setting}: write --set key=value")
     # A script's arguments are one string, also `5` and `star,5`.
-    is_string = key.rpartition(".")[2] == "arguments" and tables.kind(key) is str
+    is_string = key.rpartition(".")[2] == "arguments" and document.kind(key) is str
     is_literal = is_string and not value.startswith(("[", '"'))
     return key, value if is_literal else experiment_file.from_text(value)
 
@@ -152,13 +154,13 @@ def forget_files() -> None:
     catalog.forget_files()
 
 
-def _explain_decimal_comma(tables: Document, settings: Sequence[str], error: Exception) -> str:
+def _explain_decimal_comma(document: Document, settings: Sequence[str], error: Exception) -> str:
     """Returns a hint if the error is about a value such as 0,5, which is read as a list; otherwise
     ""."""
     for setting in settings:
         key, _, value = (part.strip() for part in setting.partition("="))
         has_comma = re.fullmatch(r"[-+]?\d+,\d+", value)
-        if has_comma and key.rpartition(".")[2] in str(error) and tables.kind(key) is float:
+        if has_comma and key.rpartition(".")[2] in str(error) and document.kind(key) is float:
             decimal = value.replace(",", ".")
             return f"; {key}={value} is a list of two values, write {decimal} for one"
     return ""
@@ -185,9 +187,10 @@ def _check_topologies(names: Sequence[str]) -> None:
             raise GraphError(f"topologies {other} and {name} are both called {stem}; rename a file")
 
 
-def _has_no_interval(cell: Cell) -> bool:
-    """Returns whether `interval_s` has no effect, because each source sends one multicast. A
-    program's stream always uses it, because its sources take turns within that interval."""
+def _ignores_interval(cell: Cell) -> bool:
+    """Returns whether `interval_s` has no effect on a cell, because each source sends only one
+    multicast. The exception is an external program's stream, whose sources take turns within the
+    interval."""
     take_turns = cell.run.kind == "stream" and programs.find(cell.protocol_source)
     return cell.run.messages == 1 and not take_turns
 
@@ -196,7 +199,7 @@ _OPTIONAL_TIMES: tuple[tuple[str, str, Callable[[Cell], bool]], ...] = (
     (
         "interval_s",
         'a source sends one multicast; set kind = "stream" and messages for more',
-        _has_no_interval,
+        _ignores_interval,
     ),
     ("warmup_rounds", "its runs are not saturated", lambda cell: cell.run.kind != "saturated"),
     ("linger_rounds", "its runs are saturated", lambda cell: cell.run.kind == "saturated"),
@@ -339,15 +342,15 @@ def _add_baseline_protocol(protocols: Sequence[str], first: str) -> Sequence[str
     return protocols if agent_protocols or programs.find(first) else [first, *protocols]
 
 
-def _use_topology_sizes(tables: Document, settings: Sequence[str]) -> None:
+def _use_topology_sizes(document: Document, settings: Sequence[str]) -> None:
     """Drops the sizes of the experiment if `settings` chose topologies with sizes of their own."""
     chosen = {setting.partition("=")[0].strip().removeprefix("grid.") for setting in settings}
     replaced = "topology" in chosen and "nodes" not in chosen
-    if replaced and all(map(_defaults.has_own_size, tables.names("topology"))):
-        tables.grid.pop("nodes", None)
-        axes = (_collect_axes(tables, "topology", name) for name in tables.names("topology"))
+    if replaced and all(map(_defaults.has_own_size, document.names("topology"))):
+        document.grid.pop("nodes", None)
+        axes = (_collect_axes(document, "topology", name) for name in document.names("topology"))
         if all(len(values) == 1 for each in axes for values in each.values()):
-            _defaults.pool_rounds(tables)
+            _defaults.pool_rounds(document)
 
 
 def _shorten_name(topology: str) -> str:
@@ -355,50 +358,53 @@ def _shorten_name(topology: str) -> str:
     return text.unpacked_name(topology).stem
 
 
-def _use_protocols(tables: Document, protocols: Sequence[str]) -> None:
-    tables.grid["protocol"] = [*protocols]
+def _use_protocols(document: Document, protocols: Sequence[str]) -> None:
+    document.grid["protocol"] = [*protocols]
     # Drops the options of replaced protocols, and options that no new protocol has.
-    kept = tables.options("protocol")
-    for owner in list(tables.protocol):
-        if owner not in (DEFAULT, *protocols):
-            del tables.protocol[owner]
+    kept = document.options("protocol")
+    for protocol in list(document.protocol):
+        if protocol not in (DEFAULT, *protocols):
+            del document.protocol[protocol]
         else:
-            options = tables.protocol[owner]
-            tables.protocol[owner] = {key: options[key] for key in options if key in kept}
+            options = document.protocol[protocol]
+            document.protocol[protocol] = {key: options[key] for key in options if key in kept}
 
 
-def _replace_protocol(tables: Document, old: str, new: str) -> None:
+def _replace_protocol(document: Document, old: str, new: str) -> None:
     """Replaces a protocol of the grid by another one, which is a name or a file."""
-    if old not in tables.names("protocol"):
+    if old not in document.names("protocol"):
         return
-    tables.grid["protocol"] = [new if name == old else name for name in tables.names("protocol")]
+    document.grid["protocol"] = [
+        new if name == old else name for name in document.names("protocol")
+    ]
     known = {info.name for info in experiment_file.describe_owner("protocol", new)}
-    options = tables.protocol.get(old, {})
-    tables.protocol[new] = {key: options[key] for key in options if key in known}
+    options = document.protocol.get(old, {})
+    document.protocol[new] = {key: options[key] for key in options if key in known}
     name = programs.load(new).name
-    for value in tables.run.values():
+    for value in document.run.values():
         if isinstance(value, dict) and old in value:
             value[name] = value[old]
 
 
-def _make_cells(tables: Document, network: bool) -> Iterator[Cell]:
+def _make_cells(document: Document, network: bool) -> Iterator[Cell]:
     """Yields a cell for each combination of the values in the experiment's lists."""
     axes = {
-        name: as_list(tables.grid.get(name, getattr(Grid(), name))) for name in experiment_file.GRID
+        name: as_list(document.grid.get(name, getattr(Grid(), name)))
+        for name in experiment_file.GRID
     }
     for kind in ("protocol", "topology"):
-        axes[kind] = tables.names(kind)
+        axes[kind] = document.names(kind)
     for axis, values in axes.items():
         if not values:
-            raise UsageError(f"{tables.source}: {axis} = []: name at least one")
+            raise UsageError(f"{document.source}: {axis} = []: name at least one")
     axis_names = ("protocol", "topology", "loss_ratio", "timing")
     option_axes = {
-        (kind, name): _collect_axes(tables, kind, name)
+        (kind, name): _collect_axes(document, kind, name)
         for kind in ("protocol", "topology")
         for name in axes[kind]
     }
-    _check_cell_count(tables, axes, option_axes)
-    fault_sets = tables.fault_sets()
+    _check_cell_count(document, axes, option_axes)
+    fault_sets = document.fault_sets()
     index = itertools.count()
     for point in itertools.product(*(axes[axis] for axis in axis_names)):
         protocol, topology = point[:2]
@@ -409,26 +415,34 @@ def _make_cells(tables: Document, network: bool) -> Iterator[Cell]:
         )
         seen = []
         for options, given_parameters, fault_set in itertools.product(*inner_axes):
-            parameters = _defaults.parameters(tables, topology, given_parameters)
-            for nodes in _defaults.sizes(tables, protocol, options, topology, parameters, network):
+            parameters = _defaults.parameters(document, topology, given_parameters)
+            for nodes in _defaults.sizes(
+                document, protocol, options, topology, parameters, network
+            ):
                 grid = make_settings(
                     Grid, {**dict(zip(axis_names, point, strict=True)), "nodes": nodes}
                 )
-                if experiment_file.left_out(tables, protocol, nodes):
+                if experiment_file.left_out(document, protocol, nodes):
                     continue
-                adjusted_options = _defaults.options(tables, grid, options)
+                adjusted_options = _defaults.options(document, grid, options)
                 if (
                     adjusted_options == options
                     or (adjusted_options, parameters, fault_set, nodes) not in seen
                 ):
                     seen.append((adjusted_options, parameters, fault_set, nodes))
                     yield _make_cell(
-                        tables, next(index), grid, adjusted_options, parameters, fault_set, network
+                        document,
+                        next(index),
+                        grid,
+                        adjusted_options,
+                        parameters,
+                        fault_set,
+                        network,
                     )
 
 
 def _check_cell_count(
-    tables: Document,
+    document: Document,
     axes: Mapping[str, Sequence[Any]],
     option_axes: Mapping[tuple[str, str], Mapping[str, Sequence[Any]]],
 ) -> None:
@@ -447,25 +461,25 @@ def _check_cell_count(
         for protocol, topology in pairs
     )
     grid_count = math.prod(len(axes[axis]) for axis in ("loss_ratio", "timing", "nodes"))
-    cell_count = sum(option_counts) * grid_count * faults.number_of(tables.faults)
+    cell_count = sum(option_counts) * grid_count * faults.number_of(document.faults)
     if cell_count > MOST_CELLS:
         raise UsageError(
-            f"{tables.source}: {cell_count:,} cells, one for each combination of the values in "
+            f"{document.source}: {cell_count:,} cells, one for each combination of the values in "
             f"lists; choose at most {MOST_CELLS:,}"
         )
 
 
-def _collect_axes(tables: Document, kind: str, name: str) -> dict[str, list[Any]]:
+def _collect_axes(document: Document, kind: str, name: str) -> dict[str, list[Any]]:
     """Returns the values of each option of a protocol, or of each parameter of a topology."""
     known = {info.name: info.kind for info in experiment_file.describe_owner(kind, name)}
-    owners: dict[str, dict[str, Any]] = getattr(tables, kind)
-    values = {**owners.get(DEFAULT, {}), **owners.get(name, {})}
-    if kind == "topology" and tables._typed_core and "core_up" not in known:
-        values["core"] = tables._typed_core  # its `core` takes no impairments
+    options_by_name: dict[str, dict[str, Any]] = getattr(document, kind)
+    values = {**options_by_name.get(DEFAULT, {}), **options_by_name.get(name, {})}
+    if kind == "topology" and document._typed_core and "core_up" not in known:
+        values["core"] = document._typed_core  # its `core` takes no impairments
     axes = {key: _make_axis(known[key], value) for key, value in values.items() if key in known}
     for key in axes:
         if not axes[key]:
-            raise UsageError(f"{tables.source}: {kind}.{name}.{key} = []: name at least one")
+            raise UsageError(f"{document.source}: {kind}.{name}.{key} = []: name at least one")
     if kind == "topology" and only_names(axes.get("core")):
         axes["core"] = _resolve_cores(name, known, axes)
     return axes
@@ -509,7 +523,7 @@ def _make_axis(kind: type, value: Any) -> list[Any]:
 
 
 def _make_cell(
-    tables: Document,
+    document: Document,
     index: int,
     grid: Grid,
     options: Mapping[str, Any],
@@ -528,13 +542,13 @@ def _make_cell(
     source = str(plugin.path) if program is None else program.source
     is_program = program is not None
     run = {
-        key: experiment_file.resolve(tables, key, plugin.name, grid.nodes, program=is_program)
-        for key in tables.run
-        if not experiment_file.has_default_horizon(tables, key, plugin.name, program=is_program)
+        key: experiment_file.resolve(document, key, plugin.name, grid.nodes, program=is_program)
+        for key in document.run
+        if not experiment_file.has_default_horizon(document, key, plugin.name, program=is_program)
     }
     settings = make_settings(RunSettings, run)
     too_many = settings.sources.isdecimal() and int(settings.sources) > grid.nodes
-    if too_many and tables.is_default("sources"):
+    if too_many and document.is_default("sources"):
         _defaults.warn_of_lowering("sources", int(settings.sources), grid.nodes, grid)
         settings = replace(settings, sources=str(grid.nodes))
     if program is not None:
@@ -566,7 +580,7 @@ def _make_cell(
         )
         if is_file
         else "",
-        overlay=_read_overlay(tables._path("overlay", settings.overlay), grid.nodes)
+        overlay=_read_overlay(document._path("overlay", settings.overlay), grid.nodes)
         if settings.overlay
         else "",
     )

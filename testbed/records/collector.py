@@ -27,6 +27,7 @@ from topologies.graph import Graph
 
 RECORD = np.dtype(trace.DTYPE)
 JOURNAL = np.dtype(shared_trace.DTYPE)
+"""The layout of a record in a trace that several agents share: a `RECORD` and its node."""
 EVENTS = [event.name for event in Event]
 SAMPLE_COLUMNS = COLUMNS["counters"]
 BATCH_COLUMNS = (
@@ -92,9 +93,8 @@ def _read_shared_trace(
 ) -> tuple[npt.NDArray[Any], npt.NDArray[np.int32]]:
     """Reads the next records in the shared trace of a process, and the node of each."""
     tagged_records = np.fromfile(path, JOURNAL, max_records, offset=start)
-    tagged_records = tagged_records[
-        : np.count_nonzero(tagged_records["event"])
-    ]  # the rest is not written yet
+    written = np.count_nonzero(tagged_records["event"])  # the rest of the file is still zero
+    tagged_records = tagged_records[:written]
     raw_bytes = tagged_records.view(np.uint8).reshape(len(tagged_records), JOURNAL.itemsize)
     records = np.ascontiguousarray(raw_bytes[:, : RECORD.itemsize]).view(RECORD).reshape(-1)
     return records, tagged_records["node"].astype(np.int32)

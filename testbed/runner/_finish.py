@@ -66,7 +66,7 @@ def plan(
     return planned
 
 
-def keep_sources(checkpoints: Checkpoints, experiment: Experiment) -> None:
+def save_sources(checkpoints: Checkpoints, experiment: Experiment) -> None:
     """Writes the user's files into the folder `sources` of the run directory."""
     for name, content in experiment.sources.contents.items():
         checkpoints.add_file(f"{_sources.FOLDER}/{name}", content)
@@ -166,6 +166,8 @@ def conclude(
 
 
 def _judge_and_draw(run_dir: Path, engine: str, draws: bool, on_answer: Answer | None) -> Outcome:
+    """Summarizes the runs, judges the claims, and draws every plot of `testbed.reports.plots` that
+    has data, the overview first."""
     tables = run_directory.load(run_dir)
     summary = _summarize_runs(run_dir, tables, engine)
     if summary.bounds:  # a user who has the answer may press Ctrl-C

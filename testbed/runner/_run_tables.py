@@ -33,47 +33,48 @@ class RunTableBuffer:
         """`parts` are the checkpoints to which finished runs are added. With None, temporary
         checkpoints are used, which last as long as this object."""
         self.parts = Checkpoints() if parts is None else parts
+        """The checkpoints, which hold the runs that have left this buffer."""
         self.replicates: list[Replicate] = []
         self.timelines: list[dict[str, Any]] = []
         """For each batch of runs, the faults that were planned and the times at which they were
         injected."""
         self.facts: list[dict[str, Any]] = []
-        """The entry of each network in the manifest."""
+        """The manifest's entries on the networks, such as the number of nodes of each."""
         self.hosts: list[pd.DataFrame] = []
         self.samples: list[dict[str, Any]] = []
         self.batches: list[dict[str, Any]] = []
         self._loads: list[loads.Measurement] = []
-        self._kept = {facts["boot"] for facts in self.parts.joined("boots")}
-        self._batch = self.parts.last("batch", -1)
+        self._checkpointed_boots = {facts["boot"] for facts in self.parts.joined("boots")}
+        self._last_checkpointed_batch = self.parts.last("batch", -1)
 
     def tables(self) -> dict[str, pd.DataFrame]:
         """Joins the tables of all checkpoints."""
         return {name: self.parts.table(name) for name in COLUMNS}
 
-    def _add_part(
+    def _write_checkpoint(
         self, tables: Mapping[str, pd.DataFrame], run: int, cells: Iterable[Cell], **facts: Any
     ) -> None:
         """Writes these tables as a checkpoint, and empties the buffer. `run` is the highest run
         number so far, and `cells` are the cells that are now finished."""
-        self.parts.add(tables, **facts, **self._take_facts(run, cells))
+        self.parts.add(tables, **facts, **self._take_metadata(run, cells))
 
-    def _take_facts(self, run: int, cells: Iterable[Cell]) -> dict[str, Any]:
+    def _take_metadata(self, run: int, cells: Iterable[Cell]) -> dict[str, Any]:
         """Returns the metadata for a checkpoint of the buffered runs, and empties the buffer."""
-        self._batch = self._last_batch()
+        self._last_checkpointed_batch = self._last_batch()
         facts = {
             "run": run,
-            "batch": self._batch,
+            "batch": self._last_checkpointed_batch,
             "cells": [cell.index for cell in cells],
             "boots": self.facts,
             "timelines": self.timelines,
         }
-        self._kept |= {network["boot"] for network in self.facts}
+        self._checkpointed_boots |= {network["boot"] for network in self.facts}
         self.replicates, self.timelines, self.samples, self.batches = [], [], [], []
         self.facts, self.hosts, self._loads = [], [], []
         return facts
 
     def _last_batch(self) -> int:
-        return int(self.batches[-1]["batch"]) if self.batches else self._batch
+        return int(self.batches[-1]["batch"]) if self.batches else self._last_checkpointed_batch
 
     def drop(self, runs: Set[int]) -> None:
         """Removes runs that will be repeated. An external program's packets cannot be attributed to
@@ -88,7 +89,7 @@ class RunTableBuffer:
     def add_network(self, boot: int, graph: Graph, **facts: Any) -> None:
         """Records a new network and its hosts, or adds manifest entries to a network that is
         already checkpointed."""
-        if boot not in self._kept:
+        if boot not in self._checkpointed_boots:
             self.hosts.append(collector.host_rows(graph).assign(boot=boot))
             facts = {"graph": graph.name, "nodes": graph.nodes, **facts}
         self.facts.append({"boot": boot, **facts})
@@ -134,7 +135,7 @@ class RunTableBuffer:
         run."""
         self._add_counts(cell, round_s, samples, None, {"runs": 1, "first_run": 0, "idle": True})
 
-    def _add_program(
+    def add_program(
         self,
         cell: Cell,
         replicates: Sequence[Replicate],
@@ -198,7 +199,7 @@ class RunTableBuffer:
         batches = pd.DataFrame(self.batches, columns=list(collector.BATCH_COLUMNS))
         return {
             "counters": pd.DataFrame(self.samples, columns=list(collector.SAMPLE_COLUMNS)),
-            "batches": judged_batches(batches, runs),
+            "batches": mark_void_batches(batches, runs),
             **loads.tables(self._loads),
             **({"hosts": pd.concat(self.hosts, ignore_index=True)} if self.hosts else {}),
         }
@@ -214,7 +215,7 @@ def flight_s(cell: Cell) -> float:
     return (from_cell(asdict(cell)).longest_delay_ms + 1) / 1e3
 
 
-def judged_batches(batches: pd.DataFrame, runs: pd.DataFrame) -> pd.DataFrame:
+def mark_void_batches(batches: pd.DataFrame, runs: pd.DataFrame) -> pd.DataFrame:
     """Returns the table `batches` with a column `voided`, which is true if any run of the batch is
     void."""
     voided = set(runs.loc[runs["voided"], "run"])

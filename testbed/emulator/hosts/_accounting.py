@@ -58,7 +58,7 @@ class Accounting:
         counters: Counters,
         shaping: Shaper,
         multicast: Multicast | None,
-        loops: LoopbackCounters | None,
+        loopback_counters: LoopbackCounters | None,
         fault_drops: Callable[[], FaultDrops | None],
         kills: dict[int, int],
         running: Sized,
@@ -76,7 +76,7 @@ class Accounting:
         self._counters = counters
         self._shaping = shaping
         self._multicast = multicast
-        self._loopback_counters = loops
+        self._loopback_counters = loopback_counters
         self._fault_drops = fault_drops
         self._kills = kills
         self._active_runs = running
@@ -87,7 +87,7 @@ class Accounting:
         self._counts_when_idle: tuple[int, int] | None = None
         """The datagram counts when the network last became idle; None if a run has begun since."""
 
-    def note_start(self, large: bool = False) -> None:
+    def record_start(self, large: bool = False) -> None:
         """Records that a run begins, so the network is no longer idle. `large` says that the run
         has large messages, for which agents enlarge their socket buffers."""
         self._counts_when_idle = None
@@ -96,7 +96,8 @@ class Accounting:
             self._unplanned_loss.overflow_remedy = BUFFER_OVERFLOW_HINT
 
     def mark_losses(self) -> None:
-        """Records the unplanned loss so far against the runs so far, and starts a new count."""
+        """Starts a new period for counting unplanned packet loss, and records any such loss so far
+        as an error."""
         if self._fleet.rests:
             self.drain()
             self._unplanned_loss.mark_losses(self.kernel_counts(), self._kills)
@@ -119,7 +120,7 @@ class Accounting:
         self._unplanned_loss.discard_losses(self.kernel_counts())
         self._shaping.discard_losses()
 
-    def note_links_up(self) -> None:
+    def mark_links_up(self) -> None:
         """Records that no fault holds a link down any more, so that further loss on those links
         counts as unplanned."""
         if self._unplanned_loss.unplugged and self._fleet.rests:

@@ -186,7 +186,7 @@ class Session:
                 counters=self.counters,
                 shaping=self.shaping,
                 multicast=self.multicast,
-                loops=self._loopback_counters,
+                loopback_counters=self._loopback_counters,
                 fault_drops=lambda: None if self._fault_rules is None else self._fault_rules.cut(),
                 kills=self._control.kills,
                 running=self._control.running,
@@ -249,7 +249,8 @@ class Session:
     def start(self, orders: Sequence[Order], spare_s: float = 0.0) -> int:
         """Starts runs on all agents at the same instant, and returns that instant on the agents'
         clock. The agents get the time that they need to prepare, plus `spare_s`."""
-        if self.skipping or not self.fleet.rests:  # a process that starts again may take seconds
+        # A process that starts again may take seconds.
+        if self.skipping or not self.fleet.rests:
             self._control.await_restarts()
         for edges in {order.overlay for order in orders} - self._overlay_files.keys():
             path = self._folder / f"{len(self._overlay_files)}.edges"
@@ -261,7 +262,7 @@ class Session:
             order._arguments(RunSpec._fields) | {"overlay": self._overlay_files[order.overlay]}
             for order in orders
         ]
-        self._accounting.note_start(any(order.payload_bytes > MAX_SMALL for order in orders))
+        self._accounting.record_start(any(order.payload_bytes > MAX_SMALL for order in orders))
         self._control.start_runs(runs, at_ns)
         return at_ns
 
@@ -393,8 +394,9 @@ class Session:
             self._accounting.drain()
 
     def impair(self, changes: Mapping[str, Impairment]) -> None:
-        """Changes the loss, delay or rate of some ports. The keys of `changes` are port names, as
-        in the simulator. Raises `ShapingError`."""
+        """Changes the loss, delay or rate of some ports. A key of `changes` is "h1" for the packets
+        to a host, "h1>" for those from it, or "r1>r0" for those from one router to another. Raises
+        `ShapingError`."""
         for (router, direction), impairment in places(self.graph, changes).items():
             self.shaping.change(router, direction, impairment)
 
@@ -420,8 +422,8 @@ class Session:
         self.discard_losses()
 
     def mark_losses(self) -> None:
-        """Records the unplanned packet loss so far against the runs so far. From now on, `lossless`
-        and `discard_losses` consider only newer losses."""
+        """Starts a new period for counting unplanned packet loss. Any such loss so far is recorded
+        as an error; `lossless` and `discard_losses` consider only the new period."""
         self._accounting.mark_losses()
 
     def lossless(self) -> bool:
@@ -437,7 +439,7 @@ class Session:
     def mark_links_up(self) -> None:
         """Records that no fault holds a link down any more, so that further loss on those links
         counts as unplanned."""
-        self._accounting.note_links_up()
+        self._accounting.mark_links_up()
 
     def printed(self) -> bytes:
         """Returns everything that the agents wrote to standard output and standard error."""

@@ -84,7 +84,7 @@ class LoadMeter:
         amounts = [
             self._subtract_readings(old, new, _ANY_RUN, cell) for old, new in pairwise(readings)
         ]
-        self._tables._add_program(cell, runs, samples, amounts)
+        self._tables.add_program(cell, runs, samples, amounts)
 
     def add_totals(
         self, runs: Sequence[Replicate], before: Snapshot, after: Snapshot, duration_ns: int = 0

@@ -77,8 +77,8 @@ class Retries:
             self._run_until_on_time(part)
 
     def _run_with_skipping_clock(self, cell: Cell) -> None:
-        """Runs a cell with `clock = "skip"`. Repeats it, up to `ATTEMPTS` runs in all, if a
-        datagram arrived after it had been counted as lost."""
+        """Runs a cell with `clock = "skip"`, at most `ATTEMPTS` times. It is repeated if a datagram
+        arrived after it had been counted as lost."""
         session = self._session
         assert session.skipping is not None
         for attempt in range(ATTEMPTS):
@@ -147,10 +147,10 @@ class Retries:
         """Runs the streams of a cell that has a fixed round length. If too many runs were late,
         repeats only the batches with late runs: the load cannot be lowered, so the others would
         gain nothing."""
-        pending_batches, kept_runs = [*self._workloads.batches(cell, round_s)], pd.DataFrame()
+        pending_batches, kept_runs = [*self._workloads.make_batches(cell, round_s)], pd.DataFrame()
         for attempt in count():
             self._session.mark_losses()
-            self._workloads.stream(self._load_controller.set(cell), pending_batches)
+            self._workloads.run_streams(self._load_controller.set(cell), pending_batches)
             new_runs, _ = self._void_late_runs(
                 [each for batch in pending_batches for each in batch.replicates]
             )
@@ -184,12 +184,12 @@ class Retries:
         for attempt in count():
             if batch is None:
                 limited_cell = self._load_controller.set(cell) if has_agents else cell
-                (batch,) = self._workloads.batches(
+                (batch,) = self._workloads.make_batches(
                     limited_cell, self._load_controller.round_of(limited_cell)
                 )
             self._session.mark_losses()
             round_s, cpu_before_s = batch.replicates[0].order.round_s, self._session.worked_s()
-            self._workloads.spread(limited_cell, batch, round_s)
+            self._workloads.run_multicasts(limited_cell, batch, round_s)
             new_runs, events = self._void_late_runs(batch.replicates)
             all_runs = pd.concat([kept_runs, new_runs], ignore_index=True)
             if has_agents:

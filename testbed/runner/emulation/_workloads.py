@@ -89,18 +89,19 @@ class Workloads:
         self._idle_traffic = IdleTraffic(meter.read_at, meter.program_packets, interval_s, start_ns)
         meter.add_program(cell, self._idle_traffic.readings)
 
-    def batches(self, cell: Cell, round_s: float) -> Iterator[Batch]:
+    def make_batches(self, cell: Cell, round_s: float) -> Iterator[Batch]:
         """Makes the batches of a cell. Their runs get the next free numbers."""
         return batches(self._seed, self._tables.run_numbers, self._boot, cell, round_s)
 
     def run_cell(self, cell: Cell) -> None:
-        """Runs a cell once, with the workload of its kind."""
+        """Runs a cell once, with the workload of its kind. To repeat only some of a cell's runs,
+        `Retries` calls `run_multicasts` or `run_streams` instead."""
         if cell.run.kind == "saturated":
             self._run_saturated(cell)
         elif skips(cell):
             self._run_with_skipping_clock(cell)
         elif cell.run.kind == "stream":
-            self.stream(cell, [*self.batches(cell, self._load_controller.round_of(cell))])
+            self.run_streams(cell, [*self.make_batches(cell, self._load_controller.round_of(cell))])
         else:
             self._run_dissemination(cell)
 
@@ -111,7 +112,7 @@ class Workloads:
         round_s, counters = cell.run.planned_round_s, self._session.run_counters
         assert counters is not None
         max_runs = counters.fitting_runs(len(catalog.load(cell.protocol_source).messages))
-        for batch in self.batches(cell, round_s):
+        for batch in self.make_batches(cell, round_s):
             can_share_faults = batch.timeline.settled and not batch.replicates[0].order.warm_up_s
             group_size = max(1, max_runs) if can_share_faults else 1
             for first in range(0, len(batch.replicates), group_size):
@@ -143,10 +144,10 @@ class Workloads:
     def _run_dissemination(self, cell: Cell) -> None:
         """Keeps `concurrent` multicasts under way until all repeats are done."""
         round_s = self._load_controller.round_of(cell)
-        for batch in self.batches(cell, round_s):
-            self.spread(cell, batch, round_s)
+        for batch in self.make_batches(cell, round_s):
+            self.run_multicasts(cell, batch, round_s)
 
-    def spread(self, cell: Cell, batch: Batch, round_s: float) -> None:
+    def run_multicasts(self, cell: Cell, batch: Batch, round_s: float) -> None:
         """Runs one batch of multicasts, and counts the packets that the routers forward meanwhile.
 
         The batch is split into groups if the routers have too few counters for all its runs, or
@@ -180,9 +181,11 @@ class Workloads:
     def _run_program_batch(
         self, cell: Cell, batch: Batch, round_s: float, idle_traffic: IdleTraffic
     ) -> None:
-        """Runs an external program's batch in groups whose traffic is measured separately. Faults
-        are slow to undo, so a batch with faults stays whole, unless a bound in `[expect]` needs
-        several measurements."""
+        """Runs an external program's batch in groups, and measures the traffic of each group.
+
+        Each group injects the faults and undoes them, which is slow. So a batch with faults is one
+        group, unless `[expect]` has a bound on the mean load, which needs several measurements.
+        """
         has_bound = any(bound.of_mean for bound in self._experiment.expect)
         groups_per_cell = loads.MEASUREMENTS if has_bound else 1 if cell.faults else PROGRAM_GROUPS
         runs = len(batch.replicates)
@@ -196,10 +199,8 @@ class Workloads:
     ) -> None:
         """Runs a group of an external program's multicasts, and counts its packets until the
         traffic is back at the idle rate. Faults last until then."""
-        planned_run_s, group = (
-            planned_s(self._experiment, cell) / cell.run.repeats,
-            batch.replicates,
-        )
+        planned_run_s = planned_s(self._experiment, cell) / cell.run.repeats
+        group = batch.replicates
         dissemination = Dissemination(self._session, batch, cell, round_s, self._progress)
         readings = [self._meter.read()]
 
@@ -228,8 +229,9 @@ class Workloads:
         self._meter.add_program(cell, [*readings, after], group)
 
     def _read_if_rate_limited(self, cell: Cell) -> Snapshot | None:
-        """Reads the counters right after some runs if links have rate limits; otherwise returns
-        None. A later reading would include the packets that still wait in queues."""
+        """Reads the counters of the runs that have just ended, if links have rate limits. A later
+        reading would include the packets that still wait in queues. Returns None without rate
+        limits, because the caller can then read later."""
         if not has_rates(self._session.graph):
             return None
         self._session.wait_until(time.monotonic() + flight_s(cell))
@@ -253,8 +255,10 @@ class Workloads:
             if skips(cell)
             else math.ceil(READ_INTERVAL_PER_LINK_S * len(self._session.graph.links) / round_s)
         )
-        counted_runs = concurrent_runs if self._session.run_counters else 1
-        all_router_periods = loads.boundaries(periods, max(1, min_periods_apart), counted_runs)
+        separately_counted_runs = concurrent_runs if self._session.run_counters else 1
+        all_router_periods = loads.boundaries(
+            periods, max(1, min_periods_apart), separately_counted_runs
+        )
         core_periods = loads.core_reading_periods(cell, all_router_periods)
         for period in range(periods + 1):
             offset_ns = round((cell.run.warmup_rounds + period) * round_s * 1e9)
@@ -299,7 +303,7 @@ class Workloads:
             _, counts = self._session.sample_core()
             self._progress.crossed(sum(count.packets for count in counts))
 
-    def stream(self, cell: Cell, planned: Sequence[Batch]) -> None:
+    def run_streams(self, cell: Cell, planned_batches: Sequence[Batch]) -> None:
         """Runs streams, `concurrent` of them at a time. Before and after them no datagram is under
         way.
 
@@ -312,7 +316,7 @@ class Workloads:
         round_s = self._load_controller.round_of(cell)
         program = self._session.program
         restarts_group = program is not None and not cell.run.messages
-        for batch in planned:
+        for batch in planned_batches:
             group = batch.replicates
             # A program's rounds are not in step with the faults, but its multicasts are.
             fault_time_scale_s = max(round_s, cell.run.interval_s) if program else round_s
@@ -335,9 +339,8 @@ class Workloads:
             self._wait_for_streams(group, round_s, fault_injector)
             final_reading = self._read_if_rate_limited(cell)
             if final_reading is None and (program or not cell.run.messages):
-                final_reading = (
-                    self._meter.read()
-                )  # the restart of dead hosts is no part of the run
+                # The restart of dead hosts is no part of the run.
+                final_reading = self._meter.read()
             fault_injector.end(restart_all=restarts_group)
             self._record_faults(cell, batch, fault_injector)
             self._session.wait_until_idle()

@@ -51,7 +51,7 @@ def emulate(
     run_directory.remove_abandoned(folder)
     plan = _finish.plan(experiment, seed, "emulated", pcap=pcap)
     with unfinished.open_checkpoints(folder, plan, resume=resume) as checkpoints:
-        _finish.keep_sources(checkpoints, experiment)
+        _finish.save_sources(checkpoints, experiment)
         if pcap:
             atomic_files.make(checkpoints.files)
         captures = checkpoints.files if pcap else None

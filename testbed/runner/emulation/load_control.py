@@ -70,9 +70,10 @@ _MIN_CELLS_BETWEEN_PAUSES = 3
 on time. Each repetition, and each part of a saturated cell, counts as a cell."""
 
 CALM = 2
-"""The minimum round length, as a multiple of the time in which all nodes can send one round's
-datagrams at the rate `START` or below. An agent may be late by a tenth of a round, and a process
-with 500 agents needs 30 ms just to begin a run at all of them."""
+"""The safety factor on the round length with `round_s = "auto"`. A round lasts at least this many
+times as long as all nodes need to send its datagrams, at the cell's sending rate or at `START`,
+whichever is lower. Large groups need the margin: an agent may be late by a tenth of a round, and a
+process with 500 agents needs 30 ms just to begin a run at all of them."""
 
 EARLY_SHARE = MAX_LATE_SHARE / 3
 """If the lateness of a cell's runs is below this share of a round, the next cell may get a higher
@@ -158,9 +159,9 @@ class LoadController:
     def leave_room(self, cell: Cell, runs: pd.DataFrame, worked_s: float) -> None:
         """Lowers the sending rate so that the next cell leaves some processor time unused.
 
-        `cell` is the result of `set`, and `worked_s` is the processor time per core that its `runs`
-        used. Lateness gives no early warning, because it stays low until the processors are nearly
-        saturated.
+        `cell` has the limited sending rate at which it ran, see `LoadController.set`. `worked_s` is
+        the processor time per core that its `runs` used. Lateness would give no early warning,
+        because it stays low until the processors are nearly saturated.
         """
         if fixed_concurrency(cell) or cell.faults or cell.run.kind == "stream":
             return  # `datagrams_per_s` did not set their load

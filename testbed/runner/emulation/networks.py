@@ -30,7 +30,7 @@ from testbed.records.fidelity import health
 from testbed.records.fidelity.expected_lateness import without_expected_lateness
 from testbed.records.fidelity.health import Pressure
 from testbed.runner import _message_types
-from testbed.runner._run_tables import judged_batches
+from testbed.runner._run_tables import mark_void_batches
 from testbed.runner.emulation import _endless_load
 from testbed.runner.emulation._program_sessions import Logs, ProgramSessions
 from testbed.runner.emulation._retries import Retries
@@ -82,7 +82,9 @@ class Emulation(EmulationTables):
         sorted_cells = sorted(self.experiment.cells, key=_session_key)
         networks = [list(group) for _, group in itertools.groupby(sorted_cells, key=_session_key)]
         # A network that was interrupted halfway is built again under a new number.
-        unused_boots = itertools.count(max(len(networks), *(boot + 1 for boot in self._kept), 0))
+        unused_boots = itertools.count(
+            max(len(networks), *(boot + 1 for boot in self._checkpointed_boots), 0)
+        )
         for boot, cells in enumerate(networks):
             remaining_cells = [cell for cell in cells if cell.index not in finished_cells]
             self.progress.advance(
@@ -152,7 +154,7 @@ class Emulation(EmulationTables):
             "deliveries": collector.deliveries(events),
         }
         next_run = next(self.run_numbers)
-        self._add_part(
+        self._write_checkpoint(
             _message_types.renumber_types(self.experiment, tables),
             next_run - 1,
             cells,
@@ -278,7 +280,7 @@ class Emulation(EmulationTables):
                 name: pd.concat([tables[name] for tables in checkpointed]) for name in WRITTEN
             }
             runs = health.add_void_reasons(written["runs"], report.complaints[:1], report.spoilt)
-            batches = judged_batches(written["batches"], runs)
+            batches = mark_void_batches(written["batches"], runs)
             self.parts.replace(len(checkpointed), {"runs": runs, "batches": batches})
 
 

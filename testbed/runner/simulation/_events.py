@@ -179,7 +179,7 @@ class EventSimulation(Workloads):
             classes = {f"{a}->{b}": loss for (a, b), loss in network.graph.loss_classes().items()}
             self.add_network(boot, network.graph, composed_loss=classes)
         self._begin_cell(network, cell)
-        self._batch, done = chunk[0].number - 1, []
+        self._last_checkpointed_batch, done = chunk[0].number - 1, []
         for batch in chunk:
             self._run_batch(network, batch)
             done.append(batch)
@@ -187,7 +187,7 @@ class EventSimulation(Workloads):
                 break
         tables = self._thin_tables(network) if self.thin else self._tables()
         finished = [cell] if done[-1].ends_cell else []
-        facts = self._take_facts(self.replicates[-1].order.run, finished)
+        facts = self._take_metadata(self.replicates[-1].order.run, finished)
         self._records, self._at = [], []
         return len(done), _Part(tables, facts, title, sum(batch.expected_s for batch in done))
 

@@ -74,7 +74,7 @@ def simulate(
     run_directory.remove_abandoned(folder)
     plan = _finish.plan(experiment, seed, "simulated", engine)
     with unfinished.open_checkpoints(folder, plan, resume=resume) as parts:
-        _finish.keep_sources(parts, experiment)
+        _finish.save_sources(parts, experiment)
         finished, numbers = {*parts.joined("cells")}, count(parts.last("run", 0) + 1)
         for cell in experiment.cells:
             progress.note(f"{cell.protocol}, {cell.nodes} nodes, loss {cell.loss_ratio}")

@@ -54,7 +54,7 @@ def simulate(
     run_directory.remove_abandoned(folder)
     plan = _finish.plan(experiment, seed, "simulated", EVENT, thin=thin)
     with unfinished.open_checkpoints(folder, plan, resume=resume) as parts:
-        _finish.keep_sources(parts, experiment)
+        _finish.save_sources(parts, experiment)
         _watched(
             EventSimulation(experiment, seed, progress, thin=thin, parts=parts, processes=processes)
         )

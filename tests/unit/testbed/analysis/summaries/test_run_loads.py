@@ -10,7 +10,7 @@ import pytest
 import testbed
 from testbed.analysis.summaries import cell_summary
 from testbed.api._results import _runs_with_loads
-from testbed.runner._run_tables import judged_batches
+from testbed.runner._run_tables import mark_void_batches
 
 LOAD = "core_packets_per_round"
 CHAIN = """
@@ -47,7 +47,7 @@ def test_a_run_has_the_packets_that_its_hosts_sent_to_the_other_subnet(
 
 def test_a_void_run_takes_only_itself_away(result: testbed.Result) -> None:
     runs = result.tables.runs.assign(voided=result.tables.runs["run"] == 1)
-    batches = judged_batches(result.tables.batches, runs)
+    batches = mark_void_batches(result.tables.batches, runs)
     (row,) = cell_summary.rows(replace(result.tables, runs=runs, batches=batches))
     assert row[LOAD]["n"] == row["busiest_link_packets_per_round"]["n"] == 29
     assert row[LOAD]["mean"] == pytest.approx(result.runs[LOAD][1:].mean())

@@ -102,7 +102,7 @@ class Played:
             lossless=lambda: self._lossless,
         )
         retries = mine._make_retries(session, 0)
-        retries._workloads.spread = self._spread
+        retries._workloads.run_multicasts = self._spread
         retries.run_cell(self.cell)
 
     def seeds(self) -> list[int]:
