@@ -71,9 +71,12 @@ def draw(
     """Draws plots of the runs into a folder. Returns the path of each plot in the first of the
     `formats`.
 
-    `chosen` are names of plots; without any, all plots are drawn that the runs have data for. `of`
-    maps each claim to its experiments: a plot then shows only the experiments of its own claims, or
-    else the experiment of its own name. Raises `UsageError` if there is no data for a chosen plot.
+    `chosen` are names of plots; without any, all plots are drawn that the runs have data for.
+    Raises `UsageError` if there is no data for a chosen plot.
+
+    `of` maps each claim to the names of its experiments. With it, a plot shows only the experiments
+    of its `CLAIMS`. If there are none, a chosen plot shows all runs, and any other plot shows the
+    experiment that has the same name as the plot.
     """
     named = (
         plot._replace(name=view.file_name) if view and plot.name == OVERVIEW else plot

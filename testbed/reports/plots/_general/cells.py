@@ -58,6 +58,7 @@ _cache: WeakKeyDictionary[RunTables, list[Cell]] = WeakKeyDictionary()
 
 
 def cells_of(tables: Iterable[RunTables]) -> list[Cell]:
+    """Returns the cells of some run directories."""
     cells = []
     for each in tables:
         if each not in _cache:
@@ -92,8 +93,11 @@ def from_rows(tables: RunTables, rows: Sequence[Row]) -> list[Cell]:
 
 
 def comparable(cells: Sequence[Cell]) -> list[Cell]:
-    """Returns the cells with normalised settings: a name means the same in every cell, and no two
-    cells have equal settings."""
+    """Returns copies of the cells whose settings can be compared in one plot.
+
+    Each setting gets the same name in all cells, and a field that varies within an impairment, such
+    as `delay_ms`, becomes a setting itself. `COPY` numbers the cells that are otherwise equal.
+    """
     settings = [dict(cell.settings) for cell in cells]
     qualified = {
         name for cell_settings in settings for name in cell_settings if name.startswith("topology.")

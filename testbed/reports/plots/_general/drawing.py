@@ -146,8 +146,8 @@ class _Plot:
         varied = [name for name in layout.varied(self.cells) if values(self.cells, name)[1:]]
         # Without a role, the text of a network only follows other settings, such as the loss.
         varied = [name for name in varied if name != "network"]
-        roles = ["protocol", *self.layout.hue, *self.layout.col, *self.layout.x, *varied]
-        _numbers.attach(figure, points.table(all_points, [*dict.fromkeys(roles)]))
+        csv_settings = ["protocol", *self.layout.hue, *self.layout.col, *self.layout.x, *varied]
+        _numbers.attach(figure, points.table(all_points, [*dict.fromkeys(csv_settings)]))
         return figure
 
     def _cells_showing(self, metric: str) -> list[Cell]:
@@ -164,15 +164,13 @@ class _Plot:
             labelled_styles = [
                 (marks.coloured(style, _style.GREY), label) for style, label in labelled_styles
             ]
-            shade_values, patch = (
-                values(self.cells, name),
-                {"lw": _style.text_size() / 3, "mfc": ""},
-            )
+            shade_values = values(self.cells, name)
+            swatch_style = {"lw": _style.text_size() / 3, "mfc": ""}
             for value in (
                 shade_values[round(step * (len(shade_values) - 1) / 4)] for step in range(5)
             ):
                 label = labels.value_of(name, labels.rounded(value))
-                labelled_styles.append((marks.shaded(patch, value, shade_values), label))
+                labelled_styles.append((marks.shaded(swatch_style, value, shade_values), label))
         entries = [(Line2D([], [], **style), label) for style, label in labelled_styles]
         if self.goal:
             explanations.append((Line2D([], [], **marks.goal()), self.goal.label))
@@ -224,10 +222,8 @@ class _Plot:
             axes, panel, panel_size
         )
         series_settings = (*(self.layout.hue or ["protocol"]), *self.layout.shade)
-        series, drawn_points = (
-            groups([c for c in panel.cells if c.shows(panel.metric)], series_settings),
-            [],
-        )
+        series = groups([c for c in panel.cells if c.shows(panel.metric)], series_settings)
+        drawn_points = []
         dodge_step = (
             0 if sideways or self.layout.shade else min(DODGE, 3 * DODGE / (len(series) or 1))
         )
@@ -369,7 +365,7 @@ class _Plot:
                 sentences.append("Runs without a time are left out of these points.")
         if stopped := sum(map(figures.stopped, cell_rows)):
             sentences.append(f"Stopped at the horizon: {stopped:,} of {sum(runs):,} runs.")
-        if name := self.layout.flawless:
+        if name := self.layout.omitted_reach:
             rows = (cell.row for cell in self.cells if figures.has_result(cell.row))
             share = figures.figure(name).mean(next(rows)).value
             sentences.append(

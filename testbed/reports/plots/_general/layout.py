@@ -58,7 +58,7 @@ class Layout:
     y: tuple[str, ...]
     hue: tuple[str, ...]
     col: tuple[str, ...]
-    flawless: str = ""
+    omitted_reach: str = ""
     """The metric of reach, such as `residue`, if it gets no panel because no run missed a host;
     otherwise ""."""
     shade: tuple[str, ...] = ()
@@ -90,9 +90,9 @@ def of(cells: Sequence[Cell], view: View) -> Layout:
             )
     _check_count(cells, "hue", _select_legend_settings(cells, hue), MAX_LINES)
     _check_count(cells, "col", col, MAX_PANELS)
-    y, flawless = default_metrics(cells)
+    y, omitted_reach = default_metrics(cells)
     if view.y or not y:
-        y, flawless = (
+        y, omitted_reach = (
             [*dict.fromkeys(_resolve_metric(cells, name) for name in view.y or ["residue"])],
             "",
         )
@@ -116,7 +116,9 @@ def of(cells: Sequence[Cell], view: View) -> Layout:
         y = y if view.y else y[: max(1, view.panels // panels_per_metric)]
     legend_settings = _select_legend_settings(cells, hue)
     shade = tuple(name for name in hue if name not in legend_settings)
-    return Layout(kind, tuple(x), tuple(y), tuple(legend_settings), tuple(col), flawless, shade)
+    return Layout(
+        kind, tuple(x), tuple(y), tuple(legend_settings), tuple(col), omitted_reach, shade
+    )
 
 
 def _select_legend_settings(cells: Sequence[Cell], hue: Sequence[str]) -> list[str]:
@@ -228,16 +230,16 @@ def _assign_scatter_roles(
 
 
 def default_metrics(cells: Sequence[Cell]) -> tuple[list[str], str]:
-    """Returns the metrics that get a panel by default, and the value for `Layout.flawless`. They
-    are the metrics of the headline, and those with "overview" in `shown_in`."""
+    """Returns the metrics that get a panel by default: those of the headline, and those with
+    "overview" in `shown_in`. Also returns the value for `Layout.omitted_reach`."""
     rows = [cell.row for cell in cells if figures.has_result(cell.row)]
-    names, flawless = _choose_headline_metrics(rows)
+    names, omitted_reach = _choose_headline_metrics(rows)
     more = [name for name in shown_in("overview") if any(name in row for row in rows)]
-    return [*dict.fromkeys([*names, *more])], flawless
+    return [*dict.fromkeys([*names, *more])], omitted_reach
 
 
 def _choose_headline_metrics(rows: Sequence[figures.Row]) -> tuple[list[str], str]:
-    """Chooses one metric each for time, reach and load. Also returns `Layout.flawless`."""
+    """Chooses one metric each for time, reach and load. Also returns `Layout.omitted_reach`."""
     if figures.has_detection_only(rows):
         missed = any(figures.figure("noticed").mean(row).value < 1 for row in rows)
         wanted = (
