@@ -116,7 +116,7 @@ def late_share(runs: pd.DataFrame, gates: Collection[str] = tuple(GATES)) -> flo
 
 
 def void_runs(runs: pd.DataFrame, events: pd.DataFrame) -> pd.DataFrame:
-    """Adds `tick_p99_s`, `receive_p99_s`, `start_p99_s`, `voided`, `reasons` and `new_reasons` to a
+    """Adds `tick_p99_s`, `receive_p99_s`, `start_p99_s`, `voided`, `reasons` and `causes` to a
     table of runs.
 
     `events.value` is, in nanoseconds, the lateness of a `tick` or `start` and the receive lag of a

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 from errno import EAGAIN
 
 import pandas as pd
@@ -33,6 +34,13 @@ def test_a_run_is_voided_when_p99_reaches_a_tenth_of_the_round(kind: str) -> Non
     judged = health.void_runs(runs(1), events(*on_time, *late))
     assert judged["voided"].tolist() == [True]
     assert judged["reasons"][0].endswith("50 ms late at p99, limit 50 ms")
+
+
+def test_the_docstring_of_void_runs_names_the_columns_that_it_adds() -> None:
+    given = runs(1).drop(columns="reasons")
+    added = {*health.void_runs(given, events((1, "tick", 1e6)))} - {*given}
+    first_paragraph = str(health.void_runs.__doc__).split("\n\n")[0]
+    assert {*re.findall(r"`(\w+)`", first_paragraph)} == added
 
 
 def test_one_late_tick_in_two_hundred_voids_nothing() -> None:
