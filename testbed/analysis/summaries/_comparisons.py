@@ -179,7 +179,7 @@ def describe_pair(
         return clauses[measure.kind].format(verb=verb, ratio=ratio, place=measure.place)
 
     def amounts(measure: Measure) -> str:
-        before = rival_name if measure is first else ""
+        before = rival_name if measure is first and not first.purpose else ""
         return _aside(before, measure.amounts([row, rival], " against "), "at")
 
     clear = [
@@ -193,9 +193,9 @@ def describe_pair(
     for each in clear:
         is_better = each.value(row) < each.value(rival)
         joint = "and" if is_better == was_better and (further or result == CLEAR) else "but"
-        further.append(f", {joint} {clause(each)}{amounts(each)}")
+        further.append(f", {joint} {clause(each)}{each.purpose}{amounts(each)}")
         was_better = is_better
-    against = f" {'than' if result == CHANCE else 'as'} {rival_name}"
+    against = f" {'than' if result == CHANCE else 'as'} {rival_name}{first.purpose}"
     full = brief = f"{name} {clause(first)}{against}"
     if first.kind == TIME and not row.get("only_detects"):
         did, rival_did = (_results.achievement(each, first.shown) for each in (row, rival))
@@ -221,7 +221,8 @@ def describe_ranking(measure: Measure, rivals: Mapping[str, Row], *, is_main: bo
     if set(results) == {CLEAR} and measure.value(best):
         won, lost = _RANKING_CLAUSES[measure.kind]
         ratio = _multiple(measure.value(others[-1]) / measure.value(best))
-        winner = f"{names[0]} {won.format(place=measure.place)} ({measure.amounts([best])})"
+        won = won.format(place=measure.place) + measure.purpose
+        winner = f"{names[0]} {won} ({measure.amounts([best])})"
         return [f"{winner}, and {names[-1]} {lost.format(ratio=ratio)}", winner]
     if is_tie(measure, [best, *others]):
         return [f"{measure.noun} did not clearly differ ({ends})"] * is_main

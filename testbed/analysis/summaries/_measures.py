@@ -29,6 +29,7 @@ CROSSINGS = "core_crossings_per_round"
 """The core's load by the senders' traces. Each run has it, until its last host was reached."""
 
 _CORE_TOTALS = ("core_packets_per_multicast", _added_load.METRIC)
+_PAUSE_NOTICE = "seconds_to_pause_notice"
 _TIME_NOUNS = {
     "residue": "the time to reach all {hosts}",
     "delivery_ratio": "the time to the last receiver",
@@ -50,6 +51,12 @@ class Measure:
     """Where a load is counted."""
     alpha: float = ALPHAS[0]
 
+    @property
+    def purpose(self) -> str:
+        """Words after "as fast" or "the fastest". Detectors have two times, and "fast" alone means
+        the time to detect a death."""
+        return " to convict a paused host" if self.figure.metric == _PAUSE_NOTICE else ""
+
     def value(self, row: Row) -> float:
         return self.figure.mean(row).value
 
@@ -59,7 +66,7 @@ class Measure:
         metric, topic = self.figure.metric, self.shown.topic
         if not math.isfinite(self.value(row)):
             return False
-        if metric == "seconds_to_pause_notice":
+        if metric == _PAUSE_NOTICE:
             return figures.figure("pause_noticed").mean(row).value == 1
         if self.kind == TIME:
             return self.shown.is_whole(row)
@@ -139,7 +146,7 @@ def _of_multicasts(rows: Sequence[Row], shown: Figures) -> list[Measure]:
 def _of_detectors(rows: Sequence[Row], shown: Figures) -> list[Measure]:
     nouns = {
         "seconds_to_last_notice": (TIME, _TIME_NOUNS["noticed"]),
-        "seconds_to_pause_notice": (TIME, "the time to convict a paused host"),
+        _PAUSE_NOTICE: (TIME, "the time to convict a paused host"),
         "false_conviction_rate": (MISTAKES, "the rate of mistakes"),
         "sent_bytes_per_second": (COST, "the cost"),
     }

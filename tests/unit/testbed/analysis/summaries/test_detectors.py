@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
 from testbed import experiment
@@ -98,6 +100,24 @@ def test_the_conviction_of_a_paused_host_is_stated_with_its_time(tmp_path) -> No
     assert "and pause for_s = 1, swim convicted no host during a pause" in short
     assert f"by all 9 others in a mean of {took_s:.2g} seconds" in long
     assert not outcome.summary[0]["false_convictions"]["mean"]
+
+
+@pytest.mark.parametrize(
+    ("kill", "rivals", "words"),
+    [
+        (True, 2, r"and was [\d.]+ times as fast to convict a paused host \("),
+        (False, 2, r"as fast as slow to convict a paused host \(2 against 10 seconds"),
+        (False, 3, r"quick was the fastest to convict a paused host \(2 seconds"),
+    ],
+)
+def test_a_comparison_names_the_time_to_convict_a_paused_host(kill, rivals, words) -> None:
+    rows = []
+    for name, seconds in [("quick", 2), ("slow", 10), ("slowest", 20)][:rivals]:
+        metrics = {"pause_noticed": 1, "seconds_to_pause_notice": seconds}
+        if kill:
+            metrics |= {"noticed": 1, "seconds_to_last_notice": seconds + 1}
+        rows.append(summary_row(name, **metrics) | {"only_detects": True})
+    assert re.search(words, headline.of(rows))
 
 
 def test_figures_have_the_order_of_the_setting() -> None:
