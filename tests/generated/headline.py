@@ -10,7 +10,7 @@ import math
 import re
 import textwrap
 from collections.abc import Callable, Sequence
-from functools import partial
+from functools import cached_property, partial
 from statistics import fmean, stdev
 from typing import ClassVar
 
@@ -36,7 +36,8 @@ COMPLETE = r"\(all in \d+ of \d+ runs\)"
 UP = "up(?:(?:,| and) forwarding)?(?: and connected)?"
 DOWN = "(?:dead|paused|dropping packets)(?: or (?:paused|dropping packets))*"
 SOME = rf"{RANGE} of {NUMBER} hosts(?: on average(?: {COMPLETE})?)?"
-HOSTS = rf"(?:all {NUMBER} hosts|{SOME}(?: \((?:all that were {UP}|{NUMBER} {DOWN})\))?)"
+REMOVED = rf"{NUMBER} (?:{DOWN}|cut off)(?:, {NUMBER} cut off)?"
+HOSTS = rf"(?:all {NUMBER} hosts|{SOME}(?: \((?:all that were {UP}|{REMOVED})\))?)"
 AMOUNT = rf"(?:{HOSTS}|{SHARES} of the replicas(?: that were {UP})?)"
 LOSS_NOUN = "(?:added )?loss(?: per link)?"
 LOSS = rf"(?:at {NUMBER}% |without ){LOSS_NOUN}(?: \({SHARES} between hosts\))?"
@@ -192,7 +193,7 @@ class Headline:
             others = [run for run in runs if run.cell not in self.explained]
             tables.check_stopped(0, 0, others, self.goes_on)
 
-    @property
+    @cached_property
     def topic(self) -> str:
         """The share that says how much was achieved: the first one that all cells have."""
         own = "delivery_ratio" if self.cells[0].kind == "stream" else "residue"
@@ -295,8 +296,9 @@ class Headline:
             parted = any(mean_of(cell, "hosts_cut_off") for cell in cells)
             require(parted == ("connected" in complete), "hosts that are cut off are up, too")
         elif complete[:1].isdigit():
-            dead = [mean_of(cell, "hosts_dead") for cell in cells]
-            check_range(complete.partition(" ")[0], dead, "the dead hosts", nodes)
+            for state, words in (("dead", DOWN), ("cut_off", "cut off")):
+                stated = [*re.findall(rf"({NUMBER}) {words}", complete), "0"][0]
+                check_range(stated, [mean_of(c, f"hosts_{state}") for c in cells], state, nodes)
             drops = any(fault["kind"] == "drop" for cell in cells for fault in cell.faults)
             require(drops or "dropping" not in complete, "no host drops packets")
         elif complete:
@@ -326,6 +328,8 @@ class Headline:
         cell = self._cell(name, did)
         self.about.append(cell)
         topic = self._did(did, [cell])
+        if self.topic in ("noticed", "misled") and topic in ("residue", "delivery_ratio"):
+            self.topic = topic  # too few runs have the other share, so missed hosts are the topic
         if time:
             times = self._amount(time, topic, cell)
             if interval:
@@ -341,6 +345,8 @@ class Headline:
         """A multicast that died out reaches no further host if it gets more time."""
         died, count, which, rounds, idle, stalled, cut_off = groups
         which = which or stalled
+        if topic == "noticed":
+            return require(not any(groups), "missed deliveries do not explain missing reports")
         self.explained.append(cell)
         short = [run for run in cell.runs if run.sent and run.hosts["missed"]]
         stopped = int([*numbers_in(which), len(cell.runs)][0]) if which else 0
@@ -350,9 +356,8 @@ class Headline:
             require(len(silent) >= stopped, f"only {len(silent)} runs were silent for so long")
         parted = mean_of(cell, "hosts_cut_off") * (cell.kind == "stream")
         check_range(cut_off or "0", [parted], "the hosts that were cut off", cell.nodes)
-        if topic != "noticed":
-            require(stopped + dead == len(short), f"{len(short)} runs missed hosts")
-            tables.check_stopped(stopped, number(rounds or "0"), cell.runs, self.goes_on)
+        require(stopped + dead == len(short), f"{len(short)} runs missed hosts")
+        return tables.check_stopped(stopped, number(rounds or "0"), cell.runs, self.goes_on)
 
     def _short_too(self, count: str, values: str, names: str, shares: str) -> None:
         def share(cell: Cell) -> float:

@@ -83,7 +83,7 @@ class Writer:
 
     def __init__(self, rows: Sequence[Row], swept: Sequence[str] = (), gaps: Gaps | None = None):
         self.rows, self.swept, self.gaps = rows, swept, gaps or {}
-        self.grid, self.shown = Grid(rows, swept), figures.of(rows)
+        self.grid, self.shown = Grid(rows, swept), _results.choose_figures(rows)
         with_result = [cell for cell in self.grid.cells if figures.has_result(cell.row)]
         self.measures = _measures.of([cell.row for cell in with_result], self.shown)
         self.cells = [cell for cell in with_result if _results.has_figures(cell.row, self.shown)]
@@ -101,8 +101,11 @@ class Writer:
             findings = [Sentence(FINDING, wordings)]
         answered = [*{id(row): row for each in findings for row in each.rows}.values()]
         explained = [each.rows[0] for each in findings if each.rank == FAILURE]
+        has_cause = self.shown.topic is not figures.MEMBERS
         of_faults = _remarks.of_faults(self.rows, self.shown, self.swept)
-        others = _remarks.of_runs(self.rows, answered, explained, self.shown, self.swept)
+        others = _remarks.of_runs(
+            self.rows, answered, explained * has_cause, self.shown, self.swept
+        )
         is_uncompared = not explained and all(len(each.rows) < 2 for each in findings)
         if is_uncompared and _measures.faults_distort([c.row for c in self.cells], self.shown):
             of_faults.insert(0, "faults came too late or struck unequally, so no cells are ranked")
@@ -133,13 +136,16 @@ class Writer:
             text = f"{self.grid.names([worst])[0]} sent no payload, and {timing}"
             yield replace(self._sentence(MORE_FAILURES, [text], [worst]), is_remark=True)
         with_pattern = [cell for cell in (worst, *others) if cell.row.get("missed_pattern")]
-        yield from map(self._missed_pattern, with_pattern[:1])
+        if worst in with_pattern:
+            yield self._missed_pattern(worst)
         if others:
             shares = figures.span([100 * self.shown.share(cell.row) for cell in others], 100, "%")
             subjects = [*self._list(others), f"{len(others)} more cell{'s' * (len(others) > 1)}"]
             wordings = [f"{subject} fell short too (coverage {shares})" for subject in subjects]
             rows = [cell.row for cell in others]
             yield Sentence(MORE_FAILURES, wordings, rows=rows, is_remark=True, follows_failure=True)
+        if with_pattern and worst not in with_pattern:
+            yield self._missed_pattern(with_pattern[0])
         best = max(self.cells, key=lambda cell: self.shown.share(cell.row))
         if not with_pattern and _coverage_may_be_chance(worst.row, best.row, self.shown):
             rank = FAULTS if len(self.cells) == 2 else REMARK

@@ -230,9 +230,10 @@ def describe_ranking(measure: Measure, rivals: Mapping[str, Row], *, is_main: bo
     lowest, highest = measure.amounts([best]), measure.amounts(others[-1:], unit=False)
     if measure.figure.counted([best]) != measure.figure.counted(others[-1:]):
         highest = measure.amounts(others[-1:])
-    # Without the names, a tie beside a wide range would read as if no rival were ahead.
+    # Without the names, a tie beside a wide range would read as if no rival were ahead, and a
+    # second range as if it had the rivals of the first one.
     spreads = f"{lowest} for {names[0]} to {highest} for {names[-1]}{tie}", ends
-    return [f"{measure.noun} ranged from {spread}" for spread in spreads]
+    return [f"{measure.noun} ranged from {spread}" for spread in spreads[: 1 + is_main]]
 
 
 def is_tie(measure: Measure, rivals: Sequence[Row]) -> bool:

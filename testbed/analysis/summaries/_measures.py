@@ -204,9 +204,20 @@ def faults_distort(rows: Sequence[Row], shown: Figures) -> bool:
 def _distort_pair(one: Row, other: Row, shown: Figures) -> bool:
     late = late_fault_count(one, shown), late_fault_count(other, shown)
     if one.get("faults") != other.get("faults"):
-        return max(late) >= 0.5
+        return max(late) >= 0.5 or _misses_varied_fault(one, other, shown)
     removed = abs(figures.removed(one) - figures.removed(other)) * (one["nodes"] == other["nodes"])
     return abs(late[0] - late[1]) >= 0.5 or removed > ALIKE * one["nodes"]
+
+
+def _misses_varied_fault(one: Row, other: Row, shown: Figures) -> bool:
+    """Whether a fault in which two rows differ came too late for half of the runs of either."""
+    own, others = (row.get("fault_settings", {}) for row in (one, other))
+    varied = {name.split()[0] for name in own.keys() & others if own[name] != others[name]}
+    return any(
+        kind in varied and 2 * runs >= healthy(row)
+        for row in (one, other)
+        for (_, kind), runs in late_faults(row, shown).items()
+    )
 
 
 def late_faults(row: Row, shown: Figures) -> dict[tuple[str, str], int]:

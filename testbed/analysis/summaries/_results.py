@@ -9,18 +9,35 @@ from testbed.analysis.summaries import _fitting, figures, wording
 from testbed.analysis.summaries.figures import Figure, Figures, Row, healthy, part_of
 
 
+def choose_figures(rows: Sequence[Row]) -> Figures:
+    """The figures that a headline states. If no row has usable figures on its own topic, such as
+    flipped bits, then missed hosts are the topic."""
+    shown, rows = figures.of(rows), [*filter(figures.has_result, rows)]
+    is_stream = all(figures.STREAM.metric in row for row in rows)
+    delivery = Figures(figures.STREAM if is_stream else figures.SINGLE, None, None)
+    if shown.topic in (figures.MEMBERS, figures.FLIPS) and not any(
+        has_figures(row, shown) or row.get("only_detects") for row in rows
+    ):
+        # In a stream about membership, a host that is away is not meant to get the multicasts.
+        is_counted = not (is_stream and shown.topic is figures.MEMBERS)
+        if is_counted and any(has_figures(r, delivery) and has_failed(r, delivery) for r in rows):
+            return delivery
+    return shown
+
+
 def has_figures(row: Row, shown: Figures) -> bool:
     """Whether the figures of a row can be understood without the table."""
     if row.get("only_detects") or shown.topic is None:
         return bool(row.get("only_detects"))
+    is_of_minority = 2 * figures.figure(shown.topic.metric).mean(row).runs <= healthy(row)
     if shown.topic is figures.MEMBERS:  # a detector is right to ignore short outages
         is_due = figures.hosts("dead", row) and row.get("runs_with_reports_due")
-        return shown.is_whole(row) or bool(is_due)
+        return shown.is_whole(row) or bool(is_due and not is_of_minority)
     if shown.topic.best is None:  # a protocol without load had nothing to send, or no path
         return shown.share(row) > 0
     if shown.topic is not figures.SINGLE:
-        if 2 * figures.figure(shown.topic.metric).mean(row).runs <= healthy(row):
-            return False  # the share is of a minority of the runs
+        if is_of_minority:
+            return False
         if shown.is_whole(row) and figures.stopped(row):
             return False  # replicas have the last update, but lack earlier ones
     return figures.has_receiver(row)
@@ -39,6 +56,8 @@ def describe(row: Row, shown: Figures, among: Sequence[Row]) -> list[str]:
         return [wording.listed(parts[:count]) for count in range(len(parts), 0, -1)]
     shown = shown.narrowed([row])
     if has_failed(row, shown):
+        if shown.topic is figures.MEMBERS:  # missed deliveries do not explain missing reports
+            return [achievement(row, shown)]
         halves = [
             (achievement(row, shown, brief=brief), cause_of_misses(row, among, brief=brief))
             for brief in (False, True)
@@ -116,9 +135,11 @@ def achievement(row: Row, shown: Figures, *, brief: bool = False) -> str:
         hosts += " on average" * bool(varies)
         if is_whole:
             hosts += f" (all that were {_remaining(row)})"
-        elif dead := figures.hosts("dead", row):  # or they would seem to be missed
-            state = figures.dead([row]).replace("dropping", "dropping packets")
-            hosts += f" ({part_of(dead, nodes)} {state})"
+        elif figures.removed(row):  # or these hosts would seem to be missed
+            dead = figures.dead([row]).replace("dropping", "dropping packets")
+            removed = {dead: figures.hosts("dead", row), "cut off": figures.hosts("cut_off", row)}
+            counts = (f"{part_of(n, nodes)} {state}" for state, n in removed.items() if n)
+            hosts += f" ({', '.join(counts)})"
         elif varies and (complete := row.get("runs_reaching_all")):
             hosts += f" (all in {complete:,} of {healthy(row):,} runs)"
         return topic.whole.format(f"all {nodes:,} hosts" if count == nodes else hosts)

@@ -392,6 +392,29 @@ def test_unclear_pairs_of_variants_do_not_hide_the_ranking() -> None:
     assert headline.of(rows).startswith("Among the 4 variants, the time to reach all hosts ranged")
 
 
+@pytest.mark.parametrize("topic", ["misled", "noticed"])
+def test_missed_hosts_come_first_if_few_runs_have_the_share_in_question(topic: str) -> None:
+    rare = {topic: {"mean": 0, "n": 1}, "runs_with_reports_due": 1}
+    rows = [row("swim", residue=0.5, hosts_missed=3, hosts_dead=2) | rare]
+    assert headline.of(rows).startswith("Swim reached 3 of 8 hosts (2 dead)")
+
+
+def test_a_fault_that_came_too_late_has_no_trend() -> None:
+    rows = [
+        row("tree", rounds_to_all=2)
+        | {"faults": f"heal at {at}", "late_faults": {"after_end": {"heal": 5}} if at else {}}
+        | {key: {"heal at_round": at} for key in ("settings", "fault_settings")}
+        for at in (0, 9)
+    ]
+    assert "From heal" not in headline.of(rows)
+    assert headline.of([each | {"late_faults": {}} for each in rows]).startswith("From heal")
+
+
+def test_hosts_that_were_cut_off_do_not_seem_to_be_missed() -> None:
+    rows = [row("push", residue=0.25, hosts_missed=1, hosts_dead=1, hosts_cut_off=3)]
+    assert headline.of(rows).startswith("Push reached 3 of 8 hosts (1 dead, 3 cut off)")
+
+
 def test_hosts_that_were_cut_off_explain_a_stream_that_fell_short() -> None:
     rows = [row("tree", delivery_ratio=5 / 7, hosts_cut_off=2)]
     assert headline.of(rows).partition(". ")[0].endswith(": 2 hosts were cut off")
