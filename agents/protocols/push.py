@@ -1,9 +1,9 @@
 """Push gossip: in each of its rounds a node sends every rumor it holds to b random other nodes.
 
-Model: the lecture's protocol. Its mathematics is the simple epidemic of Bailey (The Mathematical
-Theory of Infectious Diseases, 2nd ed. 1975), where a given node is chosen with probability b/n in a
-round. Every node knows all others. Targets are uniform over the other nodes, with replacement by
-default.
+Model: the protocol of the lecture "Epidemic Multicast". Its mathematics is the simple epidemic of
+Bailey (The Mathematical Theory of Infectious Diseases, 2nd ed. 1975), where a given node is chosen
+with probability b/n in a round. b is the fan-out, and n the number of nodes. Every node knows all
+others, and draws its targets uniformly from them, with replacement by default.
 
 Left out: datagrams that carry several rumors, which `buffered_push` has.
 
@@ -31,7 +31,7 @@ class PushRumour(Message):
 
 
 class Push(Protocol):
-    """Pushes rumors to targets that are uniform over the other nodes."""
+    """Pushes rumors to targets that are drawn uniformly from all other nodes."""
 
     Options = RumourOptions
     MESSAGES = (PushRumour,)
@@ -45,7 +45,7 @@ class Push(Protocol):
         options.check(nodes)
 
     def draw(self) -> list[NodeId]:
-        """Draws the b random targets of one rumor in one round."""
+        """Draws `fan_out` random targets for one rumor in one round."""
         options = self.options
         return targets.others(self.rng, self.view, options.fan_out, options.replacement)
 
@@ -54,9 +54,12 @@ class Push(Protocol):
         return options.retention != "forever"
 
     def is_gossiping(self) -> bool:
+        # A rumor is hot while the node still passes it on.
         return bool(self.rumours.hot)
 
     def multicast(self, payload: bytes, now: float) -> Actions:
+        # `kept` is a `Store` action: it saves the count of multicasts, so that no id is reused
+        # after a crash.
         id, kept = self.new_id()
         return [*self.rumours.begin(id, payload), kept]
 

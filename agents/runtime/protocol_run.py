@@ -48,7 +48,9 @@ from agents.wire import MessageTypes, Packet, Reason, encode
 TICK, SEND, RECEIVE = Event.tick, Event.send, Event.receive
 DUPLICATE, DELIVER, DROP = Event.duplicate, Event.deliver, Event.drop
 
-# The driver's own wake-ups have numbers. The protocol's timers have names.
+# The run's own timers: for the next round, for the protocol's first actions, for the next
+# multicast, and for the end of a message's `check_ms`. They are numbers, so that they cannot clash
+# with the protocol's timers, whose names are strings.
 ROUND, OPENING, MULTICAST, CHECK = 0, 1, 2, 3
 
 EVERYBODYS = MessageId(0, 0)
@@ -58,7 +60,7 @@ _timer_serials = count()
 
 
 class ProtocolError(Exception):
-    """A protocol returned an impossible action."""
+    """A protocol returned an invalid action, such as a send to a node that does not exist."""
 
 
 class DriverIO(Protocol):
@@ -90,42 +92,48 @@ class DriverIO(Protocol):
 
 
 class RunSpec(NamedTuple):
-    """The parameters of the runner's command to start a run at the monotonic time `at_ns`.
-
-    Each of `sources` sends `messages` multicasts, the first one `warm_up_s` after the start, and
-    the others `interval_s` apart. With "all", every node holds one multicast from the start.
-    `settle` asks for a report when no more multicasts are missing. `again` is the number of
-    restarts of the node in this run. `payloads` are texts to multicast instead of zeros, see
-    `agents.streams.payload`. `checked` is false if the node does not know what the other nodes
-    multicast, so that its deliveries cannot be checked. `overlay` is the path of an edge list.
-    A message with a payload waits `check_ms` at its receiver. `until_quiet` asks for the reports of
-    `agents.runtime._activity`.
-    """
+    """The parameters of the runner's command to start a run."""
 
     run: int
+    """The number of the run."""
     seed: int
     protocol: str
     at_ns: int
+    """The monotonic time at which the run starts."""
     options: Mapping[str, Any]
     timing: str = "free"
     round_s: float = 0.2
     sources: list[int] | str = "all"
+    """The nodes that multicast. With "all", every node holds the same multicast from the start."""
     payload_bytes: int = 64
     messages: int = 1
+    """The number of multicasts that each source sends."""
     interval_s: float = 0.0
+    """The time between two multicasts of a source."""
     warm_up_s: float = 0.0
+    """The time from the start to the first multicast."""
     settle: bool = False
+    """Whether the node reports "settled" when it has delivered or declared lost every multicast."""
     again: int = 0
+    """How often the node has been restarted in this run."""
     payloads: str = ""
+    """Texts to multicast instead of zeros, see `agents.streams.payload`."""
     checked: bool = True
+    """Whether deliveries are checked against the payloads that were multicast. False if the node
+    does not know what the other nodes multicast."""
     overlay: str = ""
+    """The path of an edge list that defines each node's neighbours, or "" for none."""
     check_ms: float = 0.0
+    """How long a message with a payload waits at its receiver before the protocol handles it. This
+    models the time to validate the payload."""
     until_quiet: bool = False
+    """Whether the node reports when its protocol becomes busy or idle, so that the runner can wait
+    until the protocol has stopped at all nodes."""
 
     @classmethod
     def of(cls, command: Mapping[str, Any]) -> RunSpec:
-        """Makes a `RunSpec` from the fields of a JSON command. Raises `OptionError` if one is
-        missing."""
+        """Makes a `RunSpec` from the fields of a JSON command. Raises `OptionError` if a required
+        field is missing."""
         try:
             return cls(**{name: command[name] for name in cls._fields if name in command})
         except TypeError as error:
@@ -143,8 +151,8 @@ class ProtocolRun:
         outlet: DriverIO,
         enqueue: Callable[[Outgoing], None] | None = None,
     ) -> None:
-        """`view` is the node's view of the group, and `outlet` its driver. If the run has large
-        payloads, messages are passed to `enqueue`, which sends them in fragments."""
+        """`view` is what the node knows of the group, and `outlet` is the node's driver. If the run
+        has large payloads, messages are passed to `enqueue`, which sends them in fragments."""
         has_frozen_options = plugin.protocol.Options.__dataclass_params__.frozen
         make_options = _make_cached_options if has_frozen_options else _make_options
         options = make_options(plugin.protocol, view.nodes, **spec.options)
@@ -166,24 +174,30 @@ class ProtocolRun:
             spec.timing, spec.round_s, derive(spec.seed, me, "phase" + seed_suffix)
         )
         self.stands_still = self.timing.stands_still(self.protocol)
+        """Whether the protocol's clock advances only at the start of each round."""
         self.outlet = outlet
+        """The driver, which sends datagrams and keeps timers for this run."""
         self._enqueue = enqueue if spec.payload_bytes > MAX_SMALL else None
         self._check_ns = round(spec.check_ms * 1e6)
         self._awaiting_check: deque[tuple[int, Packet, int, int]] = deque()
-        """The received messages that wait for `check_ms` to pass, each as the end of the wait, the
-        packet, its size and its receive lag."""
+        """The received messages that wait for `check_ms` to pass. Each entry holds the time at
+        which the wait ends, the packet, its size, and how long it waited in the socket."""
         self.trace = outlet.trace
         self.put = outlet.trace.put
+        """Writes a record to the trace. It is faster than `trace.write`, but needs all fields."""
         self.encoded: tuple[Message | None, int, bytes] = None, 0, b""
-        """The last message that was encoded, its time and its datagram. Sending it to several nodes
-        encodes it only once."""
+        """The last message that was sent, the time of sending, and its datagram. With this cache, a
+        message for several nodes is encoded only once."""
         self.opening: Actions = ()
-        """The protocol's first actions, which are held back until the start if they include a
-        send."""
+        """The protocol's first actions, if they have to wait for the start of the run; see
+        `open`."""
         self.listening = True
+        """Whether the node accepts messages. False while its radio is off, and after it has
+        left."""
         self.drops = False
         """Whether a fault keeps the node from sending payloads."""
         self.over = False
+        """Whether the run has ended at this node."""
         self.infected = False
         self.begun = 0
         """The number of this node's multicasts that have been due so far, including those that were
@@ -191,14 +205,17 @@ class ProtocolRun:
         self.mine = 0 if spec.sources == "all" or me not in spec.sources else spec.messages
         """The number of multicasts that this node must send."""
         self.expected = spec.messages * len(spec.sources) if spec.settle else -1
+        """The number of multicasts to deliver or declare lost before the node reports "settled"; -1
+        if no such report is due."""
         self.settled: set[MessageId] = set()
         """The multicasts that were delivered or declared lost."""
         self.delivered: set[MessageId] = set()
         multicast_count = (
             spec.messages * len(spec.sources) if spec.checked and spec.sources != "all" else 0
         )
-        payload_parts = streams.fixed_parts(spec.payloads, spec.payload_bytes)
-        self.receipts = Receipts(plugin.protocol, me, payload_parts, multicast_count)
+        fixed_payload_parts = streams.fixed_parts(spec.payloads, spec.payload_bytes)
+        self.receipts = Receipts(plugin.protocol, me, fixed_payload_parts, multicast_count)
+        """Checks that the protocol delivers only multicasts that the node has received."""
         self.zero_ns = spec.at_ns
         """The time at which the protocol's clock was at 0."""
         self.waiting: dict[str | int, int] = {}
@@ -207,12 +224,12 @@ class ProtocolRun:
         self._activity = ActivityReporter(outlet.report, me, self.id) if spec.until_quiet else None
 
     def open(self, now_ns: int) -> None:
-        """Starts the protocol, usually some time before the run's start, which is the time that the
-        protocol sees.
+        """Calls the protocol's `on_start`, and sets the first timers.
 
-        If the protocol returns a send, its actions wait until the start. Otherwise they are carried
-        out at once: if a thousand nodes all woke at the start, they would delay each other's first
-        rounds.
+        This usually happens some time before the run starts, but the protocol is told the start
+        time. If its first actions include a send, they all wait until the start. Otherwise they are
+        carried out at once: if a thousand nodes all woke at the start, they would delay each
+        other's first rounds.
         """
         spec = self.spec
         at_ns = max(now_ns, spec.at_ns)
@@ -223,7 +240,7 @@ class ProtocolRun:
             self.settled |= self.outlet.settled(self.id) if spec.settle else set()
             elapsed_ns = at_ns - spec.at_ns
             self.begun = streams.due_by(elapsed_ns, spec.interval_s, self.mine, spec.warm_up_s)
-        self._schedule_tick()
+        self._schedule_round()
         self._call(at_ns, None, self._start_protocol, at_ns, now_ns == spec.at_ns)
         if self.opening:
             self._set_timer(OPENING, spec.at_ns)
@@ -235,7 +252,7 @@ class ProtocolRun:
         if self.waiting.get(name) != serial:
             return
         if name == ROUND:
-            self._tick(due_ns, now_ns)  # which replaces the wake-up
+            self._begin_round(due_ns, now_ns)  # which sets the timer of the next round
             return
         del self.waiting[name]
         if isinstance(name, str):
@@ -255,8 +272,12 @@ class ProtocolRun:
     def take(
         self, packet: Packet, size: int, lag_ns: int, now_ns: int, recorded: bool = False
     ) -> None:
-        """Handles an arriving message of this run. `lag_ns` is how long it waited in the socket.
-        `recorded` says that the trace already counts its datagrams, as for a fragmented message."""
+        """Handles an arriving message of this run: drops it, queues it for `check_ms`, or passes it
+        to the protocol.
+
+        `lag_ns` is how long the message waited in the socket. `recorded` is true if the trace
+        already has the reading of its datagrams, as it has for a fragmented message.
+        """
         message = packet.message
         if not self.listening:
             self.trace.write(
@@ -280,7 +301,10 @@ class ProtocolRun:
         else:
             self._receive(packet, size, lag_ns, now_ns, recorded)
 
-    def _receive(self, packet: Packet, size: int, lag_ns: int, now_ns: int, recorded: bool) -> None:
+    def _receive(
+        self, packet: Packet, size: int, lag_ns: int, now_ns: int, is_read_recorded: bool
+    ) -> None:
+        """Records the receipt of a message, and calls the protocol's `on_message`."""
         _, sender, _, message = packet
         is_duplicate = (message.origin, message.sequence) in self.delivered
         self.put(
@@ -290,10 +314,10 @@ class ProtocolRun:
             message.sequence,
             sender,
             message.origin,
-            size if recorded else -1,
+            size if is_read_recorded else -1,
             message.round,
             message.hop,
-            0 if recorded else size,
+            0 if is_read_recorded else size,
             DUPLICATE if is_duplicate else RECEIVE,
             message.TYPE,
             0,
@@ -310,8 +334,8 @@ class ProtocolRun:
         self.trace.write(Event.stop, self.id, now_ns, round=self.timing.k)
 
     def set_clock(self, ahead_s: float) -> None:
-        """Sets how far the protocol's clock is ahead. Rounds and timers that are already set do not
-        move."""
+        """Sets the protocol's clock `ahead_s` seconds ahead of the true time. Rounds and timers
+        that are already set do not move."""
         self.zero_ns = self.spec.at_ns - round(ahead_s * 1e9)
 
     def leave(self, now_ns: int) -> None:
@@ -322,7 +346,7 @@ class ProtocolRun:
             self.listening = False
 
     def flip(self, bit: int, now_ns: int) -> None:
-        """Flips a bit of the protocol's data."""
+        """Flips a bit of the protocol's data, to emulate memory corruption."""
         if not self.over:
             self._call(now_ns, None, self._flip, bit)
 
@@ -330,12 +354,14 @@ class ProtocolRun:
         self.protocol.flip(bit)
         return ()
 
-    def _start_protocol(self, at_ns: int, is_start: bool) -> Actions:
+    def _start_protocol(self, at_ns: int, is_start_time: bool) -> Actions:
+        """Starts the protocol, and returns the actions to carry out now. After a restart, the
+        protocol first gets the values that it had stored."""
         now = self._protocol_time_s(at_ns)
         if self.spec.again:
-            stored = self.outlet.stored(self.id).items()
-            self.receipts.restore(stored)
-            for key, value in stored:
+            stored_items = self.outlet.stored(self.id).items()
+            self.receipts.restore(stored_items)
+            for key, value in stored_items:
                 self.protocol.on_stored(key, value)
             return self.protocol.on_start(now)
         actions = [*self.protocol.on_start(now)]
@@ -343,12 +369,13 @@ class ProtocolRun:
             actions += self.protocol.hold(EVERYBODYS, self._make_payload(0, EVERYBODYS.origin), now)
         elif self.mine and not self.spec.warm_up_s:
             actions += self._multicast(at_ns)
-        if not is_start and any(isinstance(action, Send | Broadcast) for action in actions):
+        if not is_start_time and any(isinstance(action, Send | Broadcast) for action in actions):
             self.opening = actions
             return ()
         return actions
 
     def _multicast(self, now_ns: int) -> Actions:
+        """Hands the node's next payload to the protocol, and returns the protocol's actions."""
         self.begun += 1
         actions = self.protocol.multicast(
             self._make_payload(self.begun - 1, self.me), self._protocol_time_s(now_ns)
@@ -367,18 +394,19 @@ class ProtocolRun:
             due_ns = streams.due_ns(self.begun, self.spec.interval_s, self.spec.warm_up_s)
             self._set_timer(MULTICAST, self.spec.at_ns + due_ns)
 
-    def _tick(self, due_ns: int, now_ns: int) -> None:
-        k = self.timing.begin()
-        self.put(now_ns, now_ns - due_ns, self.id, 0, -1, -1, -1, k, 0, 0, TICK, 0, 0)
-        self._schedule_tick()
+    def _begin_round(self, due_ns: int, now_ns: int) -> None:
+        round_number = self.timing.begin()
+        self.put(now_ns, now_ns - due_ns, self.id, 0, -1, -1, -1, round_number, 0, 0, TICK, 0, 0)
+        self._schedule_round()
         now = self._protocol_time_s(now_ns)
-        self._call(now_ns, None, self.protocol.on_round, k, now)
+        self._call(now_ns, None, self.protocol.on_round, round_number, now)
 
     def _call(
         self, now_ns: int, cause: Packet | None, method: Callable[..., Actions], *args: Any
     ) -> None:
-        """Calls a method of the protocol, and carries out the actions that it returns. An exception
-        ends the run at this node only."""
+        """Calls a method of the protocol, and carries out the actions that it returns. `cause` is
+        the received packet that led to the call, if any. An exception ends the run at this node
+        only."""
         try:
             actions = method(*args)
             for action in self.receipts.withhold(actions) if self.drops else actions:
@@ -387,13 +415,13 @@ class ProtocolRun:
                 else:
                     self._perform_action(action, now_ns, cause)
             if self._activity is not None:
-                timers = len(self.waiting) - (ROUND in self.waiting)
-                busy = timers or self.begun < self.mine or is_gossiping(self.protocol)
-                self._activity.update(bool(busy), self.encoded[1] if cause is None else now_ns)
+                timer_count = len(self.waiting) - (ROUND in self.waiting)
+                is_busy = timer_count or self.begun < self.mine or is_gossiping(self.protocol)
+                self._activity.update(bool(is_busy), self.encoded[1] if cause is None else now_ns)
         except (Exception, Hung, SystemExit) as error:
-            reason = error_location.describe_error(error, self.protocol)
+            error_text = error_location.describe_error(error, self.protocol)
             self.trace.write(Event.error, self.id, now_ns, round=self.timing.k)
-            self.outlet.report({"is": "error", "node": self.me, "run": self.id, "text": reason})
+            self.outlet.report({"is": "error", "node": self.me, "run": self.id, "text": error_text})
             self.stop(now_ns)
 
     def _perform_action(self, action: Action, now_ns: int, cause: Packet | None) -> None:
@@ -426,8 +454,10 @@ class ProtocolRun:
         if message is not self.encoded[0] or now_ns != self.encoded[1]:
             if self.dialect.messages.get(message.TYPE) is not type(message):
                 raise ProtocolError(f"{type(message).__name__} is not listed in MESSAGES")
-            number = self.dialect.protocol
-            datagram = encode(message, run=self.id, protocol=number, sender=self.me, sent_ns=now_ns)
+            protocol_number = self.dialect.protocol
+            datagram = encode(
+                message, run=self.id, protocol=protocol_number, sender=self.me, sent_ns=now_ns
+            )
             self.encoded = message, now_ns, datagram
         datagram = self.encoded[2]
         queued_bytes = -1
@@ -458,8 +488,8 @@ class ProtocolRun:
         )
 
     def _resolve_destination(self, action: Send | Broadcast) -> tuple[int, Callable[[bytes], int]]:
-        """Returns the receiver's number for the trace, and a function that sends a datagram
-        there."""
+        """Returns the number by which the trace names the destination, which is a node or a group,
+        and a function that sends a datagram to that destination."""
         to = action.to if isinstance(action, Send) else None
         if isinstance(to, int):
             if not 0 <= to < self.nodes:
@@ -491,7 +521,7 @@ class ProtocolRun:
         if not self.infected:
             self.infected = True
             if self.timing.infect(self._elapsed_s(now_ns)):
-                self._schedule_tick()
+                self._schedule_round()
             self.outlet.report({"is": "infected", "node": self.me, "run": self.id, "at_ns": now_ns})
         if self.expected > 0:
             self._mark_settled(id)
@@ -502,7 +532,7 @@ class ProtocolRun:
             self.expected = -1
             self.outlet.report({"is": "settled", "node": self.me, "run": self.id})
 
-    def _schedule_tick(self) -> None:
+    def _schedule_round(self) -> None:
         if self.timing.due < inf:
             self._set_timer(ROUND, self.spec.at_ns + round(self.timing.due * 1e9))
 
@@ -529,8 +559,8 @@ def _make_options(protocol: type[api.Protocol], nodes: int, /, **values: Any) ->
 
 
 _make_cached_options: Callable[..., Any] = lru_cache(maxsize=16, typed=True)(_make_options)
-"""Lets all nodes share one frozen options object. Checking the options is a quarter of the work to
-start a run."""
+"""`_make_options` with a cache, so that all nodes of a process share one frozen options object.
+Without the cache, checking the options is a quarter of the work to start a run."""
 
 
 @lru_cache(maxsize=4)

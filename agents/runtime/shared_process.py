@@ -5,14 +5,15 @@
 
 A process for each host costs more than the protocol that runs in it. So here many nodes
 share one loop and one heap of timers, but no state. To kill a node, its socket is closed and its
-protocol object is discarded. The socket of a paused node is not read, so it fills. The other side
-is `testbed.emulator.hosts._shared_processes`. On the socket (SOCK_SEQPACKET, the standard input) go
-JSON messages:
+protocol object is discarded. The socket of a paused node is not read, so it fills.
+
+The runner (`testbed.emulator.hosts._shared_processes`) sends commands as JSON messages through a
+SOCK_SEQPACKET socket, which is this process's standard input:
 
     {"do": "spawn", "nodes": [3, 4], "nice": 0}   with one network namespace descriptor a node
-    {"do": "signal", "nodes": [3], "number": 9}   9, 18 and 19: kill, go on, pause
-    {"do": "start", "nodes": null, ...}           as in `agents.runtime.udp_driver`, for some nodes
-    or for all
+    {"do": "signal", "nodes": [3], "number": 9}   9, 18 and 19: kill, resume, pause
+    {"do": "start", "nodes": null, ...}           as in `agents.runtime.udp_driver`, for the listed
+                                                  nodes, or for all if null
 
 The process answers with lists of the reports in `agents.runtime.udp_driver`, and with
 {"is": "died", "node": 3, "status": -9}. It ends when the runner closes its socket.
@@ -55,47 +56,50 @@ PR_SET_PDEATHSIG = 1
 MAX_DESCRIPTORS = 253  # SCM_MAX_FD: the most descriptors in one message
 SCHED_SETATTR = {"x86_64": 314, "aarch64": 274, "riscv64": 274}  # glibc has it only since 2.41
 SCHED_ATTR = Struct("IIQiIQQQ")  # size, policy, flags, nice, priority, runtime, deadline, period
-_NEVER = 1 << 60  # nanoseconds; its seconds fit into 32 bits
+_NEVER_NS = 1 << 60  # a time later than any timer; in seconds, it still fits into 32 bits
 
 libc = ctypes.CDLL(None, use_errno=True)
 prctl = libc.prctl
 prctl.argtypes = [ctypes.c_int, ctypes.c_ulong]
 
 SLICE_NS = 700_000
-"""The scheduler time slice that this process asks for.
+"""The scheduler time slice that this process asks for, so that it runs promptly when it wakes.
 
-A waking process may preempt one with a longer slice (Linux's sched-eevdf.rst). Otherwise it may
-wait up to 4 ms for the next kernel tick, even behind work of the lowest priority. The default slice
-is 1.4 ms or more. With 0.1 ms, agent processes preempt each other, and receive later.
+Linux lets a waking process preempt a process with a longer slice (sched-eevdf.rst), and the default
+slice is 1.4 ms or more. Without preemption, this process could wait up to 4 ms for the next kernel
+tick, even behind work of the lowest priority. A much shorter slice is worse: with 0.1 ms, agent
+processes preempt each other, and receive datagrams later.
 """
 
 FIRINGS = 64
-"""The maximum number of timers that fire before the runner's socket is polled again. They take 2
-ms, so a command to kill or pause a node does not wait for the rounds of a thousand others."""
+"""The maximum number of timers that fire before the runner's socket is polled again. This many take
+about 2 ms, so a command to kill or pause a node need not wait for the rounds of a thousand other
+nodes."""
 
 READS = 256
 """The maximum number of ready sockets that one call of epoll returns."""
 
 OPENINGS = 8
-"""The maximum number of runs that are started between two polls of timers and sockets. They take
-half a millisecond."""
+"""The number of runs that may be started between two polls of timers and sockets. Starting this
+many takes half a millisecond. Under load, `DATAGRAMS` raises the limit."""
 DATAGRAMS = 4
-"""Under load, one run is started for this many ready sockets, if that is more than `OPENINGS`.
-Otherwise a backlog of datagrams would delay the start of runs."""
+"""The number of readable sockets for each run that may be started after a poll. With many readable
+sockets, this allows more starts than `OPENINGS`, so that a backlog of datagrams does not delay the
+start of runs."""
 
 PATIENCE = 50
-"""The number of attempts to set the niceness of the process's autogroup."""
+"""The maximum number of attempts that `set_autogroup_nice` makes."""
 
 REPORT_NS = 5_000_000
-"""Reports within this time are sent together, so that the runner reads one message instead of a
-thousand."""
+"""How long reports are collected before they are sent together, so that the runner reads one
+message instead of a thousand."""
 
 _REPORT_SLACK_NS = 1_000_000
 """A process that is awake anyway sends its reports up to this much early, which saves a wake-up."""
 
 REPORTS = 500
-"""The maximum number of reports in one message. Each takes some 70 of the 200,000 bytes that the
-socket holds."""
+"""The maximum number of reports in one message. A report takes about 70 bytes, and the socket holds
+200,000."""
 
 
 class Reader(Protocol):
@@ -105,7 +109,8 @@ class Reader(Protocol):
 
 
 class SharedNode(UdpDriver):
-    """The driver of one node in a `SharedProcess`, which keeps its timers, trace and reports."""
+    """The driver of one node in a `SharedProcess`. The process keeps the timers, the trace and the
+    reports for all its nodes."""
 
     # With over 30 attributes outside of slots, CPython gives each object a dictionary of its own,
     # and every call of a method searches it.
@@ -144,13 +149,13 @@ class SharedNode(UdpDriver):
         self.crew.fire(now_ns)
 
     def receive(self) -> None:
-        if self.unopened:  # a start comes before its messages
+        if self.unopened:  # a run must be started before its messages are handled
             for run in list(self.unopened):
                 self.open(run)
         UdpDriver.receive(self)  # super() would be made anew for each datagram
 
     def _is_reading(self) -> bool:
-        # While timers fire, a command may pause or kill the node, or order a run.
+        # While timers fire, a command may pause or kill the node, or start a run.
         return self.crew.readers.get(self.udp_fd) is self and not self.unopened
 
     def order(self, command: dict[str, Any]) -> None:
@@ -176,7 +181,8 @@ class SharedNode(UdpDriver):
             getattr(run.protocol, "__dict__", {}).clear()
 
     def open(self, run: int) -> None:
-        """Starts a run of `unopened`, unless the run was stopped or started meanwhile."""
+        """Starts a run whose start command has arrived. Does nothing if the node is paused, or if
+        the run was stopped or started meanwhile."""
         spec = None if self.paused else self.unopened.pop(run, None)
         if spec is None:
             return
@@ -187,14 +193,15 @@ class SharedNode(UdpDriver):
             self.report({"is": "error", "node": self.node, "run": run, "text": text})
 
     def resume(self) -> None:
-        """Continues after a pause, and handles everything that has waited."""
+        """Continues after a pause, with the timers, runs and commands that waited during the
+        pause."""
         self.paused = False
-        for wake in self.held:
-            heappush(self.wakes, wake)
+        for timer in self.held:
+            heappush(self.wakes, timer)
         self.held.clear()
         self.crew.openings.extend((self, run) for run in self.unopened)
-        inbox, self.inbox = self.inbox, []
-        for command in inbox:
+        commands, self.inbox = self.inbox, []
+        for command in commands:
             self.order(command)
 
     def die(self) -> None:
@@ -214,30 +221,37 @@ class SharedProcess:
     def __init__(
         self, channel: socket.socket, hosts: AddressTable, folder: str, number: int, stage: Stage
     ) -> None:
+        """`channel` is the connection to the runner. The trace is written to `folder`, in a file
+        named after the process's `number`. `stage` is the dummy node that warms up the
+        interpreter."""
         self.channel = channel
         self.hosts = hosts
         self.sockets = list(hosts.sockets)
+        """The IP address and port of each node."""
         self.folder = folder
         self.stage = stage
         self.journal = SharedTrace(f"{folder}/{number}{SUFFIX}")
+        """The trace file that all nodes of the process write to."""
         self.members: dict[int, SharedNode] = {}
+        """The nodes that are alive in this process, by node number."""
         self.readers: dict[int, Reader] = {}
-        """The nodes that read their sockets, by descriptor."""
+        """By file descriptor, the nodes whose sockets are being read. Paused nodes are absent."""
         self.wakes: list[tuple[int, int, ProtocolRun, str | int]] = []
         """The heap of all nodes' timers, each as due time, serial number, run and name."""
         self.openings: deque[tuple[SharedNode, int]] = deque()
-        """The queue of runs that nodes still have to start."""
+        """The runs that still have to be started, each as a node and a run number."""
         self.senders: deque[SharedNode] = deque()
-        """The nodes with unsent messages. They take turns."""
+        """The nodes that have queued messages. They send in turn."""
         self.settled: dict[tuple[int, int], set[MessageId]] = {}
         """By node and run, the multicasts that the node delivered or declared lost before it was
         killed."""
         self.said: list[dict[str, Any]] = []
         """The reports that wait to be sent to the runner."""
         self.said_ns = 0
-        """The time at which the waiting reports are due."""
+        """The time at which the waiting reports must be sent."""
         self.exiting = False
         self.niced = 0
+        """How much the process has raised its niceness since it was started."""
         self.home = os.open("/proc/self/ns/net", os.O_RDONLY | os.O_CLOEXEC)
         """A descriptor of the process's own network namespace."""
         self.channel_fd = channel.fileno()
@@ -253,37 +267,38 @@ class SharedProcess:
 
     def _step(self) -> None:
         """Fires the timers that are due, waits for the next event, and handles it."""
-        poll, readers, wakes = self.epoll.poll, self.readers, self.wakes
+        poll, readers, timers = self.epoll.poll, self.readers, self.wakes
         now_ns = monotonic_ns()
-        if wakes and wakes[0][0] <= now_ns:
+        if timers and timers[0][0] <= now_ns:
             self.fire(now_ns)
-        sent = self.senders and self._send_burst()
+        has_sent = self.senders and self._send_burst()
         self._timer.set(self._next_due_ns())
-        ready = poll(0 if self.openings or sent or self.exiting else None, READS)
-        for fd, _ in ready:
+        ready_events = poll(0 if self.openings or has_sent or self.exiting else None, READS)
+        for fd, _ in ready_events:
             if fd == self.channel_fd:
                 self._handle_command()
             elif fd in readers:  # a command may have just ended or paused the node
                 readers[fd].receive()
         if self.openings:
-            self._open_runs(max(OPENINGS, len(ready) // DATAGRAMS))
+            self._open_runs(max(OPENINGS, len(ready_events) // DATAGRAMS))
         if self.said and monotonic_ns() >= self.said_ns - _REPORT_SLACK_NS:
             self._flush()
 
     def _open_runs(self, max_runs: int) -> None:
+        """Starts up to `max_runs` of the runs that wait to be started."""
         for _ in range(min(max_runs, len(self.openings))):
             member, run = self.openings.popleft()
             member.open(run)
 
     def _send_burst(self) -> bool:
-        """Lets the next node whose socket has room send some queued fragments. Returns whether any
-        node did."""
+        """Sends a burst of queued fragments for the next node whose socket has room. Returns
+        whether anything was sent."""
         for _ in range(len(self.senders)):
             member = self.senders.popleft()
-            sent = member.unsent.send_burst(member.trace)
+            has_sent = member.unsent.send_burst(member.trace)
             if member.unsent.messages:
                 self.senders.append(member)
-            if sent:
+            if has_sent:
                 return True
         return False
 
@@ -295,38 +310,41 @@ class SharedProcess:
         if self.senders:
             due_ns = min(due_ns, monotonic_ns() + RETRY_NS)
         # A protocol may set a timer for any time, also one before the machine's start.
-        return 0 if due_ns >= _NEVER else due_ns if due_ns > 0 else 1
+        return 0 if due_ns >= _NEVER_NS else due_ns if due_ns > 0 else 1
 
     def _next_timer_ns(self) -> int:
-        """Returns the time of the next timer, and discards the cancelled timers before it, which
-        would cause needless wake-ups. It discards only a few at a time, because datagrams may be
-        waiting."""
-        wakes, discards_left = self.wakes, FIRINGS
-        while wakes:
-            due_ns, serial, run, name = wakes[0]
+        """Returns the time of the next timer.
+
+        Cancelled timers at the top of the heap are discarded first, because they would wake the
+        process needlessly. One call discards only a limited number, because datagrams may be
+        waiting.
+        """
+        timers, discards_left = self.wakes, FIRINGS
+        while timers:
+            due_ns, serial, run, name = timers[0]
             if run.waiting.get(name) == serial or not discards_left:
                 return due_ns
-            heappop(wakes)
+            heappop(timers)
             discards_left -= 1
-        return _NEVER
+        return _NEVER_NS
 
     def fire(self, now_ns: int) -> None:
         """Fires all timers that were due at `now_ns`. Each handler gets the actual time of its
         call."""
-        wakes = self.wakes
+        timers = self.wakes
         # The number is limited, so that a timer that is always set in the past does not block other
         # nodes.
-        for number in range(1, 4096 + 8 * len(self.members)):
-            if not wakes or wakes[0][0] > now_ns:
+        for fired_count in range(1, 4096 + 8 * len(self.members)):
+            if not timers or timers[0][0] > now_ns:
                 return
-            wake = due_ns, serial, run, name = heappop(wakes)
+            timer = due_ns, serial, run, name = heappop(timers)
             member = run.outlet
             assert isinstance(member, SharedNode)
             if member.paused:
-                member.held.append(wake)
+                member.held.append(timer)
             else:
                 run.fire(serial, name, due_ns, monotonic_ns())
-            if not number % FIRINGS and select([self.channel_fd], [], [], 0)[0]:
+            if not fired_count % FIRINGS and select([self.channel_fd], [], [], 0)[0]:
                 self._handle_command()
 
     # The runner
@@ -338,7 +356,8 @@ class SharedProcess:
         self.said.append(message)
 
     def _flush(self) -> None:
-        """Sends the reports. If the socket is full, the rest waits for the next time."""
+        """Sends the waiting reports. If the socket is full, the remaining ones are sent `REPORT_NS`
+        later."""
         while self.said:
             try:
                 self.channel.send(json.dumps(self.said[:REPORTS]).encode())
@@ -351,7 +370,8 @@ class SharedProcess:
             del self.said[:REPORTS]
 
     def _handle_command(self) -> None:
-        """Carries out one command of the runner. Ends if the runner is gone."""
+        """Reads and carries out one command of the runner. Ends the loop if the runner has closed
+        its socket."""
         try:
             data, descriptors, _, _ = socket.recv_fds(self.channel, COMMAND_BYTES, MAX_DESCRIPTORS)
         except BlockingIOError:  # `fire` has already read it
@@ -399,25 +419,28 @@ class SharedProcess:
     def _collect_garbage(self) -> None:
         gc.collect()
 
-    def _spawn(self, nodes: Sequence[int], namespaces: Sequence[int], nice: int) -> None:
+    def _spawn(self, nodes: Sequence[int], namespace_fds: Sequence[int], nice: int) -> None:
+        """Creates nodes, each with a socket in its own network namespace. `namespace_fds` has a
+        file descriptor for each node."""
         if nice > self.niced:  # added once to the niceness with which the process was started
             set_autogroup_nice(os.nice(nice - self.niced))
             self.niced = nice
         try:
-            for node, namespace in zip(nodes, namespaces, strict=True):
+            for node, namespace_fd in zip(nodes, namespace_fds, strict=True):
                 if self.lives(node):
                     raise ValueError(f"node {node} lives; kill it first")
-                enter(namespace)
+                enter(namespace_fd)
                 member_of = self.hosts.member_of(node) if self.stage.casts else ()
                 self.join(node, open_udp(self.hosts.address(node), self.hosts.port, member_of))
         finally:
             enter(self.home)
 
     def lives(self, node: int) -> bool:
+        """Returns whether a node exists in this process, and has not been killed."""
         return node in self.members
 
     def join(self, node: int, udp: socket.socket) -> None:
-        """Starts a node with this socket."""
+        """Adds a node with this socket to the process."""
         self._add_node(SharedNode(self, node, udp))
 
     def _add_node(self, member: SharedNode) -> None:
@@ -425,18 +448,19 @@ class SharedProcess:
         self._start_reading(member)
         self.report({"is": "ready", "node": member.node})
 
-    def _signal_node(self, member: SharedNode, number: int) -> None:
-        if number == signal.SIGSTOP and not member.paused:
+    def _signal_node(self, member: SharedNode, signal_number: int) -> None:
+        """Pauses, resumes or kills a node, as the signal would do to a process."""
+        if signal_number == signal.SIGSTOP and not member.paused:
             self._stop_reading(member)
             member.paused = True
-        elif number == signal.SIGCONT and member.paused:
+        elif signal_number == signal.SIGCONT and member.paused:
             self._start_reading(member)
             member.resume()
-        elif number == signal.SIGKILL:
+        elif signal_number == signal.SIGKILL:
             self._stop_reading(member)
             del self.members[member.node]
             member.die()
-            self.report({"is": "died", "node": member.node, "status": -number})
+            self.report({"is": "died", "node": member.node, "status": -signal_number})
 
     def _start_reading(self, member: SharedNode) -> None:
         self.readers[member.udp_fd] = member
@@ -460,16 +484,19 @@ class SharedProcess:
 
 
 def set_autogroup_nice(niceness: int) -> None:
-    """Sets the niceness of this process's autogroup, see sched(7). With autogroups, the kernel
-    divides the processors among sessions first, so a process's own niceness counts only within its
-    session."""
+    """Sets the niceness of this process's autogroup, which is the scheduling group of its session;
+    see sched(7).
+
+    The kernel first divides processor time among autogroups, so the niceness of the process alone
+    would count only against processes of the same session.
+    """
     for _ in range(PATIENCE if niceness else 0):
         try:
             Path("/proc/self/autogroup").write_text(str(niceness))
             return
         except BlockingIOError:  # the kernel allows one change in 0.1 s, on the whole machine
             sleep(0.1)
-        except OSError:  # it does not know sessions, or only root may ask for priority
+        except OSError:  # the kernel has no autogroups, or only root may ask for priority
             return
 
 
@@ -485,13 +512,15 @@ def ask_for_short_turns() -> None:
 
 
 def enter(namespace: int) -> None:
-    """Moves this process into a network namespace (os.setns came with Python 3.12)."""
+    """Moves this process into the network namespace with this file descriptor. It calls libc,
+    because `os.setns` needs Python 3.12."""
     if libc.setns(namespace, CLONE_NEWNET):
         code = ctypes.get_errno()
         raise OSError(code, f"setns to a network namespace: {os.strerror(code)}")
 
 
 def main(arguments: list[str], kind: type[SharedProcess] = SharedProcess) -> int:
+    """Runs the process until the runner ends it. `kind` is the class of the event loop."""
     parser = argparse.ArgumentParser(
         prog="shared_process", description="Drives agents in one process."
     )

@@ -1,10 +1,11 @@
-"""The UDP driver: one process, one node, any number of runs. The only place with I/O.
+"""The UDP driver: the event loop of one node, which does the I/O for all runs at that node.
 
 Begin at `UdpDriver.step`. A run is one trial of a protocol, such as the spread of one rumor. The
 driver passes each datagram and each due round to its run (`protocol_run.py`), which calls the
 protocol's `on_message` or `on_round`, sends what that returns, and records it in the node's trace.
 
-The runner sends JSON messages through a unix socket, and the agent answers:
+The runner, which is the process that conducts the experiment, sends commands ("do") as JSON
+messages through a unix socket. The agent answers with reports ("is"):
 
     {"do": "start", run, seed, protocol, options, timing, round_s, at_ns, sources, payload_bytes}
     {"do": "start", <common fields>, "runs": [{<fields of one run>}, ...]}
@@ -12,11 +13,11 @@ The runner sends JSON messages through a unix socket, and the agent answers:
     {"do": "clock", "ahead_s": -2.5}      sets how far the clock of its protocols is ahead
     {"do": "flip", "bit": 3}              flips a bit of its protocols' data
     {"do": "drop", "on": true}            keeps its protocols from sending payloads
-    {"do": "leave"}                       lets its protocols say goodbye
+    {"do": "leave"}                       calls `on_leave` of its protocols
 
     {"is": "ready", node}                   {"is": "infected", node, run, at_ns}  at first Deliver
-    {"is": "stopped", node, run}            {"is": "settled", node, run}          if asked for
-    {"is": "error", node, run, text}        one line
+    {"is": "stopped", node, run}            {"is": "settled", node, run}          if `settle` is set
+    {"is": "error", node, run, text}        `text` is one line
     {"is": "exited", node, read, unread, overflows}
 
 An agent never waits for the runner. If the runner's queue is full, reports are sent later.
@@ -49,28 +50,34 @@ from agents.wire import HEADER_BYTES, MAX_DATAGRAM, MessageTypes, Packet, Reason
 SO_TIMESTAMPNS = 35  # Linux's asm-generic/socket.h; Python's socket module does not name them
 SO_RXQ_OVFL = 40
 STAMP = Struct("qq")
+"""The layout of the time at which the kernel received a datagram: seconds and nanoseconds."""
 DROPS = Struct("I")
+"""The layout of the kernel's count of datagrams that it dropped because the socket was full."""
 ANCILLARY_BYTES = socket.CMSG_SPACE(STAMP.size) + socket.CMSG_SPACE(DROPS.size)
 FIRINGS = 4096
 """The maximum number of timers that fire in a row, so that a timer that is always set in the past
 cannot block the loop."""
 GOODBYE_S = 5.0
-"""The timeout for sending the last report if the runner's queue is full. No other report waits."""
+"""How long an exiting agent waits for room in the runner's socket to send its last reports."""
 COMMAND_BYTES = 1 << 18
 """The maximum size of one command from the runner."""
 IN_A_ROW = 4 * _pieces.BURST
-"""The maximum number of datagrams that are read in a row. Reading must outpace sending."""
+"""The maximum number of further datagrams that are read before the loop polls again. It is larger
+than a burst of sends, so that a receiver keeps up with a sender."""
 BEHIND_NS = 5_000_000
-"""If a datagram has waited this long in the socket, more are probably waiting."""
-NO_LIMIT = 255  # the highest TTL, for a multicast without a limit
+"""If a datagram has waited this long in the socket, the agent is falling behind, and more datagrams
+are probably waiting."""
+NO_LIMIT = 255  # the highest TTL, for an IP multicast whose protocol sets no limit on hops
 
 LARGE_BUFFER_BYTES = 32 << 20
-"""The socket buffer to ask for in a run with large messages. Linux grants twice as much, or twice
-net.core.rmem_max if that is less. A fragment takes 2,304 bytes of it."""
+"""The size of the receive buffer to ask for in a run whose messages are split into fragments. Linux
+grants twice this size, but at most twice net.core.rmem_max. Each fragment takes 2,304 bytes of the
+buffer."""
 
 
 def open_udp(address: str, port: int, member_of: Sequence[int] = ()) -> socket.socket:
-    """Opens the agent's socket. It also receives packets for the agent's groups.
+    """Opens the agent's UDP socket, and joins the IP multicast groups whose numbers are in
+    `member_of`.
 
     Raises `OSError` if the address is not available.
     """
@@ -89,13 +96,13 @@ def open_udp(address: str, port: int, member_of: Sequence[int] = ()) -> socket.s
     return udp
 
 
-def _join_groups(udp: socket.socket, address: str, member_of: Sequence[int]) -> None:
-    """Joins IP multicast groups on the interface with this address, without looping the socket's
-    own packets back to it."""
+def _join_groups(udp: socket.socket, address: str, group_numbers: Sequence[int]) -> None:
+    """Joins IP multicast groups on the interface with this address. The socket does not receive the
+    packets that it sends to these groups."""
     interface_address = socket.inet_aton(address)
     udp.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_LOOP, 0)
     udp.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_IF, interface_address)
-    for group in member_of:
+    for group in group_numbers:
         group_address = socket.inet_aton(groups.address(group))
         udp.setsockopt(
             socket.IPPROTO_IP, socket.IP_ADD_MEMBERSHIP, group_address + interface_address
@@ -112,36 +119,45 @@ class UdpDriver:
         udp: socket.socket,
         control: socket.socket | None = None,
     ) -> None:
+        """`udp` is the socket for the datagrams of protocols. `control` is the connection to the
+        runner, or None if there is no runner."""
         self.node = node
         self.hosts = hosts
         self.sockets: Sequence[tuple[str, int]] = hosts.sockets
+        """The IP address and port of each node."""
         self.nodes = len(hosts)
+        """The number of nodes."""
         self.view = hosts.view(node)
         self.udp = udp
         self.control = control
-        # Numbers instead of sockets, because select(2) would ask each socket for its number every
-        # time.
+        # `select` gets file descriptors, because it would call `fileno` of a socket every time.
         self.udp_fd = udp.fileno()
         self.control_fd = -1 if control is None else control.fileno()
         self.sources = [fd for fd in (self.control_fd, self.udp_fd) if fd >= 0]
+        """The file descriptors that the loop polls. The runner's comes first."""
         self.runs: dict[int, ProtocolRun] = {}
         self.dialects: dict[int, MessageTypes] = {}
-        """The message classes of each run's protocol, for decoding datagrams."""
+        """By run number, the message classes of the run's protocol, for decoding datagrams."""
         self.wakes: list[tuple[int, int, ProtocolRun, str | int]] = []
         """The heap of timers, each as due time, serial number, run and name."""
         self.outbox: deque[bytes] = deque()
+        """The reports that wait to be sent to the runner."""
         self.exiting = False
         self.read_count = 0
         self.unread_count = 0
+        """The number of datagrams that were still in the socket when the agent exited."""
         self.overflows = 0
+        """The number of datagrams that the kernel dropped because the socket was full."""
         self.ttl = 0
-        """The TTL of the latest multicast."""
+        """The TTL that is currently set on the socket for IP multicasts; 0 if none was set yet."""
         self.kept = StableStorage()
+        """The values that protocols have stored to survive a restart of the node."""
         self.ahead_s = 0.0
-        """Seconds by which the clock of the protocols is ahead."""
+        """The seconds by which a fault has set the protocols' clock ahead of the true time."""
         self.drops = False
         """Whether a fault keeps the protocols from sending payloads."""
         self.unsent = _pieces.SendQueue()
+        """The messages that wait to be sent in fragments."""
         self._reassembly = _pieces.Reassembly()
         self._default_buffer_bytes = 0
         """The size of the socket's buffer before it grew for large messages; otherwise 0."""
@@ -173,7 +189,7 @@ class UdpDriver:
         return 0
 
     def enqueue(self, message: _pieces.Outgoing) -> None:
-        """Queues a large message, which the loop sends in bursts of datagrams."""
+        """Queues a large message. The loop sends its fragments, a few at a time."""
         self.unsent.messages.append(message)
 
     def store(self, run: int, key: str, value: bytes) -> None:
@@ -189,7 +205,7 @@ class UdpDriver:
 
     def settled(self, run: int) -> set[MessageId]:
         """Returns the multicasts that this node delivered or declared lost before it was restarted.
-        They are read from its trace."""
+        They are read from the node's trace."""
         return {
             MessageId(record.origin, record.sequence)
             for record in read(self.trace.path)
@@ -197,18 +213,20 @@ class UdpDriver:
         }
 
     def wake(self, due_ns: int, serial: int, run: ProtocolRun, name: str | int) -> None:
-        """Sets a timer of a run, which fires at `due_ns`."""
+        """Sets the timer `name` of a run to fire at `due_ns`. The run uses `serial` to recognise a
+        timer that it has since replaced or cancelled."""
         heappush(self.wakes, (due_ns, serial, run, name))
 
     def report(self, message: dict[str, Any]) -> None:
-        """Sends a report to the runner, later if its queue is full."""
+        """Sends a report to the runner. If the runner's socket is full, the report is sent
+        later."""
         self.outbox.append(json.dumps(message).encode())
-        self._flush()
+        self._flush_reports()
 
     # The loop
 
     def loop(self, trace: Trace) -> None:
-        """Serves until the runner says exit, or Ctrl-C."""
+        """Handles events, and records them in `trace`, until the command `exit` or Ctrl-C."""
         self.trace = trace
         self.report({"is": "ready", "node": self.node})
         try:
@@ -224,10 +242,11 @@ class UdpDriver:
         timeout_s = self._time_to_next_timer_s()
         if self.unsent.messages:
             timeout_s = 0.0 if self.unsent.send_burst(self.trace) else _pieces.RETRY_NS / 1e9
-        awaiting_write = self.sources[:1] if self.outbox else []
-        readable, writable, _ = select(self.sources, awaiting_write, [], timeout_s)
+        write_fds = self.sources[:1] if self.outbox else []
+        # The timeout of select(2) counts in microseconds, and that of epoll only in milliseconds.
+        readable, writable, _ = select(self.sources, write_fds, [], timeout_s)
         if writable:
-            self._flush()
+            self._flush_reports()
         if self.control_fd in readable:  # first: a start must come before its messages
             self._handle_commands()
         if self.udp_fd in readable:
@@ -245,14 +264,14 @@ class UdpDriver:
         self.dialects[spec.run] = run.dialect
         run.open(self._now_ns())
 
-    def _resize_receive_buffer(self, large: bool) -> None:
-        """Enlarges the socket's receive buffer for a run with `large` messages, and restores it
+    def _resize_receive_buffer(self, has_large_messages: bool) -> None:
+        """Enlarges the socket's receive buffer for a run with large messages, and restores it
         otherwise. The size matters, because it decides how many datagrams a paused node loses."""
         option = socket.SOL_SOCKET, socket.SO_RCVBUF
-        if large and not self._default_buffer_bytes:
+        if has_large_messages and not self._default_buffer_bytes:
             self._default_buffer_bytes = self.udp.getsockopt(*option)
             self.udp.setsockopt(*option, LARGE_BUFFER_BYTES)
-        elif self._default_buffer_bytes and not large:
+        elif self._default_buffer_bytes and not has_large_messages:
             self.udp.setsockopt(*option, self._default_buffer_bytes // 2)  # Linux doubles it
             self._default_buffer_bytes = 0
 
@@ -267,8 +286,7 @@ class UdpDriver:
         self.report({"is": "stopped", "node": self.node, "run": id})
 
     def _time_to_next_timer_s(self) -> float | None:
-        """Returns the seconds until the next timer, or None if there is none. This is the timeout
-        for select(2), which counts in microseconds where epoll has only milliseconds."""
+        """Returns the seconds until the next timer, or None if there is no timer."""
         if not self.wakes:
             return None
         return max(0.0, (self.wakes[0][0] - monotonic_ns()) / 1e9)
@@ -283,24 +301,27 @@ class UdpDriver:
             run.fire(serial, name, due_ns, monotonic_ns())
 
     def receive(self) -> None:
-        """Reads one datagram, and goes on while more are probably waiting.
+        """Reads and handles one datagram, and continues while more are probably waiting.
 
-        It does not read until the socket is empty, because that raises an exception, which is slow.
-        Nor does it always stop after one, because the nodes with the most datagrams would then fall
-        behind.
+        This is a compromise. Reading until the socket is empty ends with an exception, which is
+        slow. Reading only one datagram for each poll would let the busiest nodes fall behind.
         """
         reads_left = IN_A_ROW
-        while self._read() and reads_left and self._is_reading():
+        while self._read_datagram() and reads_left and self._is_reading():
             reads_left -= 1
 
     def _is_reading(self) -> bool:
-        """Returns whether the node still reads its socket."""
+        """Returns whether `receive` may read another datagram. A subclass whose node can be paused
+        or killed in between overrides this."""
         return True
 
-    def _read(self) -> bool:
-        """Reads one datagram. Returns whether another one is likely."""
+    def _read_datagram(self) -> bool:
+        """Reads one datagram, and passes its message to its run. Returns whether another datagram
+        is probably waiting."""
         try:
-            datagram, ancillary, _, source = self.udp.recvmsg(MAX_DATAGRAM + 1, ANCILLARY_BYTES)
+            datagram, ancillary, _, sender_address = self.udp.recvmsg(
+                MAX_DATAGRAM + 1, ANCILLARY_BYTES
+            )
         except BlockingIOError:  # there is none, or its checksum was wrong
             return False
         except OSError as error:  # the network's answer to an earlier send
@@ -333,7 +354,7 @@ class UdpDriver:
         recorded_bytes = size if is_fragment else -1
         if not isinstance(packet, Packet):
             self._record_drop(packet, datagram, now_ns, 0, recorded_bytes)
-        elif packet.sender >= self.nodes or self.sockets[packet.sender][0] != source[0]:
+        elif packet.sender >= self.nodes or self.sockets[packet.sender][0] != sender_address[0]:
             self._record_drop(Reason.unknown_sender, datagram, now_ns, packet.run, recorded_bytes)
         elif (run := self.runs[packet.run]).over:
             self._record_drop(Reason.other_run, datagram, now_ns, packet.run, recorded_bytes)
@@ -344,10 +365,18 @@ class UdpDriver:
     def _record_drop(
         self, reason: Reason, datagram: bytes, now_ns: int, run: int, recorded_bytes: int
     ) -> None:
-        kind = datagram[0] if datagram else 0
+        """Records in the trace that a datagram was discarded. `recorded_bytes` is the size of a
+        fragment or fragmented message whose reading the trace already has, and otherwise -1."""
+        message_type = datagram[0] if datagram else 0
         size = len(datagram)
         self.trace.write(
-            Event.drop, run, now_ns, type=kind, bytes=size, parent=recorded_bytes, reason=reason
+            Event.drop,
+            run,
+            now_ns,
+            type=message_type,
+            bytes=size,
+            parent=recorded_bytes,
+            reason=reason,
         )
 
     def _parse_ancillary(self, ancillary: list[tuple[int, int, bytes]]) -> int:
@@ -363,7 +392,8 @@ class UdpDriver:
         return lag_ns
 
     def _handle_commands(self) -> None:
-        """Carries out the runner's commands. If one fails, it reports an error."""
+        """Carries out all waiting commands of the runner. A command that fails is reported as an
+        error."""
         assert self.control is not None
         while not self.exiting:
             try:
@@ -406,7 +436,8 @@ class UdpDriver:
                 f"command {action!r}; choose start, stop, clock, flip, drop, leave, exit"
             )
 
-    def _flush(self) -> None:
+    def _flush_reports(self) -> None:
+        """Sends the waiting reports to the runner, until its socket is full."""
         while self.outbox and self.control is not None:
             try:
                 self.control.send(self.outbox[0])
@@ -418,7 +449,8 @@ class UdpDriver:
             self.outbox.popleft()
 
     def leave(self) -> None:
-        """Ends all runs, counts the datagrams that were never read, and records the totals."""
+        """Shuts the agent down: ends all runs, counts the datagrams that were never read, and
+        records and reports the socket's totals."""
         for id in list(self.runs):
             self.stop(id)
         self.unsent.messages.clear()
