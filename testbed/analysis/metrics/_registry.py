@@ -19,33 +19,36 @@ from testbed.records import _computed
 from testbed.records.tables import RunTables, cached_frame
 
 _PACKAGE = sys.modules[__package__]
-_EXPORTED = ("load", "names", "per_batch", "per_run")
-"""The package's function names, which no metric may use. They are listed here because the package
-imports them only after the metrics are read."""
+_RESERVED_NAMES = ("load", "names", "per_batch", "per_run")
+"""The names of the functions that the package exports. Each metric becomes an attribute of the
+package too, so it must not have one of these names. A list is needed because the package does not
+have the functions yet while the metrics are registered."""
 
 
 def names() -> list[str]:
+    """Returns the names of all metrics, sorted."""
     return sorted(_METRICS)
 
 
 def load(name: str) -> Metric:
-    """Returns the metric of that name; raises `UsageError` with the near matches."""
+    """Returns the metric of that name. If there is none, raises a `UsageError` that suggests
+    similar names."""
     if name not in _METRICS:
         raise UsageError(f"unknown metric {name!r}; {suggest_names(name, names())}")
     return _METRICS[name]
 
 
 def display(name: str) -> Display:
-    """Returns how a metric is labelled in tables and plots. A metric that is a whole file, or an
-    unknown name, gets the defaults."""
+    """Returns how a metric is labelled in tables and plots. An unknown name gets the default
+    labels, and so does a metric that is defined as a module instead of with `@metric`."""
     return getattr(_METRICS.get(name), "_display", Metric._display)
 
 
 def shown_in(place: str) -> tuple[str, ...]:
-    """Returns the metrics that one kind of table or plot shows, from left to right.
-    `_display.PLACES` lists the kinds."""
-    shown = [name for name in names() if place in display(name).ranks]
-    return tuple(sorted(shown, key=lambda name: display(name).ranks[place]))
+    """Returns the names of the metrics that one kind of table or plot shows, from left to right.
+    `place` is that kind, such as "stream" or "overview"; `_display.PLACES` lists all."""
+    shown_names = [name for name in names() if place in display(name).ranks]
+    return tuple(sorted(shown_names, key=lambda name: display(name).ranks[place]))
 
 
 @cached_frame
@@ -57,14 +60,18 @@ def per_run(tables: RunTables) -> pd.DataFrame:
 
 @cached_frame
 def per_batch(tables: RunTables) -> pd.DataFrame:
-    """Returns `tables.batches` with the parameters of each cell and a column for each metric of a
-    batch."""
+    """Returns `tables.batches` with columns for the parameters of each batch's cell, and a column
+    for each per-batch metric."""
     run_columns = ["run", "seed", "boot", "start_ns", "stop_ns", "voided", "reasons", "causes"]
     run_columns += ["pending", "quiet_ns"]
     parameters = tables.runs.drop_duplicates("cell").drop(columns=run_columns, errors="ignore")
     # A batch has its own count of runs, and may have its own rounds.
-    clashing = [c for c in parameters if c in tables.batches and c != "cell"]
-    batches = tables.batches.merge(parameters.drop(columns=clashing), on="cell", how="left")
+    duplicate_columns = [
+        column for column in parameters if column in tables.batches and column != "cell"
+    ]
+    batches = tables.batches.merge(
+        parameters.drop(columns=duplicate_columns), on="cell", how="left"
+    )
     if "voided" not in batches:
         batches["voided"] = False
     return _add_metric_columns(tables, batches, "batch")
@@ -83,20 +90,22 @@ def _compute_metrics(tables: RunTables, frame: pd.DataFrame, level: str) -> dict
     """Computes the metrics that the frame lacks. A metric that raises an exception gets no column,
     and a warning names it."""
     columns: dict[str, Any] = {}
-    applies = cache(lambda needs: len(frame) > 0 and needs(tables))
-    is_untraced = program_runs.runs(tables) if level == "run" else program_runs.batches(tables)
-    has_untraced = is_untraced.any()
-    runs = pd.Index(frame["run"]) if level == "run" else None
+    meets_needs = cache(lambda needs: len(frame) > 0 and needs(tables))
+    is_program = program_runs.runs(tables) if level == "run" else program_runs.batches(tables)
+    has_programs = is_program.any()
+    run_numbers = pd.Index(frame["run"]) if level == "run" else None
     for name, metric in _METRICS.items():
         if level == metric.OF and name not in frame:
             try:
-                if not applies(getattr(metric, "NEEDS", always)):
+                if not meets_needs(getattr(metric, "NEEDS", always)):
                     columns[name] = np.full(len(frame), np.nan)
                     continue
                 values = metric.compute(tables)
-                if has_untraced and getattr(metric, "TRACED", False):
-                    values = values.where(~is_untraced)
-                if runs is not None and not runs.equals(getattr(values, "index", None)):
+                if has_programs and getattr(metric, "TRACED", False):
+                    values = values.where(~is_program)
+                if run_numbers is not None and not run_numbers.equals(
+                    getattr(values, "index", None)
+                ):
                     values = frame["run"].map(values)
                 columns[name] = values.to_numpy(float, na_value=np.nan).reshape(len(frame))
             except Exception as error:
@@ -104,30 +113,35 @@ def _compute_metrics(tables: RunTables, frame: pd.DataFrame, level: str) -> dict
     return columns
 
 
-def _register_file(file: str) -> None:
+def _register_file(module_name: str) -> None:
     """Registers the metrics in one file of this folder: its `@metric` functions, or the module
     itself if it has `compute`."""
-    is_public = not file.startswith("_")
-    if is_public and (file in vars(_PACKAGE) or file in _EXPORTED):
-        raise NameError(f"{__package__} has another {file}; rename the file")
-    module = importlib.import_module(f"{__package__}.{file}")
+    is_public = not module_name.startswith("_")
+    if is_public and (module_name in vars(_PACKAGE) or module_name in _RESERVED_NAMES):
+        raise NameError(f"{__package__} has another {module_name}; rename the file")
+    module = importlib.import_module(f"{__package__}.{module_name}")
     if is_public and hasattr(module, "compute"):
         if module.OF not in ("run", "batch"):
             raise ValueError(f'OF is {module.OF!r}; it must be "run" or "batch"')
-        _METRICS[file] = cast(Metric, module)
-    for name, each in vars(module).items():
-        if isinstance(each, Metric):
-            if name in _EXPORTED or vars(_PACKAGE).setdefault(name, each) is not each:
+        _METRICS[module_name] = cast(Metric, module)
+    for name, candidate in vars(module).items():
+        if isinstance(candidate, Metric):
+            if (
+                name in _RESERVED_NAMES
+                or vars(_PACKAGE).setdefault(name, candidate) is not candidate
+            ):
                 raise NameError(f"{__package__} has another {name}; rename the metric")
-            sys.modules[each.__name__] = _METRICS[name] = each
+            sys.modules[candidate.__name__] = _METRICS[name] = candidate
 
 
 _METRICS: dict[str, Metric] = {}
-for _file in pkgutil.iter_modules(_PACKAGE.__path__):
-    if f"{__package__}.{_file.name}" != __name__:
+for _module_info in pkgutil.iter_modules(_PACKAGE.__path__):
+    if f"{__package__}.{_module_info.name}" != __name__:
         try:
-            _register_file(_file.name)
+            _register_file(_module_info.name)
         except Exception as _error:
             warn_plugin_failed(
-                f"metrics of {_file.name}.py are", _error, f"{_PACKAGE.__path__[0]}/{_file.name}.py"
+                f"metrics of {_module_info.name}.py are",
+                _error,
+                f"{_PACKAGE.__path__[0]}/{_module_info.name}.py",
             )

@@ -1,4 +1,4 @@
-"""One multicast: how many nodes it reaches, how fast, and with how many messages.
+"""Metrics of one multicast: how many nodes it reaches, how fast, and with how many messages.
 
 Correct nodes are those that are up and connected at the end of the run. Times are missing for runs
 in which every node is a source. Shares and times are missing if no multicast was sent.
@@ -29,8 +29,8 @@ from testbed.records.tables import RunTables
 
 
 def _has_spread_time(tables: RunTables) -> pd.Series[bool]:
-    """Returns, for each run, whether a time to reach the nodes is defined: it needs a multicast and
-    a correct node."""
+    """Returns, for each run, whether the time to reach the nodes is defined. It is if a multicast
+    was sent, and at least one node is correct."""
     return outcomes.has_multicast(tables) & (of_run(tables, "survivors") > 0)
 
 
@@ -58,7 +58,8 @@ def rounds_to_half(tables: RunTables) -> pd.Series[float]:
 def rounds_to_all(tables: RunTables) -> pd.Series[float]:
     """Time until all correct nodes have the multicast; infinite if the run missed one.
 
-    `censored` says whether the run was stopped, and `died_out` whether the time is truly infinite.
+    If it is infinite, the metric `censored` says whether the run was stopped at its time limit, and
+    `died_out` whether the multicast had stopped spreading.
     """
     return in_periods(tables, periods_to(tables, 1.0)).where(_has_spread_time(tables))
 
@@ -72,7 +73,7 @@ def rounds_to_all(tables: RunTables) -> pd.Series[float]:
     shown_in={"programs": 10},
 )
 def seconds_to_half(tables: RunTables) -> pd.Series[float]:
-    """The same as `rounds_to_half` in seconds; not every program has a period."""
+    """The same as `rounds_to_half`, in seconds. It also applies to programs that have no rounds."""
     return seconds_to(tables, 0.5).where(_has_spread_time(tables))
 
 
@@ -85,7 +86,7 @@ def seconds_to_half(tables: RunTables) -> pd.Series[float]:
     shown_in={"at_once": 40, "programs": 20},
 )
 def seconds_to_all(tables: RunTables) -> pd.Series[float]:
-    """The same as `rounds_to_all` in seconds; not every program has a period."""
+    """The same as `rounds_to_all`, in seconds. It also applies to programs that have no rounds."""
     return seconds_to(tables, 1.0).where(_has_spread_time(tables))
 
 
@@ -105,7 +106,7 @@ def residue(tables: RunTables) -> pd.Series[float]:
 
 @metric(unit="ratio of nodes", words="hosts reached")
 def reach(tables: RunTables) -> pd.Series[float]:
-    """Share of all nodes that ever had the multicast, also of nodes that failed later.
+    """Share of all nodes that ever had the multicast, including nodes that failed later.
 
     An epidemic that dies out early has reached almost nobody [Harris 1963]. Under faults this is
     not 1 - `residue`, which looks at correct nodes only. Missing for a stream.
@@ -116,15 +117,17 @@ def reach(tables: RunTables) -> pd.Series[float]:
 
 @metric(unit="periods", words="mean time to a receiver")
 def t_ave(tables: RunTables) -> pd.Series[float]:
-    """Mean delay until the multicast arrives at a node that it reaches.
+    """Mean delay until the multicast arrives, over the nodes that it reaches.
 
     [Demers et al. 1987, 1.4]. The source counts with a delay of 0. In a stream, this is the mean
-    over all its multicasts without their senders.
+    over all multicasts, and their sources are not counted.
     """
-    means = delays(tables).groupby("run")["delay"].mean()
+    mean_delays = delays(tables).groupby("run")["delay"].mean()
     if streams.has_streams(tables):
-        means = pd.concat([means, streams.delays(tables).groupby("run")["delay"].mean()])
-    return in_periods(tables, means.reindex(tables.runs["run"]))
+        mean_delays = pd.concat(
+            [mean_delays, streams.delays(tables).groupby("run")["delay"].mean()]
+        )
+    return in_periods(tables, mean_delays.reindex(tables.runs["run"]))
 
 
 @metric(
@@ -140,49 +143,52 @@ def t_last(tables: RunTables) -> pd.Series[float]:
     [Demers et al. 1987, 1.4]. Unlike `rounds_to_all` it is finite if some nodes are never reached.
     In a stream, this is the mean over the multicasts that reached any node.
     """
-    longest = spread.lasting_delays(tables).groupby("run")["delay"].max()
+    longest_delays = spread.lasting_delays(tables).groupby("run")["delay"].max()
     if streams.has_streams(tables):
-        last = streams.delays(tables).groupby(streams.NAME)["delay"].max()
-        longest = pd.concat([longest, last.groupby("run").mean()])
-    return in_periods(tables, longest.reindex(tables.runs["run"]))
+        longest_by_multicast = streams.delays(tables).groupby(streams.NAME)["delay"].max()
+        longest_delays = pd.concat([longest_delays, longest_by_multicast.groupby("run").mean()])
+    return in_periods(tables, longest_delays.reindex(tables.runs["run"]))
 
 
 @metric(unit="messages", traced=True, needs=spread.has_single_multicast)
 def sends_to_last_infection(tables: RunTables) -> pd.Series[float]:
     """Messages that all nodes together send until the last correct node is infected.
 
-    If targets are uniform, this is a coupon collector's count (`theory.coupon_collector`), whatever
-    the timers, phases and fan-out. That makes it the first check of a run on hosts.
+    If targets are drawn uniformly, this count follows the coupon collector's distribution
+    (`theory.coupon_collector`), whatever the timers, phases and fan-out. So it is a simple first
+    check that a run on hosts agrees with theory.
 
-    The count ends with the datagram that infected the last node. Its sender may send more in the
-    same instant; with a fan-out of 4 and 8 nodes they would add 7%. If no datagram was addressed to
-    that node, for example because a group was, the count ends at the moment of the infection.
-    Missing for a run that left a node unreached.
+    The count ends with the datagram that infected the last node. Further datagrams that its sender
+    sent in the same instant are not counted; with a fan-out of 4 and 8 nodes they would add 7%. If
+    no datagram was addressed to the last node, for example because it was sent to a group, the
+    count ends at the moment of the infection. Missing for a run that left a node unreached.
     """
-    last = last_infection_ns(tables)
-    last = last.where(np.isfinite(last))
+    last_ns = last_infection_ns(tables)
+    last_ns = last_ns.where(np.isfinite(last_ns))
     run, time_ns, host, peer = events_of(tables, "send", "run", "time_ns", "host", "peer")
-    send_indexes = np.flatnonzero(time_ns <= by_row(last, run))
+    send_indexes = np.flatnonzero(time_ns <= by_row(last_ns, run))
     send_indexes = send_indexes[np.lexsort((time_ns[send_indexes], run[send_indexes]))]
     run, host, peer = run[send_indexes], host[send_indexes], peer[send_indexes]
-    receiver, sender = _last_receipts(tables, last)
-    infecting = np.flatnonzero((peer == by_row(receiver, run)) & (host == by_row(sender, run)))
-    nth = infecting - np.searchsorted(run, run[infecting]) + 1.0
+    receiver, sender = _find_last_infection(tables, last_ns)
+    infecting_sends = np.flatnonzero(
+        (peer == by_row(receiver, run)) & (host == by_row(sender, run))
+    )
+    positions_in_run = infecting_sends - np.searchsorted(run, run[infecting_sends]) + 1.0
     counts = (
-        _last_value_by_run(nth, run[infecting])
-        .reindex(last.index)
+        _last_value_by_run(positions_in_run, run[infecting_sends])
+        .reindex(last_ns.index)
         .fillna(count_per_run(tables, run))
     )
-    return counts.where(last.notna())
+    return counts.where(last_ns.notna())
 
 
-def _last_receipts(
-    tables: RunTables, last: pd.Series[float]
+def _find_last_infection(
+    tables: RunTables, last_ns: pd.Series[float]
 ) -> tuple[pd.Series[float], pd.Series[float]]:
     """Returns, by run, the receiver and the sender of the datagram that infected the last node, if
     it is recorded."""
     run, time_ns, host, peer = events_of(tables, "receive", "run", "time_ns", "host", "peer")
-    is_last = time_ns == by_row(last, run)
+    is_last = time_ns == by_row(last_ns, run)
     return _last_value_by_run(host[is_last], run[is_last]), _last_value_by_run(
         peer[is_last], run[is_last]
     )
@@ -190,5 +196,5 @@ def _last_receipts(
 
 def _last_value_by_run(values: NDArray[Any], runs: NDArray[Any]) -> pd.Series[float]:
     """Returns the last of the `values` of each run. `runs` has the run number of each value."""
-    distinct, indexes = np.unique(runs[::-1], return_index=True)
-    return pd.Series(values[::-1][indexes], distinct, float)
+    distinct_runs, indexes = np.unique(runs[::-1], return_index=True)
+    return pd.Series(values[::-1][indexes], distinct_runs, float)

@@ -1,5 +1,5 @@
-"""A row for each cell: mean, standard deviation and 95% interval of each metric over its healthy
-runs."""
+"""Summarises each cell in one row: the mean, standard deviation and 95% confidence interval of each
+metric, over the cell's runs that are not void."""
 
 from __future__ import annotations
 
@@ -39,49 +39,61 @@ from testbed.records import _computed
 from testbed.records.tables import CELL, RunTables, cached_frame
 
 LEVEL = 0.95
+"""The confidence level of the intervals."""
 _MTU = 1500
 
 STOPS = _settings.STOPS
-"""The retention with which a host spreads a multicast in one round only."""
+"""The name of the retention rule under which a host passes a rumor on for one round, and then
+stops."""
 
 
 def rows(tables: RunTables) -> list[dict[str, Any]]:
-    """Summary rows of a run directory, in the order of its cells.
+    """Returns a summary row for each cell of a run directory, in the order of the cells.
 
-    A metric is absent if it does not apply. Its mean is None if a run has an infinite value,
-    because a node was missed. The mean of the other runs would hide that. `n` counts the runs or
-    batches that have a value, and `infinite` those of them.
+    A row has an entry for each metric that applies to the cell. In the entry, `n` is the number of
+    runs or batches that have a value, and `infinite` is how many of these values are infinite, as
+    the time to reach all nodes is if a node was missed. If any value is infinite, the mean is None:
+    a mean of the other runs would hide the failure.
     """
-    return deepcopy(_computed.result(tables, "summary", lambda: _rows(tables)))
+    return deepcopy(_computed.result(tables, "summary", lambda: _compute_rows(tables)))
 
 
-def _rows(tables: RunTables) -> list[dict[str, Any]]:
+def _compute_rows(tables: RunTables) -> list[dict[str, Any]]:
     per_run = metrics.per_run(tables)
     per_batch = metrics.per_batch(tables)
-    names: dict[str, list[str]] = {"run": [], "batch": []}
+    metrics_by_level: dict[str, list[str]] = {"run": [], "batch": []}
     for name in metrics.names():
-        names[metrics.load(name).OF].append(name)
+        metrics_by_level[metrics.load(name).OF].append(name)
     summaries = []
-    cells = {cell["index"]: cell for cell in tables.manifest.get("experiment", {}).get("cells", ())}
-    busiest = {kind: loads.busiest(tables, kind)["label"] for kind in loads.KINDS}
-    routers = loads.busiest(tables, "router")["name"]
-    verdicts, patterns = _bounds_by_cell(tables), _missed_hosts.describe_by_cell(tables)
+    manifest_cells = {
+        cell["index"]: cell for cell in tables.manifest.get("experiment", {}).get("cells", ())
+    }
+    busiest_labels = {kind: loads.busiest(tables, kind)["label"] for kind in loads.KINDS}
+    busiest_routers = loads.busiest(tables, "router")["name"]
+    bound_verdicts, missed_patterns = (
+        _bounds_by_cell(tables),
+        _missed_hosts.describe_by_cell(tables),
+    )
     for cell, runs in per_run.groupby("cell"):
-        healthy = runs[~runs["voided"].astype(bool)]
+        valid_runs = runs[~runs["voided"].astype(bool)]
         batches = per_batch[(per_batch["cell"] == cell) & ~per_batch["voided"].astype(bool)]
-        parameters = {name: _plain(runs[name].iloc[0]) for name in (*CELL, "subnets", "round_s")}
+        parameters = {
+            name: _to_json_value(runs[name].iloc[0]) for name in (*CELL, "subnets", "round_s")
+        }
         row: dict[str, Any] = {
             "cell": int(str(cell)),
             **parameters,
             "options": json.loads(parameters["options"]),
-            "parameters": dict(cells.get(cell, {}).get("parameters", {})),
+            "parameters": dict(manifest_cells.get(cell, {}).get("parameters", {})),
             "runs": len(runs),
             "voided": int(runs["voided"].sum()),
         }
         if isinstance(row["fan_out"], float):
             # The column has floats if another protocol lacks the option.
-            row["fan_out"] = cells.get(cell, {}).get("options", row).get("fan_out", row["fan_out"])
-        if loss := path_loss(cells.get(row["cell"], {})):
+            row["fan_out"] = (
+                manifest_cells.get(cell, {}).get("options", row).get("fan_out", row["fan_out"])
+            )
+        if loss := path_loss(manifest_cells.get(row["cell"], {})):
             row["path_loss"] = loss
         conditions = cell_conditions.of(tables)[row["cell"]]
         row["clock"] = conditions.run.clock
@@ -94,50 +106,70 @@ def _rows(tables: RunTables) -> list[dict[str, Any]]:
         if has_crossings and conditions.has_central_core:
             row["crossings_are_core_load"] = True
         row["other_losses"] = conditions.other_losses
-        for kind, labels in busiest.items():
+        for kind, labels in busiest_labels.items():
             if row["cell"] in labels:
                 row[f"busiest_{kind}"] = labels[row["cell"]]
         if "busiest_router" in row:
-            row |= _routers(cells.get(row["cell"], {}), routers[row["cell"]])
-        for table, of in ((_one_population(healthy), "run"), (batches, "batch")):
-            present = [name for name in names[of] if name in table]
-            for name, column in zip(present, table[present].to_numpy(float).T, strict=True):
+            row |= _describe_routers(
+                manifest_cells.get(row["cell"], {}), busiest_routers[row["cell"]]
+            )
+        for table, level in (
+            (_blank_runs_without_multicast(valid_runs), "run"),
+            (batches, "batch"),
+        ):
+            metric_names = [name for name in metrics_by_level[level] if name in table]
+            for name, column in zip(
+                metric_names, table[metric_names].to_numpy(float).T, strict=True
+            ):
                 if len(values := column[~np.isnan(column)]):
                     counts = {"n": len(values), "infinite": int(np.isinf(values).sum())}
                     row[name] = describe(values) | counts
-        row |= _program_load(tables, row)
+        row |= _widen_load_interval(tables, row)
         row["about_load"] = _added_load.is_asked(tables)
         row["load_not_measurable"] = _added_load.reason(tables, row["cell"])
         row["only_detects"] = bool(streams.is_detection_only(tables)[runs["run"]].any())
-        rate = row.get("false_conviction_rate")
-        if rate and row["only_detects"] and row["false_convictions"]["sd"] == 0:
-            # Equal counts give no interval. The runs' lengths alone would feign a narrow one.
-            rate |= {"sd": 0.0, "low": rate["mean"], "high": rate["mean"]}
+        false_conviction_rate = row.get("false_conviction_rate")
+        if false_conviction_rate and row["only_detects"] and row["false_convictions"]["sd"] == 0:
+            # All runs have the same count, so the rates differ only by the runs' lengths. An
+            # interval from these differences would be misleadingly narrow.
+            false_conviction_rate |= {
+                "sd": 0.0,
+                "low": false_conviction_rate["mean"],
+                "high": false_conviction_rate["mean"],
+            }
         row["live"] = "script" in tables.manifest
         row["loss_is_initial"] = conditions._replaces_loss(is_live=row["live"])
         row["duration_s"] = conditions.run.duration_s
-        row |= _endings(tables, healthy, conditions)
-        row["bounds"] = verdicts.get(row["cell"], [])
-        row["missed_pattern"] = patterns.get(row["cell"])
+        row |= _summarise_endings(tables, valid_runs, conditions)
+        row["bounds"] = bound_verdicts.get(row["cell"], [])
+        row["missed_pattern"] = missed_patterns.get(row["cell"])
         if in_ms(row) and "receive_p99_s" in tables.runs:
-            late_s = tables.runs["receive_p99_s"][tables.runs["run"].isin(healthy["run"])].mean()
-            if late_s > 0:
-                row["receive_p99_s"] = float(late_s)
+            receive_lag_s = tables.runs["receive_p99_s"][
+                tables.runs["run"].isin(valid_runs["run"])
+            ].mean()
+            if receive_lag_s > 0:
+                row["receive_p99_s"] = float(receive_lag_s)
         summaries.append(row)
     return summaries
 
 
 def _bounds_by_cell(tables: RunTables) -> dict[int, list[dict[str, Any]]]:
+    """Returns, by cell, the verdict on each bound that the experiment's `[expect]` table sets."""
     by_cell: dict[int, list[dict[str, Any]]] = {}
     for verdict in bounds.judge(tables):
-        for each in verdict.details:
-            entry = {"bound": verdict.part, "metric": each["metric"], "hosts": each["hosts"]}
-            by_cell.setdefault(each["cell"], []).append(entry | {"verdict": verdict.verdict})
+        for detail in verdict.details:
+            entry = {"bound": verdict.part, "metric": detail["metric"], "hosts": detail["hosts"]}
+            by_cell.setdefault(detail["cell"], []).append(entry | {"verdict": verdict.verdict})
     return by_cell
 
 
-def _program_load(tables: RunTables, row: Mapping[str, Any]) -> dict[str, Any]:
-    """A program's load with the error of the idle rate."""
+def _widen_load_interval(tables: RunTables, row: Mapping[str, Any]) -> dict[str, Any]:
+    """Returns the row's entry for the load that an external program's multicasts add, with a wider
+    interval; an empty dictionary if there is no such interval.
+
+    The program's idle traffic is measured and subtracted from the load of every batch. The wider
+    interval includes the error of that measurement.
+    """
     name, cell = _added_load.METRIC, row["cell"]
     if cell not in _added_load.at_core(tables) or (load := row.get(name, {})).get("sd") is None:
         return {}
@@ -146,109 +178,155 @@ def _program_load(tables: RunTables, row: Mapping[str, Any]) -> dict[str, Any]:
     return {name: load | {"low": max(0.0, float(low)), "high": float(high)}}
 
 
-def _one_population(runs: pd.DataFrame) -> pd.DataFrame:
-    """If only some runs sent a multicast, hosts and traffic are of these runs, as the times are."""
-    if "multicasts_sent" not in runs or (sent := runs["multicasts_sent"] > 0).nunique() < 2:
+def _blank_runs_without_multicast(runs: pd.DataFrame) -> pd.DataFrame:
+    """Blanks the counts of hosts and the traffic of runs that sent no multicast, if other runs sent
+    one. These runs have no times either, so all means of a row then describe the same runs."""
+    if "multicasts_sent" not in runs or (has_sent := runs["multicasts_sent"] > 0).nunique() < 2:
         return runs
-    names = [name for name in outcomes.METRICS.values() if name.startswith("hosts_")]
-    return runs.assign(**{name: runs[name].where(sent) for name in (*names, "traffic")})
+    host_metrics = [name for name in outcomes.METRICS.values() if name.startswith("hosts_")]
+    return runs.assign(**{name: runs[name].where(has_sent) for name in (*host_metrics, "traffic")})
 
 
-def _endings(tables: RunTables, healthy: pd.DataFrame, cell: Conditions) -> dict[str, Any]:
-    """How many healthy runs of a cell ended in a way that a reader must know of."""
-    runs = outcomes.by_run(tables).loc[healthy["run"]]
-    stopped = outcomes.watched_rounds(tables)[runs.index[runs["ended"] == outcomes.HORIZON]]
-    stalled = _stalls.stalled_rounds(tables)[stopped.index].min(skipna=False) if len(stopped) else 0
-    waiting = healthy["run"].isin(membership.seconds_waited(tables, FAILED).index)
-    planned = streams.should_send(healthy).max() if cell.run.kind == "stream" else 1
-    harmful = [fault for fault in cell.faults if not fault.record.lifts]
-    temporary = harmful and all(fault.for_s or fault.for_rounds for fault in harmful)
-    late = outcomes.late_faults(tables)
-    late = late[late["run"].isin(runs.index)]
+def _summarise_endings(
+    tables: RunTables, valid_runs: pd.DataFrame, conditions: Conditions
+) -> dict[str, Any]:
+    """Returns the fields of a row that say how the cell's runs ended, such as the number of runs
+    that were stopped at the horizon, or that ended before a fault began."""
+    run_outcomes = outcomes.by_run(tables).loc[valid_runs["run"]]
+    rounds_until_stop = outcomes.watched_rounds(tables)[
+        run_outcomes.index[run_outcomes["ended"] == outcomes.HORIZON]
+    ]
+    stalled_rounds = (
+        _stalls.stalled_rounds(tables)[rounds_until_stop.index].min(skipna=False)
+        if len(rounds_until_stop)
+        else 0
+    )
+    awaits_failure_report = valid_runs["run"].isin(membership.seconds_waited(tables, FAILED).index)
+    planned_multicasts = (
+        streams.should_send(valid_runs).max() if conditions.run.kind == "stream" else 1
+    )
+    harmful_faults = [fault for fault in conditions.faults if not fault.record.lifts]
+    are_faults_temporary = harmful_faults and all(
+        fault.for_s or fault.for_rounds for fault in harmful_faults
+    )
+    late_faults = outcomes.late_faults(tables)
+    late_faults = late_faults[late_faults["run"].isin(run_outcomes.index)]
     return {
-        "stopped_runs": len(stopped),
+        "stopped_runs": len(rounds_until_stop),
         # On hosts, a run is stopped some milliseconds after its horizon.
-        "stopped_after_rounds": math.floor(stopped.min() + 1e-6) if stopped.notna().any() else None,
-        "stalled_rounds": math.floor(stalled + 1e-6) if stalled > 0 else None,
-        "cost_until": _costs.counted_until(tables, healthy, cell),
-        "ends_at_last_delivery": _costs.planned_end(tables, healthy, cell) == _costs.UNTIL_LAST,
-        "runs_cut_short": int(_costs.is_cut_short(healthy).sum()),
-        "runs_without_multicast": int((runs["ended"] == outcomes.NO_MULTICAST).sum()),
-        "runs_before_fault": int((runs["faults_unplayed"] > 0).sum()),
+        "stopped_after_rounds": math.floor(rounds_until_stop.min() + 1e-6)
+        if rounds_until_stop.notna().any()
+        else None,
+        "stalled_rounds": math.floor(stalled_rounds + 1e-6) if stalled_rounds > 0 else None,
+        "cost_until": _costs.counted_until(tables, valid_runs, conditions),
+        "ends_at_last_delivery": _costs.planned_end(tables, valid_runs, conditions)
+        == _costs.UNTIL_LAST,
+        "runs_cut_short": int(_costs.is_cut_short(valid_runs).sum()),
+        "runs_without_multicast": int((run_outcomes["ended"] == outcomes.NO_MULTICAST).sum()),
+        "runs_before_fault": int((run_outcomes["faults_unplayed"] > 0).sum()),
         "late_faults": {
-            when: dict(Counter(kinds)) for when, kinds in late.groupby("when")["fault"]
+            when: dict(Counter(kinds)) for when, kinds in late_faults.groupby("when")["fault"]
         },
-        "runs_within_fault": int((runs["dead"] + runs["cut_off"] > 0).sum()) if temporary else 0,
-        "runs_with_reports_due": int((waiting & (healthy.get("noticed", 1) < 1)).sum()),
-        "runs_partly_sent": int(runs["multicasts"].between(0, planned, "neither").sum()),
-        "runs_with_failed_source": int(runs.index.isin(_with_failed_source(tables)).sum()),
+        "runs_within_fault": int((run_outcomes["dead"] + run_outcomes["cut_off"] > 0).sum())
+        if are_faults_temporary
+        else 0,
+        "runs_with_reports_due": int(
+            (awaits_failure_report & (valid_runs.get("noticed", 1) < 1)).sum()
+        ),
+        "runs_partly_sent": int(
+            run_outcomes["multicasts"].between(0, planned_multicasts, "neither").sum()
+        ),
+        "runs_with_failed_source": int(
+            run_outcomes.index.isin(_find_runs_with_failed_source(tables)).sum()
+        ),
         "runs_with_restarted_receiver": int(
-            runs.index.isin(_with_restarted_receiver(tables)).sum()
+            run_outcomes.index.isin(_find_runs_with_restarted_receiver(tables)).sum()
         ),
-        "runs_with_forgotten": int(spread.has_forgotten(tables)[runs.index].sum()),
+        "runs_with_forgotten": int(spread.has_forgotten(tables)[run_outcomes.index].sum()),
         "runs_with_second_delivery": int(
-            spread.ends_with_second_delivery(tables)[runs.index].sum()
+            spread.ends_with_second_delivery(tables)[run_outcomes.index].sum()
         ),
-        "has_endless_churn": any(f.away_rounds and not (f.for_s or f.for_rounds) for f in harmful),
-        "runs_reaching_all": int((runs["reached"] == cell.nodes).sum()),
+        "has_endless_churn": any(
+            fault.away_rounds and not (fault.for_s or fault.for_rounds) for fault in harmful_faults
+        ),
+        "runs_reaching_all": int((run_outcomes["reached"] == conditions.nodes).sum()),
     }
 
 
 @cached_frame
-def _with_failed_source(tables: RunTables) -> pd.Series[Any]:
-    """The runs in which a host sent a multicast, and was not correct at the end."""
+def _find_runs_with_failed_source(tables: RunTables) -> pd.Series[Any]:
+    """Returns the numbers of the runs in which a source was down or cut off at the end."""
     run, host = events_of(tables, "multicast", "run", "host")
     sources = pd.DataFrame({"run": run, "host": host})
     return sources["run"].drop(of_correct(tables, sources).index)
 
 
 @cached_frame
-def _with_restarted_receiver(tables: RunTables) -> pd.Series[Any]:
-    """The runs in which a delivery counts although its host restarted later, and is not known to
-    have stored the multicast or got it again: streams, and runs of programs or older versions."""
-    back = [
-        (each.run, each.node, each.from_ns)
-        for each in membership.away(tables, overlapping=True)
-        if each.how in ("kill", "leave") and each.until_ns < math.inf
+def _find_runs_with_restarted_receiver(tables: RunTables) -> pd.Series[Any]:
+    """Returns the numbers of the runs in which a restart may have erased a multicast that still
+    counts as delivered.
+
+    In these runs, a host restarted after a delivery, and the records do not show whether it had
+    stored the multicast or got it again. That happens in streams, with external programs, and in
+    run directories of older versions.
+    """
+    restarts = [
+        (absence.run, absence.node, absence.from_ns)
+        for absence in membership.away(tables, overlapping=True)
+        if absence.how in ("kill", "leave") and absence.until_ns < math.inf
     ]
-    if not back or tables.deliveries.empty:
+    if not restarts or tables.deliveries.empty:
         return pd.Series([], dtype=int)
-    declared = {*tables.manifest.get("memory", ())} - {*tables.manifest.get("programs", ())}
-    in_doubt = ~of_run(tables, "protocol").isin(declared)
-    in_doubt |= spread.forgets_on_restart(tables) & ~spread.no_stream(tables)
-    last = tables.deliveries.groupby(["run", "host", "origin", "sequence"])["time_ns"].max()
-    oldest = of_correct(tables, last.groupby(["run", "host"]).min().reset_index())
-    pairs = oldest.merge(pd.DataFrame(back, columns=["run", "host", "down_ns"]))
-    erased = pairs["run"][pairs["time_ns"] <= pairs["down_ns"]]
-    return erased[erased.isin(in_doubt.index[in_doubt])]
+    protocols_with_known_memory = {*tables.manifest.get("memory", ())} - {
+        *tables.manifest.get("programs", ())
+    }
+    is_in_doubt = ~of_run(tables, "protocol").isin(protocols_with_known_memory)
+    is_in_doubt |= spread.forgets_on_restart(tables) & ~spread.no_stream(tables)
+    last_delivery_ns = tables.deliveries.groupby(["run", "host", "origin", "sequence"])[
+        "time_ns"
+    ].max()
+    oldest_deliveries = of_correct(
+        tables, last_delivery_ns.groupby(["run", "host"]).min().reset_index()
+    )
+    deliveries_and_restarts = oldest_deliveries.merge(
+        pd.DataFrame(restarts, columns=["run", "host", "down_ns"])
+    )
+    affected_runs = deliveries_and_restarts["run"][
+        deliveries_and_restarts["time_ns"] <= deliveries_and_restarts["down_ns"]
+    ]
+    return affected_runs[affected_runs.isin(is_in_doubt.index[is_in_doubt])]
 
 
-def _routers(cell: Mapping[str, Any], busiest: str) -> dict[str, Any]:
-    """The fields by which a headline chooses its words for the core and the busiest router."""
+def _describe_routers(cell: Mapping[str, Any], busiest_router: str) -> dict[str, Any]:
+    """Returns the fields of a row that say whether the busiest router is a switch, and how many
+    core routers the network has. The summary's wording depends on them."""
     if cell.get("topology", "two_subnets") == "two_subnets":  # most cells: no need to build them
         return {"busiest_is_switch": False, "core_routers": 1}
     graph = networks.graph(cell)
-    cores = {"core_routers": len(graph.cores)} if graph.cores else {}
-    return {"busiest_is_switch": graph.router(busiest).switch, **cores}
+    core_fields = {"core_routers": len(graph.cores)} if graph.cores else {}
+    return {"busiest_is_switch": graph.router(busiest_router).switch, **core_fields}
 
 
 def at_once(row: Mapping[str, Any]) -> bool:
-    """Whether the protocol of a row forwards at once, so that rounds say nothing of its times."""
+    """Returns whether the protocol of a row forwards a multicast on receipt, instead of in its next
+    round. Times in rounds are then meaningless."""
     return bool(row.get("forwarded_at_once", {"mean": 0})["mean"] > 0.5)
 
 
 def has_large_messages(row: Mapping[str, Any]) -> bool:
-    """Whether a message with data takes several packets, so that bytes are its cost."""
+    """Returns whether the data messages of a row are larger than one packet on average. Traffic is
+    then better measured in bytes than in messages."""
     return "sent_bytes" in row and row.get("data_bytes", {"mean": 0})["mean"] > _MTU
 
 
 def in_ms(row: Mapping[str, Any]) -> bool:
-    """Whether the times of a row are given in milliseconds."""
+    """Returns whether the times of a row are shown in milliseconds instead of rounds."""
     return at_once(row) or has_large_messages(row)
 
 
 def describe(values: Iterable[float]) -> dict[str, float | None]:
-    """Mean, standard deviation and Student's 95% interval; None if they do not exist."""
+    """Returns the mean, the standard deviation and the ends of Student's 95% confidence interval.
+    All are None if a value is not finite; all but the mean are None for a single value."""
     sample = np.asarray(list(values), float)
     if not np.isfinite(sample).all():
         return {"mean": None, "sd": None, "low": None, "high": None}
@@ -259,9 +337,9 @@ def describe(values: Iterable[float]) -> dict[str, float | None]:
     return {"mean": float(sample.mean()), "sd": sd, "low": float(low), "high": float(high)}
 
 
-def _plain(value: Any) -> Any:
-    """A value of a table for JSON. NaN, which stands for an option that a protocol lacks, becomes
-    None."""
+def _to_json_value(value: Any) -> Any:
+    """Converts a value of a table to a type that JSON can hold. NaN, which stands for an option
+    that a protocol lacks, becomes None."""
     if isinstance(value, np.generic):
         value = value.item()
     if (isinstance(value, float) and math.isnan(value)) or value is pd.NA:
@@ -270,23 +348,24 @@ def _plain(value: Any) -> Any:
 
 
 def names(rows: Sequence[Mapping[str, Any]]) -> list[str]:
-    """The protocol of each row, with the settings in which the row differs from the others.
+    """Returns a label for each row: its protocol, and the settings in which it differs from the
+    other rows, as in `push (fan_out = 2)`.
 
-    Size, loss and the settings that are paired with the size are left out, because they have
-    columns of their own.
+    Size, loss and the settings that change only together with the size are left out, because tables
+    show them in columns of their own.
     """
     settings = _settings.of(rows)
     return _settings.names(settings, but=_settings.paired(settings))
 
 
 def names_in_trials(rows: Sequence[Mapping[str, Any]]) -> list[str]:
-    """As `names`, for the rows of a sweep. The settings that only change from trial to trial are
-    left out, because they have columns of their own."""
+    """Returns a label for each row of a sweep, as `names` does. Settings that change only from
+    trial to trial are also left out, because tables show them in columns of their own."""
     settings = _settings.of(rows)
-    trials = [(row.get("trial", place), row["protocol"]) for place, row in enumerate(rows)]
-    swept = [
+    trials = [(row.get("trial", index), row["protocol"]) for index, row in enumerate(rows)]
+    swept_settings = [
         name
         for name in _settings.varied_by_protocol(settings)
         if not _settings.varies_within(settings, name, trials)
     ]
-    return _settings.names(settings, but=[*swept, *_settings.paired(settings)])
+    return _settings.names(settings, but=[*swept_settings, *_settings.paired(settings)])
