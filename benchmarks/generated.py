@@ -52,10 +52,10 @@ def main(arguments: Sequence[str] | None = None) -> int:
     if asked.first >= asked.end or asked.processes < 1:
         parser.error("choose an END above FIRST, and at least one process")
 
-    from testbed.__main__ import GARBAGE
+    from testbed.__main__ import GC_THRESHOLDS
 
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
-    gc.set_threshold(*GARBAGE)
+    gc.set_threshold(*GC_THRESHOLDS)
     cases = []
     with ProcessPoolExecutor(asked.processes) as pool:
         for case in pool.map(partial(play, keep=asked.keep), range(asked.first, asked.end)):

@@ -27,10 +27,10 @@ def main() -> int:
     asked = parser.parse_args()
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
 
-    from testbed.__main__ import GARBAGE
+    from testbed.__main__ import GC_THRESHOLDS
     from tests.generated import known_laws
 
-    gc.set_threshold(*GARBAGE)
+    gc.set_threshold(*GC_THRESHOLDS)
     cases: Counter[bool] = Counter()
     held: Counter[bool] = Counter()
     failed = 0

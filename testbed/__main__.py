@@ -1,7 +1,7 @@
-"""The entry point of the command. It makes sure that the command ends with the program that started
-it.
+"""The entry point of the command `testbed`.
 
-This comes before Python loads the rest, because `make` or `sudo` may be killed meanwhile.
+The command must end when the program that started it ends, such as `make` or `sudo`. That program
+may be killed while Python is still importing, so `main` begins to watch it before the slow imports.
 """
 
 from __future__ import annotations
@@ -13,13 +13,15 @@ import sys
 
 from testbed import machine
 
-GARBAGE = (20_000, 3, 3)
-"""When Python looks for garbage, see `gc.set_threshold`. With its own (700, 10, 10), that takes a
-tenth of the time of imports and simulations. Larger numbers keep garbage longer."""
+GC_THRESHOLDS = (20_000, 3, 3)
+"""The thresholds of the garbage collector, see `gc.set_threshold`. With Python's defaults (700, 10,
+10), collections take a tenth of the time of imports and simulations. Larger numbers keep garbage
+longer."""
 
 
 def main() -> int:
-    """Runs the command `testbed`; returns its exit code, 129 (SIGHUP) for an orphan."""
+    """Runs the command `testbed`, and returns its exit code. The code is 129 (SIGHUP) if the
+    program that started the command has already ended."""
     machine.refuse_windows()
     if sys.platform == "darwin":
         # Simulations fork workers, and the threads of Apple's BLAS do not survive a fork.
@@ -32,7 +34,7 @@ def main() -> int:
         message = "testbed: the program that started this command has ended; use nohup to run on"
         print(message, file=sys.stderr)
         return 128 + signal.SIGHUP
-    gc.set_threshold(*GARBAGE)
+    gc.set_threshold(*GC_THRESHOLDS)
     from testbed.cli import main as run
     from testbed.runner import background
 

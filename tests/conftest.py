@@ -12,7 +12,7 @@ from hypothesis import settings
 from xdist.remote import Producer
 from xdist.scheduler import Scheduling
 
-from testbed.__main__ import GARBAGE
+from testbed.__main__ import GC_THRESHOLDS
 from tests import side_by_side
 from tests.lateness import Repeats
 
@@ -26,7 +26,7 @@ pytest_plugins = ["pytest_testbed", "tests.tiers"]
 
 def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(Repeats(config))
-    gc.set_threshold(*GARBAGE)
+    gc.set_threshold(*GC_THRESHOLDS)
     # A shell without job control starts what is in the background with Ctrl-C ignored, nohup with
     # SIGHUP; commands rightly keep to that, and the tests that send these would wait for ever.
     for number, default in ((signal.SIGINT, signal.default_int_handler), (signal.SIGHUP, None)):

@@ -67,6 +67,6 @@ def _store(outcome: Outcome, tables: RunTables) -> None:
         lock = atomic_files.locked(outcome.run_dir.parent)
         try:
             if schema_checks.document(manifest)["script"] == tables.manifest["script"]:
-                _finish.store_answer(outcome)
+                _finish.store_verdicts(outcome)
         finally:
             os.close(lock)

@@ -18,32 +18,37 @@ if TYPE_CHECKING:
 
 @dataclass
 class Screen:
-    """Prints a result in two steps, so that the summary does not wait for the slower claims and
-    plots."""
+    """Prints the result of an experiment in two steps: the summary as soon as the runs have ended,
+    and the verdicts later, because judging claims and drawing plots takes time."""
 
     as_json: bool
     plots: bool
+    """Whether plots will be drawn."""
     junit: Path | None
+    """The file to which the verdicts are written as JUnit XML, if any."""
     _display: ExitStack = field(default_factory=ExitStack)
 
     def present(
         self, work: Callable[[Progress], Outcome], display: AbstractContextManager[Progress]
     ) -> int:
-        """Runs `work` under a progress display, prints the verdicts and the paths of the results,
-        and returns the exit status. `work` prints the summary earlier, by calling `answer`."""
+        """Runs `work` under a progress display, then prints the verdicts and the paths of the
+        results. Returns the exit status.
+
+        The summary is not printed here: `work` must call `show_summary` when its runs have ended.
+        """
         with self._display:
             outcome = work(self._display.enter_context(display))
         if self.as_json:
             return exits.present(outcome, True, self.junit)
-        outcome.show_findings()
-        return exits._status(outcome, self.junit)
+        outcome.show_verdicts()
+        return exits._experiment_status(outcome, self.junit)
 
-    def answer(self, outcome: Outcome) -> None:
+    def show_summary(self, outcome: Outcome) -> None:
         """Prints the headline and the summary table as soon as the runs have ended, and starts a
         new progress bar."""
         if not self.as_json:
             self._display.close()
-            with suppress(OSError):  # the rest fails too, but only after the files are complete
-                outcome.show_answer()
+            with suppress(OSError):  # if printing fails, let the files be completed first
+                outcome.show_summary()
             bar = self._display.enter_context(progress_bar())
             bar.note("judging and drawing plots" if self.plots else "judging")

@@ -51,6 +51,7 @@ EXAMPLES = {
     "testbed run latency --set nodes=16": "measure gossip on 16 hosts",
     "testbed simulate latency --protocol ./mine.py": "try a protocol of your own",
 }
+"""The example commands at the end of `--help`, each with its purpose."""
 
 
 class Commands(click.Group):
@@ -58,21 +59,21 @@ class Commands(click.Group):
     one."""
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        widest = max(map(len, self.commands))
+        name_width = max(map(len, self.commands))
         for heading, commands in GROUPS.items():
             with formatter.section(heading):
                 formatter.write_dl(
                     [
-                        (f"{each.name:<{widest}}", each.get_short_help_str(sys.maxsize))
-                        for each in commands
+                        (f"{command.name:<{name_width}}", command.get_short_help_str(sys.maxsize))
+                        for command in commands
                     ]
                 )
 
     def format_epilog(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        widest = max(map(len, EXAMPLES))
+        command_width = max(map(len, EXAMPLES))
         with formatter.section("Examples"):
             for command, purpose in EXAMPLES.items():  # not wrapped, so that they can be copied
-                formatter.write(f"  {command:<{widest}}  # {purpose}\n")
+                formatter.write(f"  {command:<{command_width}}  # {purpose}\n")
 
     def invoke(self, ctx: click.Context) -> object:
         from testbed.runner import _plugin_exit
@@ -97,8 +98,8 @@ def cli() -> None:
     """Judges the claims made for epidemic multicast on real networks of emulated routers."""
 
 
-for each in chain.from_iterable(GROUPS.values()):
-    cli.add_command(each)
+for _command in chain.from_iterable(GROUPS.values()):
+    cli.add_command(_command)
 keep_words_whole(cli)
 
 
@@ -107,10 +108,10 @@ def main(arguments: Sequence[str] | None = None) -> int:
     from testbed.emulator.lab.init_process import complete_environment
 
     complete_environment()
-    given = None if arguments is None else list(arguments)
-    words = sys.argv[1:] if given is None else given
-    with warnings.catch_warnings(), _sudo_command.running_command(words):
+    argument_list = None if arguments is None else list(arguments)
+    command_line = sys.argv[1:] if argument_list is None else argument_list
+    with warnings.catch_warnings(), _sudo_command.running_command(command_line):
         warnings.showwarning = partial(say_warning, warnings.showwarning)
         return catch_user_errors(
-            lambda: cli.main(given, prog_name="testbed", standalone_mode=False)
+            lambda: cli.main(argument_list, prog_name="testbed", standalone_mode=False)
         )

@@ -19,47 +19,51 @@ if TYPE_CHECKING:
     from testbed.reports.outcome import Outcome
 
 INTERRUPTED = 130
+"""The exit status after Ctrl-C."""
 
 
 KILLED = (137, 134)
-"""The exit status after SIGKILL, and after the SIGABRT of a library that gets no memory."""
+"""The exit statuses of a killed process: after SIGKILL, and after the SIGABRT with which a library
+ends when it cannot allocate memory."""
 
-_BEFORE_BLOCK = ":\n\n    "
-"""Separates a message from an indented block of lines for copying."""
+_BLOCK_SEPARATOR = ":\n\n    "
+"""The text between an error message and an indented block below it, such as a command to copy."""
 
 
 def in_lab(work: Callable[[], int], runs: Path | None = None, *, kept: str = "") -> int:
-    """Calls `work` in a new lab (private namespaces), and returns its exit status.
+    """Calls `work` in a new lab (private namespaces), and returns its exit status. Raises
+    `LabRefused` if no lab can be made.
 
-    If the lab is killed, a message says so, and which results survive: the text `kept`, or else a
-    description of the experiment's folder `runs`. Raises `LabRefused` if no lab can be made.
+    If the lab is killed, an error message is printed that ends by saying which results survive.
+    `kept` is the text for that ending. Without it, the results are looked for in `runs`, the folder
+    with the experiment's run directories.
     """
     from testbed.emulator import lab
     from testbed.runner import _plugin_exit
 
-    since_s = time.time()
+    started_s = time.time()
     status = lab.run(lambda: catch_user_errors(_plugin_exit.as_error()(work)))
     if status not in KILLED:
         return status
-    text = (
+    message = (
         "killed, perhaps because the machine lacks memory; free some, or choose fewer nodes or runs"
     )
-    kept = kept or (_describe_remains(runs, since_s) if runs else "")
-    return say("; ".join(filter(None, [text, kept])), status)
+    kept = kept or (_describe_surviving_results(runs, started_s) if runs else "")
+    return say("; ".join(filter(None, [message, kept])), status)
 
 
-def _describe_remains(runs: Path, since_s: float) -> str:
+def _describe_surviving_results(experiment_folder: Path, started_s: float) -> str:
     """Returns a hint on how to resume or open the results of a killed command, or "" if it left
-    none."""
+    none. Results older than `started_s`, the start of that command, are ignored."""
     from testbed.records import unfinished
 
-    for path in unfinished.newest_first(runs):
+    for path in unfinished.newest_first(experiment_folder):
         with unfinished.may_end(path):
-            if any(file.stat().st_mtime >= since_s for file in path.iterdir()):  # else another's
+            if any(file.stat().st_mtime >= started_s for file in path.iterdir()):
                 return unfinished.resume_hint(path)
-    complete_runs = [path.parent for path in runs.glob("[0-9]*/manifest.json")]
+    complete_runs = [path.parent for path in experiment_folder.glob("[0-9]*/manifest.json")]
     latest = max(complete_runs, key=lambda path: path.stat().st_mtime, default=None)
-    if latest is None or latest.stat().st_mtime < since_s:
+    if latest is None or latest.stat().st_mtime < started_s:
         return ""
     return f"the run itself is complete: testbed plot {latest}"
 
@@ -72,46 +76,54 @@ def present(
     registered: bool | None = None,
     named: bool = False,
 ) -> int:
-    """Prints the result, and writes the verdicts into the file `junit`. Returns the exit status.
+    """Prints the result of a command, and returns its exit status. With `junit`, the verdicts are
+    also written to that file as JUnit XML.
 
-    For an experiment, `registered` is None, and the status follows from its bounds (`exit_code`)
-    and from cells without a result (`status_of`). For a validation it follows from the verdicts on
-    the claims; with `registered`, they are compared with the expected verdicts. `named` says that
-    the user listed the claims, so each one must have been judged.
+    `registered` is None for an experiment: its status depends on the bounds in `[expect]`, and on
+    whether every cell has a valid run. For a validation, the status depends on the verdicts. With
+    `registered=True`, a refutation that its claim expects counts as a success. `named` says that
+    the user chose the claims by name, so a claim that could not be judged is a failure.
     """
     if as_json:
         print_json(outcome.document())
     else:
         outcome.show()
     if registered is None:
-        return _status(outcome, junit)
+        return _experiment_status(outcome, junit)
     return _validation_status(outcome, junit, registered=registered, named=named)
 
 
-def _status(outcome: Outcome, junit: Path | None) -> int:
+def _experiment_status(outcome: Outcome, junit: Path | None) -> int:
+    """Returns the exit status of an experiment, and writes the JUnit file if one is wanted."""
     # If there are bounds, a protocol that only runs for comparison does not count.
-    judged = {row.conditions.get("protocol") for row in outcome.bounds}
-    void = status_of(row for row in outcome.summary if not judged or row["protocol"] in judged)
-    status = void or exit_code(outcome.bounds, registered=False)
+    bounded_protocols = {row.conditions.get("protocol") for row in outcome.bounds}
+    void_status = status_of(
+        row
+        for row in outcome.summary
+        if not bounded_protocols or row["protocol"] in bounded_protocols
+    )
+    status = void_status or exit_code(outcome.bounds, registered=False)
     if junit is not None:
-        from testbed.reports import junit as report
+        from testbed.reports import junit as junit_report
 
-        statuses = [
+        verdict_statuses = [
             exit_code([row], registered=False) if row in outcome.bounds else None
             for row in outcome.verdicts
         ]
         error = ""
-        if void:
+        if void_status:
             error = "; ".join(["all runs of a cell are void", *outcome.health["reasons"]])
         elif status and all(row.verdict == "not run" for row in outcome.bounds):
             error = "no claim was run"
-        report.write(junit, outcome, statuses, error)
+        junit_report.write(junit, outcome, verdict_statuses, error)
     return status
 
 
 def _validation_status(
     outcome: Outcome, junit: Path | None, *, registered: bool, named: bool
 ) -> int:
+    """Returns the exit status of a validation, which is the worst status of its claims. Writes the
+    JUnit file if one is wanted."""
     from testbed.analysis.claims import _registry
     from testbed.analysis.verdicts import _standing
     from testbed.reports import junit as report
@@ -120,34 +132,43 @@ def _validation_status(
         [*map(_standing.against_expectation, outcome.verdicts)] if registered else outcome.verdicts
     )
     standings = _registry.standings(rows)
-    statuses = _standing.exit_statuses(standings, named=named)
+    claim_statuses = _standing.exit_statuses(standings, named=named)
     if junit is not None:
-        deciding = {id(row) for each in standings for row in each.deciding}
-        of_rows = [exit_code([r], registered=False) if id(r) in deciding else None for r in rows]
-        report.write(junit, outcome, of_rows, claims=[*zip(standings, statuses, strict=True)])
-    return _standing.worst(statuses)
+        deciding_row_ids = {id(row) for standing in standings for row in standing.deciding}
+        verdict_statuses = [
+            exit_code([row], registered=False) if id(row) in deciding_row_ids else None
+            for row in rows
+        ]
+        report.write(
+            junit, outcome, verdict_statuses, claims=[*zip(standings, claim_statuses, strict=True)]
+        )
+    return _standing.worst(claim_statuses)
 
 
 def exit_code(verdicts: Sequence[Any], *, registered: bool) -> int:
     """Returns 3 if a verdict is "refuted", or else 4 if one is "inconclusive", or else 0.
 
-    With `registered`, a verdict counts as 0 if its claim expects it; any other definite verdict
-    counts as 3. "Verified (model)" counts as supported. Claims that were not run do not count, but
-    if nothing was run at all, the result is 4.
+    With `registered`, each verdict is compared with the one that its claim expects: a match gives
+    0, and the opposite verdict gives 3. "Verified (model)" counts as supported. Claims that were
+    not run are ignored, but if none was run, the result is 4.
     """
-    judged = [row for row in verdicts if row.verdict != "not run"]
-    worst = 4 if verdicts and not judged else 0
-    for row in judged:
-        wanted = row.expected if registered else "supported"
+    judged_rows = [row for row in verdicts if row.verdict != "not run"]
+    worst_code = 4 if verdicts and not judged_rows else 0
+    for row in judged_rows:
+        wanted_verdict = row.expected if registered else "supported"
         if row.verdict == "inconclusive":
-            worst = worst or 4
-        elif row.verdict != wanted and (row.verdict, wanted) != ("verified (model)", "supported"):
-            worst = 3
-    return worst
+            worst_code = worst_code or 4
+        elif row.verdict != wanted_verdict and (row.verdict, wanted_verdict) != (
+            "verified (model)",
+            "supported",
+        ):
+            worst_code = 3
+    return worst_code
 
 
 def status_of(rows: Iterable[Mapping[str, Any]]) -> int:
-    """Returns 1 if some cell has no result, because all its runs are void; otherwise 0."""
+    """Returns the exit status for the summary rows of some cells: 1 if all runs of a cell are void,
+    so that it has no result; otherwise 0."""
     return int(any(row["runs"] == row["voided"] for row in rows))
 
 
@@ -177,8 +198,8 @@ def catch_user_errors(work: Callable[[], Any]) -> int:
     except TestbedError as error:
         return say(_add_notes(str(error), error), 1)
     except (click.Abort, KeyboardInterrupt) as error:
-        wrapped = error.__cause__ if isinstance(error, click.Abort) else None
-        return say(_add_notes("interrupted", wrapped or error), INTERRUPTED)
+        cause = error.__cause__ if isinstance(error, click.Abort) else None
+        return say(_add_notes("interrupted", cause or error), INTERRUPTED)
     except BrokenPipeError:  # `testbed list protocols | head`
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         return 0
@@ -194,10 +215,12 @@ def _add_notes(text: str, error: BaseException) -> str:
     """Appends an exception's notes, such as how to resume, to its message. Also adds a hint if an
     option was typed with a typographic dash."""
     notes = [*getattr(error, "__notes__", ())]
-    if dashed := re.search(r"(?<!\w)[\u2010-\u2015\u2212]+(\w[\w-]*)", text):
-        notes.append(f"{dashed[0]} begins with a typographic dash; type --{dashed[1]}")
-    sentence, gap, block = text.partition(_BEFORE_BLOCK)
-    return "; ".join([sentence, *notes]) + gap + block
+    if dashed_option := re.search(r"(?<!\w)[\u2010-\u2015\u2212]+(\w[\w-]*)", text):
+        notes.append(
+            f"{dashed_option[0]} begins with a typographic dash; type --{dashed_option[1]}"
+        )
+    sentence, separator, block = text.partition(_BLOCK_SEPARATOR)
+    return "; ".join([sentence, *notes]) + separator + block
 
 
 def _suggest_setting(error: click.ClickException) -> str:
@@ -212,18 +235,19 @@ def _suggest_setting(error: click.ClickException) -> str:
 
 
 def say_warning(
-    show: Callable[..., None], message: Warning | str, category: type[Warning], *place: Any
+    show: Callable[..., None], message: Warning | str, category: type[Warning], *location: Any
 ) -> None:
-    """Prints a `Notice` as one line on standard error, and passes all other warnings to `show`."""
+    """Replaces `warnings.showwarning`. Prints a `Notice` (a warning meant for the user) as one line
+    on standard error, and passes all other warnings to `show`, the original function."""
     if issubclass(category, Notice):
         say(str(message), 0)
     else:
-        show(message, category, *place)
+        show(message, category, *location)
 
 
 def say(message: str, status: int) -> int:
     """Prints a message as one line on standard error, and returns `status`. An indented block at
     its end, such as a command to copy, keeps its line breaks."""
-    text, gap, block = message.partition(_BEFORE_BLOCK)
-    click.echo(f"testbed: {' '.join(text.split())}{gap}{block}", err=True)
+    text, separator, block = message.partition(_BLOCK_SEPARATOR)
+    click.echo(f"testbed: {' '.join(text.split())}{separator}{block}", err=True)
     return status

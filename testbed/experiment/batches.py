@@ -23,36 +23,39 @@ class Batch:
     """Runs that start together, and their faults."""
 
     timeline: Timeline
+    """The faults of the batch: what happens to which nodes, and when."""
     replicates: list[Replicate]
 
     @property
     def runs(self) -> list[int]:
+        """Returns the numbers of the batch's runs."""
         return [replicate.order.run for replicate in self.replicates]
 
     def again(self, runs: Collection[int], numbers: Iterator[int]) -> Batch:
-        """Returns a batch that repeats some of these runs under new numbers."""
-        chosen = [each for each in self.replicates if each.order.run in runs]
-        orders = [replace(each.order, run=next(numbers)) for each in chosen]
-        fresh = [
-            Replicate(order, each.cell, each.boot)
-            for order, each in zip(orders, chosen, strict=True)
+        """Returns a batch with the same faults that repeats the runs whose numbers are in `runs`.
+        The repeated runs get new numbers from `numbers`."""
+        old_replicates = [replicate for replicate in self.replicates if replicate.order.run in runs]
+        orders = [replace(replicate.order, run=next(numbers)) for replicate in old_replicates]
+        new_replicates = [
+            Replicate(order, replicate.cell, replicate.boot)
+            for order, replicate in zip(orders, old_replicates, strict=True)
         ]
-        return replace(self, replicates=fresh)
+        return replace(self, replicates=new_replicates)
 
     def source(self, replicate: Replicate) -> int:
-        """Returns the first source of a run. Nodes that are cut off from it do not count as
-        missed."""
+        """Returns the first source of a run. The multicast is expected to reach only the nodes that
+        have a path from this source."""
         sources = replicate.order.sources
         return sources[0] if isinstance(sources, list) else self.timeline.sources[0]
 
     def facts(self) -> dict[str, Any]:
         """Returns the batch's planned faults as an entry for the manifest."""
-        sides = {
+        partition_sides = {
             str(fault): [sorted(side) for side in sides]
             for fault, sides in self.timeline.sides.items()
         }
         return {
-            **({"sides": sides} if sides else {}),
+            **({"sides": partition_sides} if partition_sides else {}),
             "cell": self.replicates[0].cell.index,
             "runs": self.runs,
             "steps": [
@@ -69,37 +72,45 @@ class Batch:
 
 
 def of_saturation(cell: Cell, mine: list[Replicate]) -> Batch:
-    """Returns the runs `mine` of a saturated cell as one batch. Its faults are permanent, and not
-    random."""
+    """Makes one batch of `mine`, the runs of a saturated cell. The faults of saturated cells are
+    permanent and not random, so no seed is needed."""
     return Batch(FaultSampler(cell.faults, cell.graph(), 1.0, 1.0).draw(0), mine)
 
 
 SETTLED = 2
-"""The number of batches of a cell whose faults all begin before the runs start. Each batch draws a
-new set of failed nodes, and lasts as long as its slowest run. One batch would be enough for the
-statistics."""
+"""The number of batches into which a cell is divided if all its faults begin before the runs start.
+Each batch draws a new set of failed nodes. The number is small because each batch lasts as long as
+its slowest run, and the statistics need only one."""
 
 
 def batches(
     seed: int, numbers: Iterator[int], boot: int, cell: Cell, round_s: float
 ) -> Iterator[Batch]:
-    """Divides the repeats of a cell into batches. Each run takes its number from `numbers`."""
-    horizon = cell.run.sending_s() / round_s + cell.run.horizon_rounds
-    sampler = FaultSampler(cell.faults, cell.graph(), round_s, horizon)
-    size = concurrency(cell, round_s)
+    """Divides the runs of a cell into batches, and draws the faults of each. `numbers` supplies the
+    run numbers, and `boot` is the serial number of the network."""
+    horizon_rounds = cell.run.sending_s() / round_s + cell.run.horizon_rounds
+    sampler = FaultSampler(cell.faults, cell.graph(), round_s, horizon_rounds)
+    batch_size = concurrency(cell, round_s)
     is_source_independent = not any(fault.follows_source for fault in cell.faults)
     if cell.run.kind != "stream" and is_source_independent and sampler.draw(0).settled:
-        size = max(size, -(-cell.run.repeats // (SETTLED if cell.faults else 1)))
-    for index, first in enumerate(range(0, cell.run.repeats, size)):
+        batch_size = max(batch_size, -(-cell.run.repeats // (SETTLED if cell.faults else 1)))
+    for index, first_repeat in enumerate(range(0, cell.run.repeats, batch_size)):
         batch_seed = derive_seed(seed, "faults", cell.index, cell.first_repeat + index)
         timeline = sampler.draw(batch_seed)
-        count = min(size, cell.run.repeats - first)
-        members = list(
+        run_count = min(batch_size, cell.run.repeats - first_repeat)
+        batch_runs = list(
             replicates(
-                seed, numbers, boot, cell, count, round_s, first=first, among=timeline.sources
+                seed,
+                numbers,
+                boot,
+                cell,
+                run_count,
+                round_s,
+                first=first_repeat,
+                among=timeline.sources,
             )
         )
-        sources = members[0].order.sources
+        sources = batch_runs[0].order.sources
         if isinstance(sources, list):  # now it is known which node "source" means
             timeline = sampler.draw(batch_seed, sources[0])
-        yield Batch(timeline, members)
+        yield Batch(timeline, batch_runs)

@@ -29,28 +29,33 @@ class Cell:
     protocol_source: str
     """The name or absolute path by which agents load the protocol."""
     options: Mapping[str, Any]
+    """The protocol's options, with defaults filled in."""
     topology: str
     parameters: Mapping[str, Any]
+    """The topology's parameters, with defaults filled in."""
     nodes: int
     loss_ratio: float
     timing: str
     run: RunSettings
+    """The settings from the experiment's table `[run]`."""
     faults: tuple[Fault, ...] = ()
     network: str = ""
     """The network as a text, if the topology came from a user's file; see
     `topologies.formats.manifest_json`."""
     overlay: str = ""
-    """The text of the file that `run.overlay` names."""
+    """The edge list that says which nodes are neighbours, from the file that `run.overlay` names;
+    empty if there is none."""
     checked: bool = True
-    """Whether deliveries are checked: a node may deliver only a payload that it has received, see
-    `agents.receipts`. Without that check, no claim can be supported."""
+    """Whether the testbed checks that a node delivers only payloads that it has received, see
+    `agents.receipts`. Runs without this check cannot support a claim."""
     impairment_rule: int = _rule_version.LATEST
-    """For the manifest: the version of the rule by which impairments of one link combine."""
+    """The version of the rule that combines several impairments (loss, delay, rate) of one link.
+    The manifest records it."""
     left_out: tuple[str, ...] = ()
     """The features of a user's Mininet script that the experiment does not reproduce."""
     first_repeat: int = 0
-    """The number of its first repeat, from which seeds are derived. Above 0 if the cell adds runs
-    to a stored result."""
+    """The number of the cell's first repeat, normally 0. A cell that adds runs to a stored result
+    continues that result's numbers, so that the new runs get new seeds."""
 
     def graph(self) -> Graph:
         """Returns the network of this cell. Cells with the same network share one object."""
@@ -68,10 +73,11 @@ class Cell:
                 weather = Weather(self.graph(), fault.profile)
                 for row in range(len(fault.profile)):
                     impairments |= {*weather.take(row).values()}
-        ratios = {
-            each.loss_ratio + (1 - each.loss_ratio) * each.corrupt_ratio for each in impairments
+        loss_ratios = {
+            impairment.loss_ratio + (1 - impairment.loss_ratio) * impairment.corrupt_ratio
+            for impairment in impairments
         }
-        return (ratios | {fault.loss_ratio or 0.0 for fault in self.faults}) - {0.0}
+        return (loss_ratios | {fault.loss_ratio or 0.0 for fault in self.faults}) - {0.0}
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,16 +90,20 @@ class Experiment:
     variants: tuple[str, ...]
     """The variants of `testbed validate`, such as "quick", that run this experiment on hosts."""
     variant: str
+    """The variant that was loaded, such as "default" or "quick"."""
     cells: tuple[Cell, ...]
     expect: tuple[Bound, ...] = ()
+    """The bounds on metrics, from the experiment's table `[expect]`."""
     baseline: str = ""
-    """The protocol that runs only for comparison with the user's programs. No bound judges it."""
+    """The protocol that runs only for comparison with the user's programs. The bounds in `expect`
+    do not apply to it."""
     by_size: tuple[str, ...] = field(default=(), compare=False)
-    """The settings of `[run]` that have a value for each size."""
+    """The names of the settings in `[run]` that have a separate value for each number of nodes."""
     sources: Sources = field(default_factory=Sources, compare=False, repr=False)
     """Copies of the user's files that were read to load the experiment."""
     origin: Mapping[str, Any] = field(default_factory=dict, compare=False, repr=False)
-    """Entries for the run's manifest: the command's arguments, and the run that it extends."""
+    """Entries for the manifest on where the experiment came from: the command's arguments, and the
+    stored result to which it adds runs, if any."""
 
     def manifest(self) -> dict[str, Any]:
         """Returns every parameter, with defaults filled in, as plain values for the manifest."""
@@ -106,7 +116,8 @@ class Experiment:
 def build_graph(
     topology: str, nodes: int, loss_ratio: float, parameters: tuple[tuple[str, Any], ...]
 ) -> Graph:
-    """Builds a topology; equal arguments share one object."""
+    """Builds the network of a topology. The result is cached, so calls with equal arguments return
+    the same object."""
     return _build_cached(topology, catalog.reading(topology), nodes, loss_ratio, parameters)
 
 

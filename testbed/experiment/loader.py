@@ -1,7 +1,7 @@
-"""Loads an experiment: a TOML file becomes frozen cells with every default filled in.
+"""Loads an experiment: turns a TOML file into immutable cells, with every default filled in.
 
-docs/reference/experiment-file.md describes its tables.
-Everything is checked here, before a network is built; each error is a `UsageError` of one line.
+docs/reference/experiment-file.md describes the file. Everything is checked here, before a network
+is built; each error is a `UsageError` of one line.
 """
 
 from __future__ import annotations
@@ -63,13 +63,14 @@ def load(
 ) -> Experiment:
     """Loads an experiment by its name, or from the path of a TOML file. Raises `UsageError`.
 
-    `settings` are strings `key=value`. `protocols` replace those of the grid, and may be paths of
-    files. If all of them are external programs, the grid's first protocol stays as a baseline.
-    `stand_ins` maps a protocol to its replacement, which keeps the options that both have.
+    `settings` are strings `key=value`, which override the file. `protocols` replace the file's
+    protocols, and may be paths of files. If all of them are external programs, the file's first
+    protocol stays for comparison. `stand_ins` maps a protocol to one that runs in its place, and
+    takes over the options that both have.
 
-    With `network=False`, no network is built or checked; the models of rounds need none. With
-    `reread=False`, the user's protocols, programs and topologies come from the cache of the last
-    call.
+    With `network=False`, no network is built or checked; the engines `rounds` and `counts` need
+    none. With `reread=False`, the user's protocols, programs and topologies come from the cache of
+    the last call.
     """
     if reread:
         forget_files()
@@ -83,7 +84,7 @@ def load(
             [*_add_baseline_protocol(protocols, document.names("protocol")[0])] if protocols else []
         )
         if grid_protocols:
-            _use_protocols(document, grid_protocols)
+            _set_grid_protocols(document, grid_protocols)
         for setting in settings:
             document.assign_user_setting(*_parse_setting(document, setting))
         if repeats is not None:
@@ -97,15 +98,15 @@ def load(
         )
         document.pair_lists()
         _use_topology_sizes(document, settings)
-        for old, new in stand_ins.items():
-            _replace_protocol(document, old, new)
+        for old_protocol, new_protocol in stand_ins.items():
+            _replace_protocol(document, old_protocol, new_protocol)
         claims = plugin_index.check_claims(document.claims) if document.claims else ()
         cells = _program_settings.with_their_period([*_make_cells(document, network)])
         if not cells:
             raise UsageError(f"{name}: [run] repeats: 0 for every protocol and size; raise one")
-        _check_names(cells)
-        _check_topologies(document.names("topology"))
-        _warn_of_unused_length(document.name, cells, user_settings)
+        _check_protocol_names(cells)
+        _check_topology_names(document.names("topology"))
+        _warn_of_unused_run_settings(document.name, cells, user_settings)
         user_grid = {
             key: value for key, value in document.grid.items() if not document.is_default(key)
         }
@@ -117,7 +118,11 @@ def load(
             _warn_of_unused_impairments(cells, document.names("topology"))
             link_state.warn(cells)
             _large_payloads.warn(
-                [c for c in cells if c.run.messages and not programs.find(c.protocol_source)]
+                [
+                    cell
+                    for cell in cells
+                    if cell.run.messages and not programs.find(cell.protocol_source)
+                ]
             )
     except (OptionError, GraphError) as error:
         raise UsageError(
@@ -138,13 +143,14 @@ def load(
 
 
 def _parse_setting(document: Document, setting: str) -> tuple[str, Any]:
+    """Splits a string `key=value`, and returns the key and the parsed value."""
     key, equals, value = (part.strip() for part in setting.partition("="))
     if not equals or not key:
         raise UsageError(f"--set {setting}: write --set key=value")
     # A script's arguments are one string, also `5` and `star,5`.
-    is_string = key.rpartition(".")[2] == "arguments" and document.kind(key) is str
-    is_literal = is_string and not value.startswith(("[", '"'))
-    return key, value if is_literal else experiment_file.from_text(value)
+    is_script_arguments = key.rpartition(".")[2] == "arguments" and document.kind(key) is str
+    stays_text = is_script_arguments and not value.startswith(("[", '"'))
+    return key, value if stays_text else experiment_file.from_text(value)
 
 
 def forget_files() -> None:
@@ -155,8 +161,8 @@ def forget_files() -> None:
 
 
 def _explain_decimal_comma(document: Document, settings: Sequence[str], error: Exception) -> str:
-    """Returns a hint if the error is about a value such as 0,5, which is read as a list; otherwise
-    ""."""
+    """Returns a hint if the error is about a number with a decimal comma, such as 0,5, which is
+    read as the list of 0 and 5. Otherwise returns ""."""
     for setting in settings:
         key, _, value = (part.strip() for part in setting.partition("="))
         has_comma = re.fullmatch(r"[-+]?\d+,\d+", value)
@@ -166,36 +172,40 @@ def _explain_decimal_comma(document: Document, settings: Sequence[str], error: E
     return ""
 
 
-def _check_names(cells: Sequence[Cell]) -> None:
-    """Refuses two protocols of one name: the tables could not tell their runs apart."""
-    sources: dict[str, str] = {}
+def _check_protocol_names(cells: Sequence[Cell]) -> None:
+    """Raises `OptionError` if two protocols have the same name, because the results could not tell
+    their runs apart."""
+    source_by_name: dict[str, str] = {}
     for cell in cells:
-        other = sources.setdefault(cell.protocol, cell.protocol_source)
-        if other != cell.protocol_source:
+        first_source = source_by_name.setdefault(cell.protocol, cell.protocol_source)
+        if first_source != cell.protocol_source:
             raise OptionError(
-                f"protocols {other} and {cell.protocol_source} are both called {cell.protocol}; "
-                "rename a file"
+                f"protocols {first_source} and {cell.protocol_source} are both called "
+                f"{cell.protocol}; rename a file"
             )
 
 
-def _check_topologies(names: Sequence[str]) -> None:
-    """Refuses two topologies of one name: the tables could not tell their runs apart."""
-    sources: dict[str, str] = {}
+def _check_topology_names(names: Sequence[str]) -> None:
+    """Raises `GraphError` if two topologies have the same name, because the results could not tell
+    their runs apart."""
+    name_by_stem: dict[str, str] = {}
     for name in names:
-        stem = _shorten_name(name)
-        if (other := sources.setdefault(stem, name)) != name:
-            raise GraphError(f"topologies {other} and {name} are both called {stem}; rename a file")
+        stem = _shorten_topology_name(name)
+        if (first_name := name_by_stem.setdefault(stem, name)) != name:
+            raise GraphError(
+                f"topologies {first_name} and {name} are both called {stem}; rename a file"
+            )
 
 
 def _ignores_interval(cell: Cell) -> bool:
     """Returns whether `interval_s` has no effect on a cell, because each source sends only one
     multicast. The exception is an external program's stream, whose sources take turns within the
     interval."""
-    take_turns = cell.run.kind == "stream" and programs.find(cell.protocol_source)
-    return cell.run.messages == 1 and not take_turns
+    sources_take_turns = cell.run.kind == "stream" and programs.find(cell.protocol_source)
+    return cell.run.messages == 1 and not sources_take_turns
 
 
-_OPTIONAL_TIMES: tuple[tuple[str, str, Callable[[Cell], bool]], ...] = (
+_OPTIONAL_TIME_SETTINGS: tuple[tuple[str, str, Callable[[Cell], bool]], ...] = (
     (
         "interval_s",
         'a source sends one multicast; set kind = "stream" and messages for more',
@@ -204,48 +214,52 @@ _OPTIONAL_TIMES: tuple[tuple[str, str, Callable[[Cell], bool]], ...] = (
     ("warmup_rounds", "its runs are not saturated", lambda cell: cell.run.kind != "saturated"),
     ("linger_rounds", "its runs are saturated", lambda cell: cell.run.kind == "saturated"),
 )
-"""Settings of times that only some runs use. Each row has the setting, the reason for a warning,
-and a test of whether a cell ignores the setting."""
+"""The time settings that only some kinds of runs use. Each row has the setting's name, the
+explanation for the warning, and a function that says whether a cell ignores the setting."""
 
 
 def _warn_of_unused_times(
-    name: str, cells: Sequence[Cell], user_settings: Mapping[str, Any]
+    experiment_name: str, cells: Sequence[Cell], user_settings: Mapping[str, Any]
 ) -> None:
-    """Warns of timing settings that the user gave and no cell uses. For the models of rounds,
-    `_engines` does that."""
-    for key, why, is_unused in _OPTIONAL_TIMES:
+    """Warns of time settings that the user gave and no cell uses. The engines `rounds` and `counts`
+    have their own check, in `_engines`."""
+    for key, reason, is_unused in _OPTIONAL_TIME_SETTINGS:
         if user_settings.get(key) and all(map(is_unused, cells)):
-            remark = f"warning: {key} is left out of {name}, because {why}"
-            warnings.warn(remark, Notice, stacklevel=2)
+            message = f"warning: {key} is left out of {experiment_name}, because {reason}"
+            warnings.warn(message, Notice, stacklevel=2)
 
 
-def _warn_of_unused_length(
+def _warn_of_unused_run_settings(
     name: str, cells: Sequence[Cell], user_settings: Mapping[str, Any]
 ) -> None:
-    """Warns if the user gave `repeats` to saturated runs, `rounds` to other runs, a horizon
-    beside `duration_s`, or settings of multicasts to runs without any."""
+    """Warns of the user's settings in `[run]` that no cell uses.
+
+    Settings of multicasts are unused if there are no multicasts. A horizon is unused if
+    `duration_s` sets the length. Saturated runs do not use `repeats`, and other runs do not use
+    `rounds`.
+    """
     for key in ("payload_bytes", "payloads", "interval_s", "sources"):
         if key in user_settings and not any(cell.run.messages for cell in cells):
-            remark = f"warning: {key} is left out of {name}, because messages = 0"
-            warnings.warn(remark, Notice, stacklevel=2)
+            message = f"warning: {key} is left out of {name}, because messages = 0"
+            warnings.warn(message, Notice, stacklevel=2)
     for key in ("horizon_rounds", "max_horizon_rounds", "linger_rounds"):
         if key in user_settings and all(cell.run.duration_s for cell in cells):
-            remark = f"warning: {key} is left out of {name}, because duration_s sets the length"
-            warnings.warn(remark, Notice, stacklevel=2)
-    saturated = {cell.run.kind == "saturated" for cell in cells}
-    if saturated == {True}:
+            message = f"warning: {key} is left out of {name}, because duration_s sets the length"
+            warnings.warn(message, Notice, stacklevel=2)
+    saturation_flags = {cell.run.kind == "saturated" for cell in cells}
+    if saturation_flags == {True}:
         option = _spelling.either("--set run.rounds=N", "rounds=N")
-        key, why = "repeats", f"saturated runs are measured in rounds; give {option}"
+        key, reason = "repeats", f"saturated runs are measured in rounds; give {option}"
     else:
         option = _spelling.either("--repeats N", "repeats=N")
-        key, why = "rounds", f"its runs are not saturated; give {option} or set horizon_rounds"
+        key, reason = "rounds", f"its runs are not saturated; give {option} or set horizon_rounds"
     # A table of repeats has an effect: a 0 in it leaves cells out.
-    if len(saturated) == 1 and isinstance(user_settings.get(key), int | list):
-        message = f"warning: {key} = {user_settings[key]} is left out of {name}, because {why}"
+    if len(saturation_flags) == 1 and isinstance(user_settings.get(key), int | list):
+        message = f"warning: {key} = {user_settings[key]} is left out of {name}, because {reason}"
         warnings.warn(message, Notice, stacklevel=2)
 
 
-_LINK_PARAMETERS = (
+_IMPAIRMENT_PARAMETERS = (
     *("link_loss_ratio", "access_delay_ms", "core_delay_ms"),
     *("access", "access_up", "core", "core_up", "links", "host_classes"),
 )
@@ -253,12 +267,13 @@ _LINK_PARAMETERS = (
 
 
 def _warn_of_unused_impairments(cells: Sequence[Cell], topologies: Sequence[str]) -> None:
-    """Warns of each impairment that changes the network of no cell."""
-    for name, key in itertools.product(topologies, _LINK_PARAMETERS):
+    """Warns of each parameter for loss, delay or rate that is set, but changes no link in any
+    cell."""
+    for topology, key in itertools.product(topologies, _IMPAIRMENT_PARAMETERS):
         impaired_cells = [
             cell
             for cell in sorted(cells, key=lambda cell: cell.nodes)
-            if cell.topology == _shorten_name(name) and cell.parameters.get(key)
+            if cell.topology == _shorten_topology_name(topology) and cell.parameters.get(key)
         ]
         if key == "core":
             impaired_cells = [
@@ -269,7 +284,7 @@ def _warn_of_unused_impairments(cells: Sequence[Cell], topologies: Sequence[str]
             continue
         for value in dict.fromkeys(str(cell.parameters[key]) for cell in impaired_cells):
             _warn_of_repeated_field(key, value)
-        if not any(_has_effect(name, cell, key) for cell in impaired_cells):
+        if not any(_changes_network(topology, cell, key) for cell in impaired_cells):
             warnings.warn(
                 f"warning: {key} = {impaired_cells[0].parameters[key]!r}: changes no link of "
                 f"{impaired_cells[0].topology}, so the results are without it; another setting "
@@ -281,36 +296,44 @@ def _warn_of_unused_impairments(cells: Sequence[Cell], topologies: Sequence[str]
 
 def _warn_of_repeated_field(key: str, value: str) -> None:
     """Warns if an impairment sets a field twice, as in `delay_ms=1,delay_ms=5`. The user probably
-    meant two cells, but here a comma joins the fields of one link."""
-    if repeated := re.search(r"\b(\w+) *=[^;]*, *\1 *=[^,;]*", value):
-        name, head, tail = repeated[1], value[: repeated.start()], value[repeated.end() :]
-        entries = re.split(rf", *(?={name} *=)", repeated[0])
-        cells = ",".join(f'"{head}{entry}{tail}"' for entry in entries)
-        option = _spelling.either(f"--set '{key}=[{cells}]'", f"{key}=[{cells}]")
+    wanted a cell for each value, but this comma separates the fields of a single impairment."""
+    if repetition := re.search(r"\b(\w+) *=[^;]*, *\1 *=[^,;]*", value):
+        field_name, head, tail = (
+            repetition[1],
+            value[: repetition.start()],
+            value[repetition.end() :],
+        )
+        assignments = re.split(rf", *(?={field_name} *=)", repetition[0])
+        suggested_values = ",".join(f'"{head}{assignment}{tail}"' for assignment in assignments)
+        option = _spelling.either(
+            f"--set '{key}=[{suggested_values}]'", f"{key}=[{suggested_values}]"
+        )
         warnings.warn(
-            f"warning: {key} = {value!r}: sets {name} more than once, and only {entries[-1]} "
-            f"counts; for a cell of each, give a list: {option}",
+            f"warning: {key} = {value!r}: sets {field_name} more than once, and only "
+            f"{assignments[-1]} counts; for a cell of each, give a list: {option}",
             Notice,
             stacklevel=2,
         )
 
 
-def _has_effect(topology: str, cell: Cell, key: str) -> bool:
+def _changes_network(topology: str, cell: Cell, key: str) -> bool:
     """Returns whether the network of a cell would differ without the parameter `key`."""
     parameters = {**cell.parameters, key: type(cell.parameters[key])()}
     try:
-        other = build_graph(topology, cell.nodes, cell.loss_ratio, (*sorted(parameters.items()),))
+        graph_without = build_graph(
+            topology, cell.nodes, cell.loss_ratio, (*sorted(parameters.items()),)
+        )
     except GraphError:  # another parameter depends on this one
         return True
-    return other != cell.graph()
+    return graph_without != cell.graph()
 
 
 def installed(loaded: Experiment) -> Experiment:
     """Returns the experiment without the external programs that are not installed, and warns of
-    each.
+    each one.
 
-    This is for programs that the experiment file names. If the user names a missing program, that
-    is an error instead.
+    Call this only if the programs come from the experiment file. If the user asked for a program by
+    name, its absence must be an error.
     """
     sources = dict.fromkeys(cell.protocol_source for cell in loaded.cells)
     for program in filter(None, map(programs.find, sources)):
@@ -322,52 +345,59 @@ def installed(loaded: Experiment) -> Experiment:
 
 
 def without(loaded: Experiment, protocols: Collection[str], why: str) -> Experiment:
-    """Leaves these protocols out, and warns why. Raises `UsageError` if no protocol is left."""
-    others = tuple(cell for cell in loaded.cells if cell.protocol not in protocols)
-    if not others:
+    """Returns the experiment without the cells of `protocols`, and warns with the reason `why`.
+    Raises `UsageError` if no cell is left."""
+    remaining_cells = tuple(cell for cell in loaded.cells if cell.protocol not in protocols)
+    if not remaining_cells:
         raise UsageError(why)
     warnings.warn(f"{why}; it is left out", PluginWarning, stacklevel=2)
-    return replace(loaded, cells=others)
+    return replace(loaded, cells=remaining_cells)
 
 
 def names() -> list[str]:
-    """Lists the experiments shipped, sorted."""
+    """Returns the sorted names of the experiments that come with the testbed."""
     return experiment_file.names()
 
 
-def _add_baseline_protocol(protocols: Sequence[str], first: str) -> Sequence[str]:
-    """Returns the new protocols of the grid. If all are programs, the `first` protocol of the old
-    grid is added for comparison."""
-    agent_protocols = [each for each in protocols if programs.find(each) is None]
-    return protocols if agent_protocols or programs.find(first) else [first, *protocols]
+def _add_baseline_protocol(protocols: Sequence[str], baseline: str) -> Sequence[str]:
+    """Returns the `protocols` that the user chose. If all are external programs, `baseline` is put
+    before them for comparison, unless it is an external program too."""
+    agent_protocols = [name for name in protocols if programs.find(name) is None]
+    return protocols if agent_protocols or programs.find(baseline) else [baseline, *protocols]
 
 
 def _use_topology_sizes(document: Document, settings: Sequence[str]) -> None:
-    """Drops the sizes of the experiment if `settings` chose topologies with sizes of their own."""
-    chosen = {setting.partition("=")[0].strip().removeprefix("grid.") for setting in settings}
-    replaced = "topology" in chosen and "nodes" not in chosen
-    if replaced and all(map(_defaults.has_own_size, document.names("topology"))):
+    """Removes the experiment's list of `nodes` if the user chose topologies that have a fixed
+    number of hosts, and did not also set `nodes`."""
+    user_keys = {setting.partition("=")[0].strip().removeprefix("grid.") for setting in settings}
+    chose_only_topology = "topology" in user_keys and "nodes" not in user_keys
+    if chose_only_topology and all(map(_defaults.has_own_size, document.names("topology"))):
         document.grid.pop("nodes", None)
-        axes = (_collect_axes(document, "topology", name) for name in document.names("topology"))
-        if all(len(values) == 1 for each in axes for values in each.values()):
+        axes_per_topology = (
+            _collect_axes(document, "topology", name) for name in document.names("topology")
+        )
+        if all(len(values) == 1 for axes in axes_per_topology for values in axes.values()):
             _defaults.pool_rounds(document)
 
 
-def _shorten_name(topology: str) -> str:
+def _shorten_topology_name(topology: str) -> str:
     """Returns a topology's name without folder and suffixes: "geant" for `./nets/geant.gml.gz`."""
     return text.unpacked_name(topology).stem
 
 
-def _use_protocols(document: Document, protocols: Sequence[str]) -> None:
+def _set_grid_protocols(document: Document, protocols: Sequence[str]) -> None:
+    """Makes `protocols` the protocols of the grid. Drops the options of the replaced protocols, and
+    the options that no new protocol has."""
     document.grid["protocol"] = [*protocols]
-    # Drops the options of replaced protocols, and options that no new protocol has.
-    kept = document.options("protocol")
+    known_options = document.options("protocol")
     for protocol in list(document.protocol):
         if protocol not in (DEFAULT, *protocols):
             del document.protocol[protocol]
         else:
             options = document.protocol[protocol]
-            document.protocol[protocol] = {key: options[key] for key in options if key in kept}
+            document.protocol[protocol] = {
+                key: options[key] for key in options if key in known_options
+            }
 
 
 def _replace_protocol(document: Document, old: str, new: str) -> None:
@@ -377,16 +407,16 @@ def _replace_protocol(document: Document, old: str, new: str) -> None:
     document.grid["protocol"] = [
         new if name == old else name for name in document.names("protocol")
     ]
-    known = {info.name for info in experiment_file.describe_owner("protocol", new)}
+    known_options = {info.name for info in experiment_file.describe_owner("protocol", new)}
     options = document.protocol.get(old, {})
-    document.protocol[new] = {key: options[key] for key in options if key in known}
-    name = programs.load(new).name
+    document.protocol[new] = {key: options[key] for key in options if key in known_options}
+    new_name = programs.load(new).name
     for value in document.run.values():
         if isinstance(value, dict) and old in value:
-            value[name] = value[old]
+            value[new_name] = value[old]
 
 
-def _make_cells(document: Document, network: bool) -> Iterator[Cell]:
+def _make_cells(document: Document, check_network: bool) -> Iterator[Cell]:
     """Yields a cell for each combination of the values in the experiment's lists."""
     axes = {
         name: as_list(document.grid.get(name, getattr(Grid(), name)))
@@ -405,39 +435,39 @@ def _make_cells(document: Document, network: bool) -> Iterator[Cell]:
     }
     _check_cell_count(document, axes, option_axes)
     fault_sets = document.fault_sets()
-    index = itertools.count()
-    for point in itertools.product(*(axes[axis] for axis in axis_names)):
-        protocol, topology = point[:2]
-        inner_axes = (
+    cell_indexes = itertools.count()
+    for grid_point in itertools.product(*(axes[axis] for axis in axis_names)):
+        protocol, topology = grid_point[:2]
+        choices = (
             _combine_values(option_axes["protocol", protocol]),
             _combine_values(option_axes["topology", topology]),
             fault_sets,
         )
-        seen = []
-        for options, given_parameters, fault_set in itertools.product(*inner_axes):
+        seen_combinations = []
+        for options, given_parameters, fault_set in itertools.product(*choices):
             parameters = _defaults.parameters(document, topology, given_parameters)
             for nodes in _defaults.sizes(
-                document, protocol, options, topology, parameters, network
+                document, protocol, options, topology, parameters, check_network
             ):
                 grid = make_settings(
-                    Grid, {**dict(zip(axis_names, point, strict=True)), "nodes": nodes}
+                    Grid, {**dict(zip(axis_names, grid_point, strict=True)), "nodes": nodes}
                 )
                 if experiment_file.left_out(document, protocol, nodes):
                     continue
                 adjusted_options = _defaults.options(document, grid, options)
                 if (
                     adjusted_options == options
-                    or (adjusted_options, parameters, fault_set, nodes) not in seen
+                    or (adjusted_options, parameters, fault_set, nodes) not in seen_combinations
                 ):
-                    seen.append((adjusted_options, parameters, fault_set, nodes))
+                    seen_combinations.append((adjusted_options, parameters, fault_set, nodes))
                     yield _make_cell(
                         document,
-                        next(index),
+                        next(cell_indexes),
                         grid,
                         adjusted_options,
                         parameters,
                         fault_set,
-                        network,
+                        check_network,
                     )
 
 
@@ -446,9 +476,10 @@ def _check_cell_count(
     axes: Mapping[str, Sequence[Any]],
     option_axes: Mapping[tuple[str, str], Mapping[str, Sequence[Any]]],
 ) -> None:
-    """Refuses more cells than `MOST_CELLS` before one of them is made."""
-    pairs = itertools.product(axes["protocol"], axes["topology"])
-    option_counts = (
+    """Raises `UsageError` if the grid would have more than `MOST_CELLS` cells. It only counts, so
+    it is fast even for a huge grid."""
+    protocol_topology_pairs = itertools.product(axes["protocol"], axes["topology"])
+    option_combination_counts = (
         math.prod(
             map(
                 len,
@@ -458,10 +489,12 @@ def _check_cell_count(
                 ),
             )
         )
-        for protocol, topology in pairs
+        for protocol, topology in protocol_topology_pairs
     )
-    grid_count = math.prod(len(axes[axis]) for axis in ("loss_ratio", "timing", "nodes"))
-    cell_count = sum(option_counts) * grid_count * faults.number_of(document.faults)
+    grid_point_count = math.prod(len(axes[axis]) for axis in ("loss_ratio", "timing", "nodes"))
+    cell_count = (
+        sum(option_combination_counts) * grid_point_count * faults.number_of(document.faults)
+    )
     if cell_count > MOST_CELLS:
         raise UsageError(
             f"{document.source}: {cell_count:,} cells, one for each combination of the values in "
@@ -470,54 +503,63 @@ def _check_cell_count(
 
 
 def _collect_axes(document: Document, kind: str, name: str) -> dict[str, list[Any]]:
-    """Returns the values of each option of a protocol, or of each parameter of a topology."""
-    known = {info.name: info.kind for info in experiment_file.describe_owner(kind, name)}
+    """Returns the list of values that the grid has for each option of a protocol, or for each
+    parameter of a topology. `kind` is "protocol" or "topology", and `name` says which one."""
+    option_types = {info.name: info.kind for info in experiment_file.describe_owner(kind, name)}
     options_by_name: dict[str, dict[str, Any]] = getattr(document, kind)
     values = {**options_by_name.get(DEFAULT, {}), **options_by_name.get(name, {})}
-    if kind == "topology" and document._typed_core and "core_up" not in known:
+    if kind == "topology" and document._typed_core and "core_up" not in option_types:
         values["core"] = document._typed_core  # its `core` takes no impairments
-    axes = {key: _make_axis(known[key], value) for key, value in values.items() if key in known}
+    axes = {
+        key: _make_axis(option_types[key], value)
+        for key, value in values.items()
+        if key in option_types
+    }
     for key in axes:
         if not axes[key]:
             raise UsageError(f"{document.source}: {kind}.{name}.{key} = []: name at least one")
     if kind == "topology" and only_names(axes.get("core")):
-        axes["core"] = _resolve_cores(name, known, axes)
+        axes["core"] = _resolve_cores(name, option_types, axes)
     return axes
 
 
 def _resolve_cores(
-    topology: str, known: Collection[str], axes: Mapping[str, list[Any]]
+    topology: str, parameter_names: Collection[str], axes: Mapping[str, list[Any]]
 ) -> list[str]:
-    """Returns the values of the parameter `core` for a list of router names. Normally all names
-    form one core. If the routers of a Mininet topology cannot, each becomes the core of a separate
-    cell."""
-    names, joined = axes["core"], ",".join(axes["core"])
-    if "core_up" in known or len(names) == 1:
-        return [joined]
-    if "loops" not in known:  # a user's `build`, in which `core` may mean anything
-        return names
-    for parameters in _combine_values({**axes, "core": [joined]}):
+    """Returns the values of the parameter `core`, when the user gave a list of router names.
+
+    Normally the routers form one core together, so there is one value. If a Mininet topology cannot
+    be built with that core, each router is the core of a separate cell.
+    """
+    routers, joint_core = axes["core"], ",".join(axes["core"])
+    if "core_up" in parameter_names or len(routers) == 1:
+        return [joint_core]
+    if "loops" not in parameter_names:  # a user's `build`, in which `core` may mean anything
+        return routers
+    for parameters in _combine_values({**axes, "core": [joint_core]}):
         try:
             catalog.build(topology, **parameters)
         except GraphError as error:
-            for name in names:  # raises if the mistake is another one
-                catalog.build(topology, **{**parameters, "core": name})
-            remark = f"warning: core = {joined}: each router gets a cell of its own; {error}"
-            warnings.warn(remark, Notice, stacklevel=1)
-            return names
-    return [joined]
+            for router in routers:  # raises if the mistake is another one
+                catalog.build(topology, **{**parameters, "core": router})
+            message = f"warning: core = {joint_core}: each router gets a cell of its own; {error}"
+            warnings.warn(message, Notice, stacklevel=1)
+            return routers
+    return [joint_core]
 
 
 def _combine_values(axes: Mapping[str, Sequence[Any]]) -> Iterator[dict[str, Any]]:
-    """Yields every combination of the values."""
+    """Yields a dictionary for each way of choosing one value from every list in `axes`."""
     for combination in itertools.product(*axes.values()):
         yield dict(zip(axes, combination, strict=True))
 
 
-def _make_axis(kind: type, value: Any) -> list[Any]:
+def _make_axis(value_type: type, value: Any) -> list[Any]:
     """Returns the list of values that a parameter takes in the grid. For a parameter that is itself
     a list, such as the sizes of subnets, that is a list of lists."""
-    if kind is tuple and not (isinstance(value, list) and value and isinstance(value[0], list)):
+    if value_type is tuple and not (
+        isinstance(value, list) and value and isinstance(value[0], list)
+    ):
         return [value]
     return as_list(value)
 
@@ -529,7 +571,7 @@ def _make_cell(
     options: Mapping[str, Any],
     parameters: Mapping[str, Any],
     faults: tuple[Fault, ...],
-    network: bool,
+    check_network: bool,
 ) -> Cell:
     """Fills in the defaults of one cell, and checks that its settings fit together."""
     plugin = programs.load(grid.protocol)
@@ -538,24 +580,24 @@ def _make_cell(
         check_type(info, options.get(info.name, info.default))
     filled_options = make(plugin.protocol.Options, options)
     plugin.protocol.check(filled_options, grid.nodes)
-    shipped = grid.protocol in programs.known()
+    is_shipped = grid.protocol in programs.known()
     source = str(plugin.path) if program is None else program.source
     is_program = program is not None
-    run = {
+    run_values = {
         key: experiment_file.resolve(document, key, plugin.name, grid.nodes, program=is_program)
         for key in document.run
         if not experiment_file.has_default_horizon(document, key, plugin.name, program=is_program)
     }
-    settings = make_settings(RunSettings, run)
-    too_many = settings.sources.isdecimal() and int(settings.sources) > grid.nodes
-    if too_many and document.is_default("sources"):
+    settings = make_settings(RunSettings, run_values)
+    has_too_many_sources = settings.sources.isdecimal() and int(settings.sources) > grid.nodes
+    if has_too_many_sources and document.is_default("sources"):
         _defaults.warn_of_lowering("sources", int(settings.sources), grid.nodes, grid)
         settings = replace(settings, sources=str(grid.nodes))
     if program is not None:
         program.check_group_size(grid.nodes)
         settings = _program_settings.for_program(program, settings, faults)
-    name, filled_parameters = grid.topology, catalog.fill(grid.topology, parameters)
-    is_file, nodes_and_loss = catalog.is_file(name), (grid.nodes, grid.loss_ratio)
+    topology, filled_parameters = grid.topology, catalog.fill(grid.topology, parameters)
+    is_file, nodes_and_loss = catalog.is_file(topology), (grid.nodes, grid.loss_ratio)
     added_loss = grid.loss_ratio, filled_parameters.get("loss") == "per_link"
     faults = tuple(
         replace(fault, profile=with_added_loss(fault.profile, *added_loss))
@@ -566,9 +608,9 @@ def _make_cell(
     cell = Cell(
         index=index,
         protocol=plugin.name,
-        protocol_source=grid.protocol if shipped else source,
+        protocol_source=grid.protocol if is_shipped else source,
         options=asdict(filled_options),
-        topology=_shorten_name(name),
+        topology=_shorten_topology_name(topology),
         parameters=filled_parameters,
         nodes=grid.nodes,
         loss_ratio=grid.loss_ratio,
@@ -576,7 +618,7 @@ def _make_cell(
         run=settings._with_duration_in_rounds(),
         faults=faults,
         network=manifest_json.to_text(
-            build_graph(name, *nodes_and_loss, tuple(filled_parameters.items()))
+            build_graph(topology, *nodes_and_loss, tuple(filled_parameters.items()))
         )
         if is_file
         else "",
@@ -607,14 +649,14 @@ def _make_cell(
     if plugin.protocol.GROUPS and is_file and cell.graph().static_paths:
         remark = f"IP multicast follows a spanning tree, and not the routes of {cell.topology}"
         warnings.warn(f"warning: protocol {plugin.name}: {remark}", Notice, stacklevel=2)
-    if network:  # fails if there are too many hosts for the addresses
-        built = (
-            build_graph(name, *nodes_and_loss, tuple(filled_parameters.items()))
+    if check_network:  # fails if there are too many hosts for the addresses
+        graph = (
+            build_graph(topology, *nodes_and_loss, tuple(filled_parameters.items()))
             if is_file
             else cell.graph()
         )
-        cell = replace(cell, left_out=built.left_out)
-        for override in built.overrides:
+        cell = replace(cell, left_out=graph.left_out)
+        for override in graph.overrides:
             warnings.warn(f"{cell.topology}: {override}", Notice, stacklevel=1)
         sampling.check(
             cell.faults,
@@ -630,7 +672,8 @@ def _make_cell(
 
 
 def _read_overlay(path: Path, nodes: int) -> str:
-    """Reads and checks an edge list, and returns its text. Raises `OptionError`."""
+    """Reads the file that says which nodes are neighbours, and returns its list of edges as text.
+    Raises `OptionError` if it does not have exactly `nodes` nodes."""
     overlay = _overlays.read(path)
     if overlay.nodes != nodes:
         raise OptionError(

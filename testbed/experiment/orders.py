@@ -1,4 +1,7 @@
-"""The command that starts a run on all agents, and the final report of a session."""
+"""What a session is given and returns: the command that starts a run, and the final report.
+
+A session is one emulated network with its agents, from start to shutdown.
+"""
 
 from __future__ import annotations
 
@@ -12,33 +15,40 @@ from testbed.experiment.settings import RunSettings
 
 @dataclass(frozen=True, slots=True)
 class Order:
-    """The parameters of the command that starts a run. `sources` are node numbers, or "all"."""
+    """The command that starts one run on all agents, with everything that they need to know."""
 
     run: int
+    """The run's number."""
     seed: int
     protocol: str
     options: dict[str, Any]
     timing: str
     round_s: float
     sources: list[int] | str
+    """The numbers of the nodes that multicast, or "all"."""
     payload_bytes: int
     messages: int = 1
+    """The number of multicasts that each source sends."""
     interval_s: float = 0.0
     warm_up_s: float = 0.0
     settle: bool = False
-    """Whether agents report when they have the whole stream; see `Session.settlements`."""
+    """Whether each agent reports when it has delivered, or declared lost, every multicast of a
+    stream."""
     payloads: str = ""
-    """Texts that are multicast instead of zeros, see `agents.streams.payload`."""
+    """The texts that are multicast as payloads; if empty, payloads are all zeros. See
+    `agents.streams.payload`."""
     overlay: str = ""
-    """The text of an edge list, see `agents.api.View.neighbours`."""
+    """An edge list that says which nodes are neighbours, see `agents.api.View.neighbours`."""
     check_ms: float = 0.0
-    """How long a received payload waits, see `agents.api.Protocol.on_arrival`."""
+    """The time that a node needs to validate a received payload. The protocol gets the payload only
+    after this time, see `agents.api.Protocol.on_arrival`."""
     checked: bool = True
-    """Whether a node must have received a payload before it may deliver it."""
+    """Whether agents check that a node delivers only payloads that it has received."""
     until_quiet: bool = False
-    """Whether the run waits for its protocol to stop, see `agents.api.Protocol.stops_by_itself`."""
+    """Whether the run lasts until the protocol has stopped sending, see
+    `agents.api.Protocol.stops_by_itself`."""
     settings: RunSettings = field(default_factory=RunSettings)
-    """The experiment's whole table `[run]`, so that a new setting needs no field here."""
+    """All settings from the experiment's table `[run]`, including those without a field above."""
 
     @property
     def first_ns(self) -> int:
@@ -47,8 +57,8 @@ class Order:
         return due_ns(0, self.interval_s, self.warm_up_s)
 
     def _arguments(self, names: Iterable[str]) -> dict[str, Any]:
-        """Returns the value of each name, from this order or else from its `settings`. Names that
-        neither has are left out."""
+        """Returns keyword arguments with these names. Each value comes from the field of that name,
+        here or else in `settings`. Unknown names are left out."""
         return {
             name: getattr(record, name)
             for name in names
@@ -59,10 +69,12 @@ class Order:
 
 @dataclass(frozen=True, slots=True)
 class SessionReport:
-    """The final report of a session. `complaints` are errors that void all its runs, and `facts`
-    are its entries for the manifest."""
+    """What a session reports when its network is shut down."""
 
     complaints: list[str]
+    """The errors that make all runs of the session void."""
     facts: dict[str, Any]
+    """The session's entries for the manifest."""
     spoilt: Mapping[int, str] = field(default_factory=dict)
-    """Runs that an agent did not finish although no fault stopped it, each with the reason."""
+    """The runs that an agent did not finish although no fault stopped it: the reason, by run
+    number."""

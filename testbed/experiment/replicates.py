@@ -24,12 +24,13 @@ from testbed.experiment.orders import Order
 from testbed.experiment.programs import catalog
 
 MEAN_ACTIVITY = 2 / 3
-"""The share of nodes that send, on average over a dissemination, with a margin. The true value for
-push at 256 nodes is 0.5: for half of the time, few nodes are infected."""
+"""An estimate of the share of nodes that are sending, averaged over the time in which a multicast
+spreads. It is high on purpose: for push at 256 nodes the true share is 0.5, because few nodes are
+infected in the first half of that time."""
 
 
 EULER = 0.5772
-"""H(n), the n-th harmonic number, is ln n plus this constant."""
+"""The Euler-Mascheroni constant: the n-th harmonic number H(n) is about ln n plus this value."""
 
 
 @dataclass
@@ -39,9 +40,9 @@ class Replicate:
     order: Order
     cell: Cell
     boot: int
-    """The serial number of its network within the experiment."""
+    """The serial number, within the experiment, of the network on which the run takes place."""
     start_ns: int = 0
-    """When its first multicast is due: after the protocol's warm-up."""
+    """The time when the run's first multicast is due, which is after the protocol's warm-up."""
     stop_ns: int = 0
     settled: set[int] = field(default_factory=set)
     """Nodes that have delivered each multicast of a stream or declared it lost."""
@@ -50,26 +51,29 @@ class Replicate:
     reasons: list[str] = field(default_factory=list)
     """The reasons why the run is void; empty for a valid run."""
     pending: str = ""
-    """The work that was left when the run ended, as in `Simulation.pending`. On hosts it is
-    "nothing" if the protocol had stopped, and otherwise empty."""
+    """What the protocol still had to do when the run ended, in the words of `Simulation.pending`.
+    On hosts it is "nothing" if the protocol had stopped, and otherwise empty."""
     quiet_ns: int = -1
-    """The time of the last message if the protocol stopped during the run, and otherwise -1. For an
-    external program it is `stop_ns`, if its traffic returned to the idle rate."""
+    """The time of the protocol's last message if it stopped sending during the run, and otherwise
+    -1. An external program counts as stopped at `stop_ns` if its traffic fell back to the idle
+    rate."""
     until_idle: bool = False
     """Whether an external program's packets were counted past the end of the run, until its traffic
     was idle."""
 
     def note_quiet(self, last_message_ns: int) -> None:
+        """Records that the protocol has stopped sending, and the time of its last message."""
         self.quiet_ns, self.pending = max(self.start_ns, last_message_ns), "nothing"
 
     @property
     def window_ns(self) -> int:
-        """Returns the duration over which rates are computed. For a single multicast, it ends with
-        the protocol's last message."""
-        ended = self.quiet_ns >= 0 and self.cell.run.kind != "stream"
-        return (self.quiet_ns if ended else self.stop_ns) - self.start_ns
+        """Returns the length of the run for computing rates, such as packets per round. If the
+        protocol stopped by itself, that time ends at its last message, except in a stream."""
+        ends_at_last_message = self.quiet_ns >= 0 and self.cell.run.kind != "stream"
+        return (self.quiet_ns if ends_at_last_message else self.stop_ns) - self.start_ns
 
     def row(self) -> dict[str, Any]:
+        """Returns the run's row for the table `runs`."""
         cell, order = self.cell, self.order
         return {
             "run": order.run,
@@ -98,9 +102,9 @@ use them."""
 def cell_columns(cell: Cell, subnets: int | None = None) -> dict[str, Any]:
     """Returns a cell's settings as columns of the table `runs`.
 
-    An option in `COMMON` is None if the protocol lacks it. The other options share one JSON column,
-    and so do the topology's parameters. If `subnets` is None, the subnets of the cell's network are
-    counted.
+    Each protocol option in `COMMON` has its own column, which is None if the protocol lacks it. The
+    other options share one JSON column, and the topology's parameters another. `subnets` is the
+    number of subnets; with None, they are counted in the cell's network.
     """
     other_options = {name: value for name, value in cell.options.items() if name not in COMMON}
     return {
@@ -122,10 +126,10 @@ def cell_columns(cell: Cell, subnets: int | None = None) -> dict[str, Any]:
 
 
 def concurrency(cell: Cell, round_s: float) -> int:
-    """Returns how many multicasts can spread at once without exceeding `datagrams_per_s`; at least
-    one."""
-    if fixed := link_state.fixed_concurrency(cell):
-        return fixed
+    """Returns how many runs of a cell take place at the same time; at least one. Unless the cell
+    fixes that number, it is as many as fit within the sending rate `run.datagrams_per_s`."""
+    if fixed_count := link_state.fixed_concurrency(cell):
+        return fixed_count
     if cell.run.kind == "stream" or catalog.find(cell.protocol_source) is not None:
         return 1
     datagrams_per_round = cell.nodes * int(cell.options.get("fan_out", 1))
@@ -134,37 +138,38 @@ def concurrency(cell: Cell, round_s: float) -> int:
         1, int(cell.run.datagrams_per_s * round_s / (datagrams_per_round * active_share))
     )
     if cell.run.kind == "saturated" and cell.run.clock == "skip":
-        return min(max_runs, ceil(cell.run.rounds / _SATURATED_PERIODS_WHEN_SKIPPING))
+        return min(max_runs, ceil(cell.run.rounds / _ROUNDS_PER_RUN_WHEN_SKIPPING))
     return max_runs
 
 
-_SATURATED_PERIODS_WHEN_SKIPPING = 30
-"""With `clock = "skip"`, a saturated cell runs few multicasts at once, for about this many periods.
-More at once would save no time, and each of them needs a warm-up."""
+_ROUNDS_PER_RUN_WHEN_SKIPPING = 30
+"""With `clock = "skip"`, the rounds of a saturated cell are divided among simultaneous runs so that
+each run measures about this many. More and shorter runs would save no time, and each needs its own
+warm-up."""
 
 
 SPARE = 4 / 3
-"""A safety factor on push's number of datagrams, for protocols that send more: topology-aware
-gossip sends 1.3 times as many."""
+"""The safety factor for estimating a multicast's datagrams from the formula for push. Some
+protocols send more: topology-aware gossip sends 1.3 times as many."""
 
 
 def spacing_s(cell: Cell) -> float:
     """Returns the seconds between the starts of two successive multicasts.
 
-    An external program's description may set it. Otherwise it is chosen so that all multicasts
-    together send `datagrams_per_s` on average. Like a coupon collector, push needs (N-1) H(N-1)
-    datagrams to reach N nodes. Nodes with fan-out b that stop after R rounds send N b R datagrams
-    in all.
+    An external program's description may set this time. Otherwise it is the estimated number of
+    datagrams of one multicast, divided by the sending rate `run.datagrams_per_s`. Push needs (N-1)
+    H(N-1) datagrams to reach N nodes, as in the coupon collector's problem. Nodes with fan-out b
+    that stop after R rounds send N b R datagrams in all.
     """
     program = catalog.find(cell.protocol_source)
     if program is not None and program.apart_s is not None:
         return program.apart_s
-    sends = cell.nodes * (log(cell.nodes) + EULER) / max(1 - cell.loss_ratio, 0.01)
-    sends *= SPARE
+    datagrams = cell.nodes * (log(cell.nodes) + EULER) / max(1 - cell.loss_ratio, 0.01)
+    datagrams *= SPARE
     if cell.options.get("retention") == "rounds" and runs_until_quiet(cell):
         rounds = round_limit(float(cell.options.get("c", 1)), cell.nodes)
-        sends = max(sends, cell.nodes * int(cell.options.get("fan_out", 1)) * rounds)
-    return sends / cell.run.datagrams_per_s
+        datagrams = max(datagrams, cell.nodes * int(cell.options.get("fan_out", 1)) * rounds)
+    return datagrams / cell.run.datagrams_per_s
 
 
 def warm_up_s(cell: Cell) -> float:
@@ -192,8 +197,8 @@ def replicates(
 ) -> Iterator[Replicate]:
     """Yields `count` runs of a cell, beginning with repeat number `first`.
 
-    Each run takes its number from `numbers`. Its sources are drawn from the nodes in `among`, or
-    from all nodes.
+    `numbers` supplies the run numbers, and `boot` is the serial number of the network. Sources are
+    drawn from the nodes in `among`, or from all nodes if it is None.
     """
     warm_up_time_s, until_quiet = warm_up_s(cell), runs_until_quiet(cell)
     for repeat in range(first, first + count):
@@ -222,9 +227,9 @@ def replicates(
         yield Replicate(order, cell, boot)
 
 
-def _draw_sources(cell: Cell, rng: Random, among: Sequence[int]) -> list[int] | str:
+def _draw_sources(cell: Cell, rng: Random, candidates: Sequence[int]) -> list[int] | str:
     """Draws the sources of one run; "all" if every node has a multicast from the start."""
-    run = cell.run
-    if run.kind == "stream" and run.sources != "one":
-        return sorted(rng.sample(among, min(run.senders(cell.nodes), len(among))))
-    return "all" if run.sources == "all" else [rng.choice(among)]
+    settings = cell.run
+    if settings.kind == "stream" and settings.sources != "one":
+        return sorted(rng.sample(candidates, min(settings.senders(cell.nodes), len(candidates))))
+    return "all" if settings.sources == "all" else [rng.choice(candidates)]

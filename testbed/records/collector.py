@@ -26,10 +26,13 @@ from testbed.records.tables import COLUMNS
 from topologies.graph import Graph
 
 RECORD = np.dtype(trace.DTYPE)
+"""The layout of one record in an agent's trace."""
 JOURNAL = np.dtype(shared_trace.DTYPE)
 """The layout of a record in a trace that several agents share: a `RECORD` and its node."""
 EVENTS = [event.name for event in Event]
+"""The names of the kinds of event. A record stores the index in this list, plus 1."""
 SAMPLE_COLUMNS = COLUMNS["counters"]
+"""The columns of the table `counters`, which has the readings of the core's packet counters."""
 BATCH_COLUMNS = (
     *("batch", "cell", "runs", "rounds", "core_packets", "first_run", "core_bytes", "idle"),
 )
@@ -38,16 +41,18 @@ BATCH_COLUMNS = (
 def records_of(data: bytes) -> tuple[npt.NDArray[Any], int]:
     """Parses one trace. Returns its valid records, and the number of records that are incomplete or
     of an unknown event."""
-    size = len(data) // RECORD.itemsize
-    records = np.frombuffer(data, dtype=RECORD, count=size)
+    record_count = len(data) // RECORD.itemsize
+    records = np.frombuffer(data, dtype=RECORD, count=record_count)
     is_known = records["event"] - np.uint8(1) < len(EVENTS)  # 0 becomes 255
-    unknown = size - int(np.count_nonzero(is_known))
-    return records[is_known] if unknown else records, (len(data) % RECORD.itemsize != 0) + unknown
+    unknown_count = record_count - int(np.count_nonzero(is_known))
+    return records[is_known] if unknown_count else records, (
+        len(data) % RECORD.itemsize != 0
+    ) + unknown_count
 
 
 Piece: TypeAlias = tuple[npt.NDArray[Any], npt.NDArray[np.int32], int]
-"""A part of the traces: its records, the host of each record, and the number of further records
-that were torn (written only in part) or of an unknown event."""
+"""A chunk of trace records: the records, the host of each, and the number of records that were
+skipped because they are torn (written only in part) or of an unknown event."""
 
 PIECE = 1_000_000
 """The number of records that are read from a shared trace at a time: 50 MB."""
@@ -55,11 +60,10 @@ PIECE = 1_000_000
 
 def read_traces(folder: Path) -> Piece:
     """Reads all traces in a folder. Returns the records, the host of each, and the number of torn
-    (incomplete) records.
+    (incomplete) records, which includes those of unknown events.
 
-    The records of each host are in the order in which they were written. An agent that is killed
-    while it writes tears its last record. If a host has more torn records, look at the disk.
-    Records of unknown events are counted as torn.
+    The records of each host are in the order in which they were written. Killing an agent can tear
+    only its last record; more torn records point to a problem with the disk.
     """
     return join_pieces(pieces(folder))
 
@@ -89,34 +93,36 @@ def pieces(folder: Path, read: dict[Path, int] | None = None, most: int = 0) -> 
 
 
 def _read_shared_trace(
-    path: Path, start: int, max_records: int
+    path: Path, offset: int, max_records: int
 ) -> tuple[npt.NDArray[Any], npt.NDArray[np.int32]]:
     """Reads the next records in the shared trace of a process, and the node of each."""
-    tagged_records = np.fromfile(path, JOURNAL, max_records, offset=start)
-    written = np.count_nonzero(tagged_records["event"])  # the rest of the file is still zero
-    tagged_records = tagged_records[:written]
+    tagged_records = np.fromfile(path, JOURNAL, max_records, offset=offset)
+    written_count = np.count_nonzero(tagged_records["event"])  # the rest of the file is still zero
+    tagged_records = tagged_records[:written_count]
     raw_bytes = tagged_records.view(np.uint8).reshape(len(tagged_records), JOURNAL.itemsize)
     records = np.ascontiguousarray(raw_bytes[:, : RECORD.itemsize]).view(RECORD).reshape(-1)
     return records, tagged_records["node"].astype(np.int32)
 
 
 def join_pieces(pieces: Iterable[Piece]) -> Piece:
-    """Joins several pieces into one."""
-    parts, hosts, torn = [np.empty(0, RECORD)], [np.empty(0, np.int32)], 0
+    """Joins several chunks of trace records into one."""
+    record_arrays, host_arrays, torn_count = [np.empty(0, RECORD)], [np.empty(0, np.int32)], 0
     for records, piece_hosts, piece_torn in pieces:
-        parts.append(records)
-        hosts.append(piece_hosts)
-        torn += piece_torn
-    return end_to_end(parts), np.concatenate(hosts), torn
+        record_arrays.append(records)
+        host_arrays.append(piece_hosts)
+        torn_count += piece_torn
+    return end_to_end(record_arrays), np.concatenate(host_arrays), torn_count
 
 
 def end_to_end(parts: Iterable[npt.NDArray[Any]]) -> npt.NDArray[Any]:
-    """Concatenates arrays of records. As bytes, they are copied twenty times as fast."""
+    """Concatenates arrays of trace records. They are copied as raw bytes, which is twenty times as
+    fast as copying them as records."""
     return np.concatenate([part.view(np.uint8) for part in parts]).view(RECORD)
 
 
 def joined(traces: Iterable[tuple[int, bytes]]) -> Piece:
-    """Returns the same as `read_traces`, from pairs of a host number and the bytes of its trace."""
+    """Parses traces that are already in memory, each given as a host number and its bytes. Returns
+    the records, the host of each, and the number of torn (incomplete) records."""
     return join_pieces(
         (records, np.full(len(records), host, dtype=np.int32), torn)
         for host, (records, torn) in ((host, records_of(data)) for host, data in traces)
@@ -133,15 +139,18 @@ def read_events(
     Times count from the start of the run. A record that belongs to no run, such as a datagram of
     another program, has run 0 and the time of the monotonic clock.
     """
-    start_ns, torn = runs.set_index("run")["start_ns"], 0
+    start_ns, torn_count = runs.set_index("run")["start_ns"], 0
     # Piece by piece, because ten million records and their table take 1 GB together.
-    parts = [_make_event_columns(np.empty(0, RECORD), np.empty(0, np.int32), start_ns)]
+    column_chunks = [_make_event_columns(np.empty(0, RECORD), np.empty(0, np.int32), start_ns)]
     for records, hosts, piece_torn in pieces(folder, read):
-        parts.append(_make_event_columns(records, hosts, start_ns))
-        torn += piece_torn
+        column_chunks.append(_make_event_columns(records, hosts, start_ns))
+        torn_count += piece_torn
     return _make_event_table(
-        {name: np.concatenate([p.pop(name) for p in parts]) for name in [*parts[0]]}
-    ), torn
+        {
+            name: np.concatenate([chunk.pop(name) for chunk in column_chunks])
+            for name in [*column_chunks[0]]
+        }
+    ), torn_count
 
 
 def deliveries(events: pd.DataFrame) -> pd.DataFrame:
@@ -152,14 +161,21 @@ def deliveries(events: pd.DataFrame) -> pd.DataFrame:
 
 
 def agent_counts(folder: Path, kills: Mapping[int, int]) -> dict[int, AgentCounts]:
-    """Counts the datagrams that each node's agent sent and read, from the traces in a folder."""
+    """Counts the datagrams that each node's agent sent and read, from the traces in a folder.
+    `kills` says how often each node's agent was killed, and is copied into the result."""
     sent, received = np.zeros(0, np.int64), np.zeros(0, np.int64)
     for records, hosts, _ in pieces(folder):
-        counts = terms_of(records, hosts, {})
-        size = max(len(sent), len(counts))
-        sent, received = (np.pad(each, (0, size - len(each))) for each in (sent, received))
-        sent[: len(counts)] += np.array([each.sent for each in counts.values()], np.int64)
-        received[: len(counts)] += np.array([each.received for each in counts.values()], np.int64)
+        piece_counts = terms_of(records, hosts, {})
+        node_count = max(len(sent), len(piece_counts))
+        sent, received = (
+            np.pad(totals, (0, node_count - len(totals))) for totals in (sent, received)
+        )
+        sent[: len(piece_counts)] += np.array(
+            [count.sent for count in piece_counts.values()], np.int64
+        )
+        received[: len(piece_counts)] += np.array(
+            [count.received for count in piece_counts.values()], np.int64
+        )
     return {
         node: AgentCounts(int(sent[node]), int(received[node]), kills.get(node, 0))
         for node in range(len(sent))
@@ -170,19 +186,21 @@ def terms_of(
     records: npt.NDArray[Any], hosts: npt.NDArray[np.int32], kills: Mapping[int, int]
 ) -> dict[int, AgentCounts]:
     """Counts the datagrams that each node sent and read, from trace records and the host of each
-    record."""
+    record. `kills` says how often each node's agent was killed, and is copied into the result."""
     sends, reads = select_datagrams(records)
-    nodes = int(hosts.max(initial=-1)) + 1
-    sent = np.bincount(hosts[sends], minlength=nodes)
-    received = np.bincount(hosts[reads], minlength=nodes)
-    exits = records["event"] == Event.exit
+    node_count = int(hosts.max(initial=-1)) + 1
+    sent = np.bincount(hosts[sends], minlength=node_count)
+    received = np.bincount(hosts[reads], minlength=node_count)
+    is_exit = records["event"] == Event.exit
     # Datagrams that were read after the end of the runs. The trace has only their number.
-    read_at_exit = np.bincount(hosts[exits], weights=records["sequence"][exits], minlength=nodes)
+    read_at_exit = np.bincount(
+        hosts[is_exit], weights=records["sequence"][is_exit], minlength=node_count
+    )
     return {
         node: AgentCounts(
             int(sent[node]), int(received[node] + read_at_exit[node]), kills.get(node, 0)
         )
-        for node in range(nodes)
+        for node in range(node_count)
     }
 
 
@@ -192,12 +210,16 @@ def sample_rows(samples: Sequence[tuple[int, Sequence[Count]]], batch: int) -> l
     A counter that first appears in a later reading also gets a row with 0 at the first reading, so
     that any two readings can be subtracted.
     """
-    (first_ns, first), *later = samples
-    key = attrgetter("router", "input", "output", "type")
-    known = set(map(key, first))
-    new = {key(count): count for _, counts in later for count in counts}
-    zeros = [
-        replace(count, packets=0, bytes=0) for counter, count in new.items() if counter not in known
+    (first_ns, first_counts), *later_samples = samples
+    identify_counter = attrgetter("router", "input", "output", "type")
+    initial_counters = set(map(identify_counter, first_counts))
+    later_counts = {
+        identify_counter(count): count for _, counts in later_samples for count in counts
+    }
+    zero_counts = [
+        replace(count, packets=0, bytes=0)
+        for counter, count in later_counts.items()
+        if counter not in initial_counters
     ]
     return [
         {
@@ -211,7 +233,7 @@ def sample_rows(samples: Sequence[tuple[int, Sequence[Count]]], batch: int) -> l
             "packets": count.packets,
             "bytes": count.bytes,
         }
-        for time_ns, counts in ((first_ns, [*first, *zeros]), *later)
+        for time_ns, counts in ((first_ns, [*first_counts, *zero_counts]), *later_samples)
         for count in counts
     ]
 
@@ -244,28 +266,30 @@ def no_events() -> pd.DataFrame:
 def _make_event_columns(
     records: npt.NDArray[Any], hosts: npt.NDArray[np.int32], start_ns: pd.Series[int]
 ) -> dict[str, npt.NDArray[Any]]:
-    index = start_ns.index.get_indexer(pd.Index(records["run"]))
+    """Converts trace records into the columns of the table `events`. Times become relative to
+    `start_ns`, the start of each run."""
+    run_indexes = start_ns.index.get_indexer(pd.Index(records["run"]))
     # Events of the calibration are dropped. Some kinds of events are kept even if they belong to no
     # run.
-    kept = (index >= 0) | np.isin(records["event"], [Event.drop, Event.error, Event.exit])
-    if not kept.all():
-        records, hosts, index = records[kept], hosts[kept], index[kept]
+    is_kept = (run_indexes >= 0) | np.isin(records["event"], [Event.drop, Event.error, Event.exit])
+    if not is_kept.all():
+        records, hosts, run_indexes = records[is_kept], hosts[is_kept], run_indexes[is_kept]
     # The index -1 is the last one. The 0 there is for records that belong to no run.
-    runs = np.append(start_ns.index.to_numpy(np.int32), np.int32(0))
-    origin_ns = np.append(start_ns.to_numpy(np.int64), 0)
+    run_numbers = np.append(start_ns.index.to_numpy(np.int32), np.int32(0))
+    run_starts_ns = np.append(start_ns.to_numpy(np.int64), 0)
     columns = {
-        "run": runs[index],
-        "time_ns": records["time_ns"] - origin_ns[index],
+        "run": run_numbers[run_indexes],
+        "time_ns": records["time_ns"] - run_starts_ns[run_indexes],
         "host": hosts,
         "event": records["event"].astype(np.int8) - np.int8(1),
         **{name: np.ascontiguousarray(records[name]) for name in COLUMNS["events"][4:]},
         "reason": np.ascontiguousarray(records["reason"]),
     }
     # The record of a large message has its size in `parent`, because `bytes` has only 16 bits.
-    parent, kinds = columns["parent"], records["event"]
-    large = (parent > 0) & (kinds != Event.deliver) & (kinds != Event.note)
-    columns["bytes"] = np.where(large, parent, columns["bytes"])
-    columns["parent"] = np.where(large, -1, parent)
+    parent, event_codes = columns["parent"], records["event"]
+    is_large = (parent > 0) & (event_codes != Event.deliver) & (event_codes != Event.note)
+    columns["bytes"] = np.where(is_large, parent, columns["bytes"])
+    columns["parent"] = np.where(is_large, -1, parent)
     return columns
 
 

@@ -1,10 +1,10 @@
-"""Run directories: written as `.partial-*`, completed by one rename, and read back as tables.
+"""Writes, finds and reads run directories. docs/reference/run-directory.md describes their files.
 
 A reader never sees half a run. All files are written and fsynced in a folder whose name starts with
-`.partial-`, which is then renamed. docs/reference/run-directory.md describes the files.
+`.partial-`, which is then renamed.
 
-A finished run is never lost. If the disk is full or its folder is gone, it is written elsewhere. On
-a drive without links there is no link `latest`, and everything else works.
+A finished run is never lost. If the disk is full or the results folder is gone, the run is written
+elsewhere. On a drive without symbolic links, only the link `latest` is missing.
 """
 
 from __future__ import annotations
@@ -36,20 +36,24 @@ if TYPE_CHECKING:
     import pandas as pd
 
 MANIFEST = "manifest.json"
-"""A run directory is complete if it has this file."""
+"""The file with a run's settings, seed and versions. A run directory is complete if it has this
+file."""
 HEADLINE = "headline.txt"
 """The file with the short summary of the result."""
 _HEADLINE_VERSION_FILE, _HEADLINE_VERSION = ".headline-version", "5"
-"""Raise the version when stored headlines become wrong, so that they are made anew."""
+"""The file that says which version of the code wrote a stored headline, and the current version.
+Raise it when stored headlines become wrong, so that they are computed again."""
 SWEEP = "sweep.json"
-"""The plan of a sweep, in the folder that has its trials."""
+"""The file in a sweep's folder that lists the planned trials."""
 
 LATEST = "latest"
 """The link in an experiment's folder that points to its newest run."""
 
 TABLES = ("runs", "events", "deliveries", "hosts", "counters", "batches")
+"""The tables that every run directory has, each in a Parquet file."""
 _LOAD_TABLES = ("routers", "links")
-"""Tables that the run directories of older versions lack."""
+"""The tables with the traffic of each router and link. Run directories of older versions lack
+them."""
 
 
 @dataclass(frozen=True)
@@ -57,7 +61,9 @@ class RunDirectory:
     """One run directory that is being written."""
 
     final: Path
+    """The path that the directory gets when it is complete."""
     partial: Path
+    """The path of the directory while it is being written."""
 
     def write_table(self, name: str, table: pd.DataFrame) -> None:
         with atomic_files.catch_write_errors(self.partial):
@@ -77,11 +83,11 @@ class RunDirectory:
     def finish(self) -> Path:
         """Completes the directory: fsyncs all files, renames it, and points `latest` at it if
         possible."""
-        link = f".{LATEST}"
+        link_name = f".{LATEST}"
         with suppress(OSError):  # vfat and some shares have no symbolic links
             # The link is inside the run until the run is whole. So a SIGKILL leaves no stray link
             # beside it.
-            (self.partial / link).symlink_to(self.final.name)
+            (self.partial / link_name).symlink_to(self.final.name)
         with atomic_files.catch_write_errors(self.partial):
             for path in self.partial.rglob("*"):
                 if not path.is_symlink():
@@ -89,12 +95,13 @@ class RunDirectory:
             atomic_files.fsync(self.partial)
             atomic_files.put_folder(self.partial, self.final, MANIFEST)
         hand_over(self.final)
-        _point_latest(self.final / link)
+        _update_latest_link(self.final / link_name)
         return self.final
 
 
-def _point_latest(link: Path) -> None:
-    """Replaces `latest` by the link of the new run, unless `latest` is not a link."""
+def _update_latest_link(link: Path) -> None:
+    """Moves `link`, which was made inside a new run directory, to `latest` in the experiment's
+    folder. If `latest` is a real folder, that folder stays, and `link` is removed."""
     if not link.is_symlink():
         return
     latest = link.parent.with_name(LATEST)
@@ -123,14 +130,14 @@ def write_run(directory: RunDirectory, write: Callable[[RunDirectory], object]) 
     except ResultsError as error:
         # The partial directory takes up space that the next attempt may need.
         shutil.rmtree(directory.partial, ignore_errors=True)
-        experiment = directory.final.parent
-        if (path := _try_writing_to(directory, experiment.parent, write)) is not None:
+        experiment_folder = directory.final.parent
+        if (path := _try_writing_to(directory, experiment_folder.parent, write)) is not None:
             return path
-        for folder in atomic_files.spare_folders():
-            if (path := _try_writing_to(directory, folder, write)) is not None:
-                hint = f"the complete run is in {path}; move it to {experiment}"
+        for spare_folder in atomic_files.spare_folders():
+            if (path := _try_writing_to(directory, spare_folder, write)) is not None:
+                hint = f"the complete run is in {path}; move it to {experiment_folder}"
                 raise KeptElsewhere(*error.keeping(hint).args) from error
-            shutil.rmtree(folder, ignore_errors=True)
+            shutil.rmtree(spare_folder, ignore_errors=True)
         raise
 
 
@@ -140,9 +147,9 @@ def _try_writing_to(
     """Writes the same run into another results folder. Returns None if that fails too."""
     seed = int(directory.final.name.rpartition("-")[2])
     try:
-        with new_run(results, directory.final.parent.name, seed) as other:
-            write(other)
-            return other.finish()
+        with new_run(results, directory.final.parent.name, seed) as new_directory:
+            write(new_directory)
+            return new_directory.finish()
     except (OSError, TestbedError):
         return None
 
@@ -158,16 +165,18 @@ def new_run(
     runs remain.
     """
     name = name or f"{datetime.now(UTC).strftime('%Y%m%dT%H%M%S.%fZ')}-{seed}"
-    parent = results / experiment
-    run = RunDirectory(parent / name, parent / f"{PARTIAL}{name}")
-    with atomic_files.catch_write_errors(run.partial):
-        lock = atomic_files.locked(run.partial)
+    experiment_folder = results / experiment
+    directory = RunDirectory(experiment_folder / name, experiment_folder / f"{PARTIAL}{name}")
+    with atomic_files.catch_write_errors(directory.partial):
+        lock = atomic_files.locked(directory.partial)
     try:
         # The writers of results raise errors of their own.
         with atomic_files.catch_shortage(experiment):
-            yield run
+            yield directory
     finally:
-        shutil.rmtree(run.partial, ignore_errors=True)  # it does not exist if the run is whole
+        shutil.rmtree(
+            directory.partial, ignore_errors=True
+        )  # it does not exist if the run is whole
         os.close(lock)
 
 
@@ -212,68 +221,81 @@ def remove_abandoned(results: Path) -> list[Path]:
 
 
 def find(name: str, results: Path) -> Path:
-    """Returns the run directory that a user means by a path, an experiment's name (its latest run),
-    or `latest` (the newest of all). If no run of an experiment is complete, this is the newest
-    unfinished one."""
+    """Returns the run directory that `name` stands for. Raises `UsageError` if there is none.
+
+    `name` is a path, an experiment's name (for its newest run), or `latest` (for the newest run of
+    all). If an experiment has no complete run, its newest unfinished run is returned.
+    """
     for path in (text.user_path(name), results / name):
         is_run = is_complete_run(path) or unfinished.is_unfinished(path)
         if path.name == LATEST and (is_run or name != LATEST):
-            newest = _find_newest_run(path.parent)
+            run_dir = _find_newest_run(path.parent)
         else:
-            newest = path if is_run else _find_newest_run(path)
-        if newest is not None:
-            return newest.resolve()
-    runs = complete_runs(results)
-    if name == LATEST and runs:
-        return runs[-1].parent.resolve()
-    known = [str(path.parent.relative_to(results)) for path in runs]
+            run_dir = path if is_run else _find_newest_run(path)
+        if run_dir is not None:
+            return run_dir.resolve()
+    manifests = complete_runs(results)
+    if name == LATEST and manifests:
+        return manifests[-1].parent.resolve()
+    known_names = [str(path.parent.relative_to(results)) for path in manifests]
     raise UsageError(
-        f"run {name!r}: no such run directory in {results}; {suggest_names(name, known)}"
+        f"run {name!r}: no such run directory in {results}; {suggest_names(name, known_names)}"
     )
 
 
 def sweep(name: str, results: Path) -> Path | None:
-    """Returns the folder of the sweep that a user means by a path or a name; None if it is no
-    sweep."""
+    """Returns the folder of the sweep with this name or path, or None if there is no such sweep."""
     candidates = (text.user_path(name), results / name, results / "sweeps" / name)
     return next((path.resolve() for path in candidates if os.path.isfile(path / SWEEP)), None)
 
 
 def trials(folder: Path) -> tuple[int, list[tuple[dict[str, Any], Path]]]:
-    """Returns the number of trials of a sweep, and the settings and run directory of each finished
-    one, in the order of the grid. Raises `RunError` if none is finished."""
-    planned = sorted(schema_checks.document(folder / SWEEP)["trials"], key=itemgetter("index"))
-    paths = {
-        schema_checks.document(each).get("seed"): each.parent for each in complete_runs(folder)
+    """Returns the number of planned trials of a sweep, and a list of the finished ones in the order
+    of the grid. Each has its settings and its run directory. Raises `RunError` if none is
+    finished."""
+    planned_trials = sorted(
+        schema_checks.document(folder / SWEEP)["trials"], key=itemgetter("index")
+    )
+    run_dir_by_seed = {
+        schema_checks.document(manifest).get("seed"): manifest.parent
+        for manifest in complete_runs(folder)
     }
-    finished = [(each["point"], paths[each["seed"]]) for each in planned if each["seed"] in paths]
-    if not finished:
+    finished_trials = [
+        (trial["point"], run_dir_by_seed[trial["seed"]])
+        for trial in planned_trials
+        if trial["seed"] in run_dir_by_seed
+    ]
+    if not finished_trials:
         raise RunError(f"{folder}: no trial of this sweep is complete; run the sweep again")
-    return len(planned), finished
+    return len(planned_trials), finished_trials
 
 
-def _find_newest_run(experiment: Path) -> Path | None:
+def _find_newest_run(experiment_folder: Path) -> Path | None:
     """Returns the run that the link `latest` points to. If that link is missing, broken or a copy,
     returns the newest run by name."""
-    if not os.path.isdir(experiment):
+    if not os.path.isdir(experiment_folder):
         return None
-    latest = experiment / LATEST
+    latest = experiment_folder / LATEST
     if latest.is_symlink() and (latest / MANIFEST).is_file():
         return latest
-    runs = _sort_oldest_first(experiment.glob(f"*/{MANIFEST}"))
-    return runs[-1].parent if runs else next(iter(unfinished.newest_first(experiment)), None)
+    manifests = _sort_oldest_first(experiment_folder.glob(f"*/{MANIFEST}"))
+    return (
+        manifests[-1].parent
+        if manifests
+        else next(iter(unfinished.newest_first(experiment_folder)), None)
+    )
 
 
 def complete_runs(results: Path) -> list[Path]:
-    """Returns the manifests of all whole runs below `results`, oldest first."""
+    """Returns the path of the manifest of each complete run below `results`, oldest first."""
     return _sort_oldest_first(results.glob(f"*/*/{MANIFEST}"))
 
 
 def _sort_oldest_first(manifests: Iterable[Path]) -> list[Path]:
-    complete = [path for path in manifests if not path.parent.name.startswith(PARTIAL)]
+    complete_manifests = [path for path in manifests if not path.parent.name.startswith(PARTIAL)]
     # A folder `latest` is a copy that followed the link. Its name does not tell the age of its run.
     return sorted(
-        (path for path in complete if not path.parent.is_symlink()),
+        (path for path in complete_manifests if not path.parent.is_symlink()),
         key=lambda path: (path.parent.name != LATEST, path.parent.name),
     )
 
@@ -283,8 +305,8 @@ _loaded_tables: ContextVar[dict[Path, RunTables]] = ContextVar("read")
 
 @contextmanager
 def cache_loaded_tables() -> Iterator[None]:
-    """In this context, `load` returns the same object for a directory each time. So its metrics,
-    which are cached by that object, are computed once."""
+    """Makes `load` read each directory only once within this context, and then return the same
+    object. Metrics are cached per object, so they are computed only once too."""
     token = _loaded_tables.set({})
     try:
         yield
@@ -354,7 +376,8 @@ def verdicts(run_dir: Path) -> list[dict[str, Any]]:
 
 
 def discard(run_dir: Path) -> None:
-    """Removes a run directory. If that is interrupted, the rest counts as a partial directory."""
+    """Removes a run directory. It is first renamed to `.partial-*`, so that an interrupted removal
+    leaves nothing that looks like a complete run."""
     partial = run_dir.with_name(f"{PARTIAL}{run_dir.name}")
     try:
         # A durable rename, so that the run does not reappear after a power loss.
@@ -366,11 +389,10 @@ def discard(run_dir: Path) -> None:
 
 
 def relocated_run(recorded: str, results: Path) -> Path:
-    """Finds a run directory whose path was recorded earlier: by its name below `results`, or else
-    at that path.
+    """Returns the present path of a run directory whose path was `recorded` earlier.
 
-    The results folder may have been moved or copied, and a relative path depends on the current
-    folder. The name of a run is unique.
+    The results folder may have been moved or copied since. So the run is first looked for below
+    `results`, by its unique name. If it is not there, the recorded path is returned.
     """
     path = Path(recorded)
     local_path = results / path.parent.name / path.name
@@ -384,10 +406,7 @@ def is_complete_run(path: Path) -> bool:
 
 
 def hand_over(*paths: Path) -> None:
-    """Makes the user who called sudo the owner of these files.
-
-    This includes everything below the last path. So name only files that the command itself has
-    made.
-    """
+    """Makes the user who called sudo the owner of these paths, and of everything below the last
+    one. Pass only paths that the command itself has created."""
     for path in (*paths, *paths[-1].rglob("*")):
         atomic_files.chown_to_sudo_user(path)

@@ -17,27 +17,30 @@ from testbed.reports import _validation_screen, text_tables
 from testbed.reports.terminal import Terminal
 
 STYLE = {"holds": "green", "kept": "green", "refuted": "red", "broken": "red", "open": "yellow"}
+"""The colour in which each verdict is printed."""
 BOUNDS = "expected by the experiment"
+"""The title of the table of verdicts on the bounds in `[expect]`."""
 HOSTS, MODEL = "claims, on hosts", "claims, in simulation"
-"""The titles of the tables of verdicts, one for each kind of evidence. Hosts come first, because
-they matter more."""
+"""The titles of the tables of verdicts on claims: from runs on hosts, and from simulations."""
 
 
 @dataclass(frozen=True)
 class Outcome:
-    """The result of `run`, `simulate` or `validate`; `document` is what --json prints."""
+    """The result of `run`, `simulate` or `validate`, which can be printed as text or returned as
+    JSON."""
 
     run_dir: Path
     experiment: str
     seed: int
     health: dict[str, Any]
+    """Whether the runs can be trusted (`ok`), and if not, why (`reasons`), as in health.json."""
     summary: list[dict[str, Any]]
+    """The summary of each cell, as a row of settings and metrics."""
     verdicts: Sequence[Verdict] = ()
     plots: dict[str, Path] = field(default_factory=dict)
     """The file of each plot, by the plot's name."""
     brief: bool = False
-    """Whether this is the result of a validation, for which `show` leaves out the table of
-    cells."""
+    """Whether this is the result of a validation. Then `show` leaves out the table of cells."""
     tables: dict[str, list[list[str]]] = field(default_factory=dict)
     """Extra tables that claims provide, by title. The first row of each is its heading."""
     notes: tuple[str, ...] = ()
@@ -45,19 +48,21 @@ class Outcome:
     engine: str = ""
     """The engine of simulated runs; empty for runs on hosts."""
     details: bool = False
-    """Whether `show` prints all parts of the claims of a validation."""
+    """Whether `show` prints the verdict on every part of each claim of a validation, instead of one
+    line for each claim."""
     shows_open: bool = False
     """Whether `show` also prints the claims that the experiment's runs cannot decide."""
 
     @property
     def headline(self) -> str:
-        """Returns the short summary that is printed first: of the measurements, or for a validation
-        of its verdicts."""
+        """Returns the short summary that is printed first. For an experiment it summarizes the
+        measurements, and for a validation the verdicts."""
         return headline.of([] if self.brief else self.summary, self.verdicts)
 
     @property
     def remarks(self) -> list[str]:
-        """Returns the caveats to the headline, which are printed below the table."""
+        """Returns the caveats that qualify the headline. They are printed below the table of
+        cells."""
         has_table = self.summary and not self.brief
         return [*_answer.of(self.summary, self.verdicts).remarks] if has_table else []
 
@@ -73,6 +78,7 @@ class Outcome:
         return self.verdicts if self.brief or self.shows_open else wording.judgeable(self.verdicts)
 
     def document(self) -> dict[str, Any]:
+        """Returns the result as the JSON document that --json prints."""
         engine = {"engine": self.engine} if self.engine else {}
         return {
             "schema": 1,
@@ -93,10 +99,10 @@ class Outcome:
     def show(self) -> None:
         """Prints the headline, the tables, and the notes below them. A validation has a line for
         each claim in place of the tables, unless `details` is set."""
-        self.show_answer()
-        self.show_findings()
+        self.show_summary()
+        self.show_verdicts()
 
-    def show_answer(self) -> None:
+    def show_summary(self) -> None:
         """Prints the headline and the table of cells. For an experiment, this can be done before
         claims are judged."""
         console = Terminal()
@@ -105,97 +111,107 @@ class Outcome:
             for kind, rows in _kinds.divided(self.summary).items():
                 if kind:
                     console.say(f"\n{kind}:", style="bold")
-                replace(self, summary=[*map(dict, rows)])._show_summary(console)
+                replace(self, summary=[*map(dict, rows)])._show_cell_table(console)
             if remarks := self.remarks:
                 console.say(" ".join(remarks))
 
-    def show_findings(self) -> None:
+    def show_verdicts(self) -> None:
         """Prints the verdicts, the warnings and notes, and the paths of the plots and results."""
         console = Terminal()
-        one_screen = self.brief and not self.details
-        if one_screen:
+        is_compact = self.brief and not self.details
+        if is_compact:
             for line in _validation_screen.lines(self.verdicts, explain_not_run=not self.notes):
                 console.say(line.text, style=line.style, indent=line.indent)
         else:
-            self._show_verdicts(console)
-        if not one_screen or len({row.claim for row in self.verdicts}) <= wording.NAMED:
-            for title, (head, *rows) in self.tables.items():
-                table = Table(*head, box=SIMPLE_HEAD, padding=(0, 1, 0, 0), title=title)
+            self._show_verdict_tables(console)
+        if not is_compact or len({row.claim for row in self.verdicts}) <= wording.NAMED:
+            for title, (heading, *rows) in self.tables.items():
+                table = Table(*heading, box=SIMPLE_HEAD, padding=(0, 1, 0, 0), title=title)
                 for row in rows:
                     table.add_row(*row)
                 console.print(table)
         reasons = self.health["reasons"]
-        for reason in reasons[: 1 if one_screen else None]:
+        for reason in reasons[: 1 if is_compact else None]:
             console.say(f"not healthy: {reason}", style="yellow")
-        if one_screen and len(reasons) > 1:
+        if is_compact and len(reasons) > 1:
             console.say(f"not healthy: {len(reasons) - 1} more, in health.json", style="yellow")
-        for remark in () if one_screen else text_tables.health_remarks(self.health):
+        for remark in () if is_compact else text_tables.health_remarks(self.health):
             console.say(remark)
-        if self.brief and self.details and (parts := wording.missing(self.verdicts)):
-            console.say(f"only some parts were judged: {parts}")
+        if self.brief and self.details and (missing_parts := wording.missing(self.verdicts)):
+            console.say(f"only some parts were judged: {missing_parts}")
         for note in self.notes:
             console.say(note)
-        if one_screen:  # the command goes on with the path of the page
+        if is_compact:  # the command goes on with the path of the page
             return
         if self.plots:
-            first, *others = self.plots.values()
-            console.unbroken(f"plots:   {first.parent if self.brief else first}")
-            if others and not self.brief:
-                names = ", ".join(file.name for file in others)
+            first_plot, *other_plots = self.plots.values()
+            console.unbroken(f"plots:   {first_plot.parent if self.brief else first_plot}")
+            if other_plots and not self.brief:
+                names = ", ".join(file.name for file in other_plots)
                 console.say(f"         beside it: {names}", indent=9)
         console.unbroken(f"results: {self.run_dir}")
         if self.brief:  # the tables are longer than a screen
             console.say(self.headline, style="bold")
 
-    def _show_verdicts(self, console: Terminal) -> None:
-        shown = self._shown_verdicts
-        open_claims = [] if self.brief or self.shows_open else wording.undecided_claims(shown)
-        decided = [row for row in shown if row.claim == BOUND or row.claim not in open_claims]
-        judged = _drop_repeated_checks([row for row in decided if row.verdict != NOT_RUN])
-        bounds = [row for row in judged if row.claim == BOUND]
-        on_hosts = [row for row in judged if row.evidence == "emulated" and row not in bounds]
-        in_simulation = [row for row in judged if row.evidence != "emulated" and row not in bounds]
-        for title, rows in ((BOUNDS, bounds), (HOSTS, on_hosts), (MODEL, in_simulation)):
+    def _show_verdict_tables(self, console: Terminal) -> None:
+        shown_rows = self._shown_verdicts
+        open_claims = [] if self.brief or self.shows_open else wording.undecided_claims(shown_rows)
+        decided_rows = [
+            row for row in shown_rows if row.claim == BOUND or row.claim not in open_claims
+        ]
+        judged_rows = _drop_repeated_checks([row for row in decided_rows if row.verdict != NOT_RUN])
+        bounds = [row for row in judged_rows if row.claim == BOUND]
+        emulated_rows = [
+            row for row in judged_rows if row.evidence == "emulated" and row not in bounds
+        ]
+        simulated_rows = [
+            row for row in judged_rows if row.evidence != "emulated" and row not in bounds
+        ]
+        for title, rows in ((BOUNDS, bounds), (HOSTS, emulated_rows), (MODEL, simulated_rows)):
             if rows:
                 columns = text_tables.of_verdicts(title, rows)
                 console.print(text_tables.table(columns, console.width, STYLE))
-        reasons: dict[str, dict[str, str]] = {}
-        for row in shown if self.brief else self.bounds:
-            left_out = row.notes if row.claim == BOUND and row.verdict != REFUTED else ()
-            for reason in () if row.assumption else (*row.reasons, *left_out):
-                reasons.setdefault(reason, {})[wording.name(row, shown)] = row.claim
-        for reason, names in reasons.items():
-            console.say(f"{', '.join(_shorten_names(names))}: {reason}")
-        for line in () if self.brief else _validation_screen.claim_lines(shown):
+        verdicts_by_reason: dict[str, dict[str, str]] = {}
+        for row in shown_rows if self.brief else self.bounds:
+            bound_notes = row.notes if row.claim == BOUND and row.verdict != REFUTED else ()
+            for reason in () if row.assumption else (*row.reasons, *bound_notes):
+                verdicts_by_reason.setdefault(reason, {})[wording.name(row, shown_rows)] = row.claim
+        for reason, claim_by_name in verdicts_by_reason.items():
+            console.say(f"{', '.join(_list_verdict_names(claim_by_name))}: {reason}")
+        for line in () if self.brief else _validation_screen.claim_lines(shown_rows):
             console.say(line.text, style=line.style, indent=line.indent)
-        for text in _validation_screen.outside_assumptions(shown):
+        for text in _validation_screen.outside_assumptions(shown_rows):
             console.say(text)
 
-    def _show_summary(self, console: Terminal) -> None:
+    def _show_cell_table(self, console: Terminal) -> None:
         rows = text_tables.answering(self.summary)
-        cells = text_tables.of_cells(rows, self.summary)
-        columns, shared = text_tables.common(cells, console.width)
-        if shared:
-            console.say(f"\nin all rows: {shared}")
+        all_columns = text_tables.of_cells(rows, self.summary)
+        columns, common_values = text_tables.common(all_columns, console.width)
+        if common_values:
+            console.say(f"\nin all rows: {common_values}")
         console.print(text_tables.table(columns, console.width))
-        if note := text_tables.explained(cells):
+        if note := text_tables.explained(all_columns):
             console.say(note)
         if len(rows) < len(self.summary):
-            more = len(self.summary) - len(rows)
-            console.say(f"{more} more rows are in the page that `testbed report` makes")
+            hidden_count = len(self.summary) - len(rows)
+            console.say(f"{hidden_count} more rows are in the page that `testbed report` makes")
 
 
 def _drop_repeated_checks(rows: Sequence[Verdict]) -> list[Verdict]:
-    """Removes each sanity check that an earlier claim has already reported, with the same runs and
-    the same value."""
-    distinct: dict[Any, Verdict] = {}
+    """Removes duplicate checks. Several claims may report the same check, with the same conditions
+    and measured value; only the first is kept."""
+    row_by_key: dict[Any, Verdict] = {}
     for index, row in enumerate(rows):
         key = (row.part, str(row.conditions), row.measured) if row.check else index
-        distinct.setdefault(key, row)
-    return list(distinct.values())
+        row_by_key.setdefault(key, row)
+    return list(row_by_key.values())
 
 
-def _shorten_names(rows: Mapping[str, str]) -> list[str]:
-    """Returns the names of some verdicts, or only the ids of their claims if there are more than
-    four. `rows` maps each name to its claim."""
-    return list(rows) if len(rows) <= 4 else list(dict.fromkeys(rows.values()))
+def _list_verdict_names(claim_by_name: Mapping[str, str]) -> list[str]:
+    """Returns the names of verdicts for a message. If there are more than four, returns the ids of
+    their claims instead, to keep the message short."""
+    return (
+        list(claim_by_name)
+        if len(claim_by_name) <= 4
+        else list(dict.fromkeys(claim_by_name.values()))
+    )

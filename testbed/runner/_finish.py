@@ -30,44 +30,47 @@ from testbed.reports.outcome import Outcome
 from testbed.runner import _message_types, _repetition, background, fast_imports
 from testbed.simulator.sandbox import captured_output
 
-Answer = Callable[[Outcome], None]
+SummaryCallback = Callable[[Outcome], None]
 """A callback that gets the summary and the verdicts on `[expect]` bounds, before claims are judged
 and plots are drawn."""
 
 
-def plan(
-    experiment: Experiment, seed: int, evidence: str, engine: str = "", **asked: bool
+def plan_manifest(
+    experiment: Experiment, seed: int, evidence: str, engine: str = "", **output_flags: bool
 ) -> dict[str, Any]:
     """Returns the entries of the manifest that are known before the first run.
 
-    `evidence` says whether the runs are emulated or simulated, and `engine` by which engine.
-    `asked` are flags, such as `pcap`, that change the contents of the run directory.
+    `evidence` is "emulated" or "simulated", and `engine` names the engine of a simulation.
+    `output_flags` are the options, such as `pcap`, that change what the run directory contains.
     """
-    catalog.forget_edited()  # the hash is that of the files, so the runs must use them as they are
-    sources = {cell.protocol_source for cell in experiment.cells}
-    planned = {
+    catalog.forget_edited()  # the runs must use the same file contents as the hashes below
+    protocol_sources = {cell.protocol_source for cell in experiment.cells}
+    manifest = {
         "format": run_directory.FORMAT,
         "evidence": evidence,
         **({"engine": engine} if engine else {}),
         "experiment": experiment.manifest(),
         "seed": seed,
-        **message_types(experiment),
+        **describe_message_types(experiment),
         "programs": _describe_programs(experiment),
         "failure_detectors": _list_failure_detectors(experiment),
         "memory": _protocol_traits.describe_memory(experiment.cells),
-        **provenance.describe(file for source in sources for file in catalog.files(source)),
-        unfinished.ASKED: [name for name, value in asked.items() if value],
+        **provenance.describe(
+            file for source in protocol_sources for file in catalog.files(source)
+        ),
+        unfinished.ASKED: [name for name, is_set in output_flags.items() if is_set],
         "testbed_code": provenance.code_hash(),
         "sources": experiment.sources.digests(),
         **experiment.origin,
     }
-    if "arguments" in planned:
-        planned["repeat"] = _repetition.commands(planned, experiment.sources)
-    return planned
+    if "arguments" in manifest:
+        manifest["repeat"] = _repetition.commands(manifest, experiment.sources)
+    return manifest
 
 
 def save_sources(checkpoints: Checkpoints, experiment: Experiment) -> None:
-    """Writes the user's files into the folder `sources` of the run directory."""
+    """Copies the user's files that the experiment uses, such as protocols, into the folder
+    `sources` of the run directory."""
     for name, content in experiment.sources.contents.items():
         checkpoints.add_file(f"{_sources.FOLDER}/{name}", content)
         if name in experiment.sources.executable:
@@ -80,15 +83,16 @@ def save_sources(checkpoints: Checkpoints, experiment: Experiment) -> None:
             checkpoints.add_file(f"{_sources.FOLDER}/{name}", Path(source).read_bytes())
 
 
-def write(checkpoints: Checkpoints, folder: Path) -> Path:
+def write_run_directory(checkpoints: Checkpoints, folder: Path) -> Path:
     """Assembles the final run directory below `folder` from the checkpoints. Returns its path.
 
-    Raises `KeptElsewhere` if the directory had to be written elsewhere, see `write_run`.
+    Raises `KeptElsewhere` if `folder` could not be written to, and the run was saved in another
+    folder.
     """
     manifest = unfinished.manifest(checkpoints)
     health = unfinished.health(checkpoints, checkpoints.table("runs"))
 
-    def fill(directory: RunDirectory) -> None:
+    def write_files(directory: RunDirectory) -> None:
         checkpoints.save(directory.partial)
         full_manifest, full_health = manifest, health
         if "extends" in manifest:
@@ -100,9 +104,9 @@ def write(checkpoints: Checkpoints, folder: Path) -> Path:
     name = unfinished.final_name(checkpoints)
     with run_directory.new_run(
         folder, manifest["experiment"]["name"], manifest["seed"], name
-    ) as run:
+    ) as new_directory:
         try:
-            run_dir = run_directory.write_run(run, fill)
+            run_dir = run_directory.write_run(new_directory, write_files)
         except KeptElsewhere:
             unfinished.remove(checkpoints)
             raise
@@ -112,23 +116,23 @@ def write(checkpoints: Checkpoints, folder: Path) -> Path:
 
 def _describe_programs(experiment: Experiment) -> dict[str, Any]:
     """Returns the description of each external program of the experiment, by name."""
-    found = map(catalog.find, {cell.protocol_source for cell in experiment.cells})
-    return {program.name: asdict(program) for program in found if program is not None}
+    programs = map(catalog.find, {cell.protocol_source for cell in experiment.cells})
+    return {program.name: asdict(program) for program in programs if program is not None}
 
 
 def _list_failure_detectors(experiment: Experiment) -> list[str]:
-    """Returns the names of the protocols that declare `REPORTS_FAILURES`."""
+    """Returns the names of the protocols that detect failed nodes (`REPORTS_FAILURES`)."""
     sources = {cell.protocol: cell.protocol_source for cell in experiment.cells}
     return sorted(
         name for name, source in sources.items() if catalog.load(source).protocol.REPORTS_FAILURES
     )
 
 
-def message_types(experiment: Experiment) -> dict[str, Any]:
+def describe_message_types(experiment: Experiment) -> dict[str, Any]:
     """Returns the manifest's entries on message types: the name of each type number, the types that
     carry payloads, and how the receivers of each type are chosen."""
     sources = sorted({cell.protocol_source for cell in experiment.cells})
-    messages = _message_types.classes(experiment)
+    message_classes = _message_types.classes(experiment)
     program_types: dict[str, str] = {}
     if any(map(catalog.find, sources)):
         from testbed.emulator.counters import (
@@ -137,27 +141,38 @@ def message_types(experiment: Experiment) -> dict[str, Any]:
 
         program_types = program_ports.type_names()
     return {
-        "message_types": {str(number): message.__name__ for number, message in messages}
+        "message_types": {
+            str(number): message_class.__name__ for number, message_class in message_classes
+        }
         | program_types,
-        "data_types": sorted(number for number, message in messages if message.DATA),
+        "data_types": sorted(
+            number for number, message_class in message_classes if message_class.DATA
+        ),
         "drawn_types": {
-            str(number): message.DRAWN for number, message in messages if message.DRAWN
+            str(number): message_class.DRAWN
+            for number, message_class in message_classes
+            if message_class.DRAWN
         },
     }
 
 
 def conclude(
-    run_dir: Path, engine: str = "", *, draws: bool = True, answer: Answer | None = None
+    run_dir: Path,
+    engine: str = "",
+    *,
+    draw_plots: bool = True,
+    on_summary: SummaryCallback | None = None,
 ) -> Outcome:
-    """Judges the claims of a complete run directory, and draws its plots if `draws` is true.
+    """Judges the claims of a complete run directory, and draws its plots if `draw_plots` is true.
+    `on_summary` is called first, with the summary of the runs.
 
-    A claim that also needs runs of other experiments gets no verdict here. If this is interrupted,
-    or lacks memory or room on the disk, the error says that the run itself is complete.
+    A claim that also needs runs of other experiments gets no verdict here. After Ctrl-C, or if
+    memory or disk space runs out, the error tells the user that the runs are safely stored.
     """
     open_command = _spelling.either(f"testbed plot {run_dir}", f'testbed.load("{run_dir}")')
     hint = f"the run itself is complete: {open_command}"
     try:
-        return _judge_and_draw(run_dir, engine, draws, answer)
+        return _judge_and_draw(run_dir, engine, draw_plots, on_summary)
     except ResultsError as error:
         raise error.keeping(hint) from error
     except (KeyboardInterrupt, MemoryError) as error:
@@ -165,39 +180,42 @@ def conclude(
         raise
 
 
-def _judge_and_draw(run_dir: Path, engine: str, draws: bool, on_answer: Answer | None) -> Outcome:
+def _judge_and_draw(
+    run_dir: Path, engine: str, draw_plots: bool, on_summary: SummaryCallback | None
+) -> Outcome:
     """Summarizes the runs, judges the claims, and draws every plot of `testbed.reports.plots` that
     has data, the overview first."""
     tables = run_directory.load(run_dir)
     summary = _summarize_runs(run_dir, tables, engine)
-    if summary.bounds:  # a user who has the answer may press Ctrl-C
+    if summary.bounds:  # written now, because a user who has seen the summary may press Ctrl-C
         _write_verdicts(summary)
-    if on_answer:
-        on_answer(summary)
+    if on_summary:
+        on_summary(summary)
     pending_plots: list[plots.PendingPlot] = []
     with background.in_background(
         partial(_add_claim_verdicts, summary, tables)
     ) as wait_for_verdicts:
-        if draws:
+        if draw_plots:
             fast_imports.import_matplotlib()
             pending_plots += plots.sketches([tables])
         outcome = wait_for_verdicts()
     _write_verdicts(outcome)
-    if draws:  # after the verdicts, because plots might take the last room on the disk
+    if draw_plots:  # after the verdicts, because plots might take the last room on the disk
         with atomic_files.plots_lock(run_dir / "plots"):
-            drawn = plots.write(pending_plots, run_dir / "plots", background.in_background)
-        outcome = replace(outcome, plots=drawn)
+            plot_paths = plots.write(pending_plots, run_dir / "plots", background.in_background)
+        outcome = replace(outcome, plots=plot_paths)
     run_directory.keep_headline(run_dir, outcome.headline)
     _analysis_cache.save(run_dir, tables)
     return outcome
 
 
 def judge_tables(run_dir: Path, tables: RunTables) -> Outcome:
-    """Returns the summary and the verdicts of some tables, without drawing or writing anything."""
+    """Returns the summary and the verdicts for the tables of a run directory, without drawing or
+    writing anything."""
     return _add_claim_verdicts(_summarize_runs(run_dir, tables), tables)
 
 
-def store_answer(outcome: Outcome) -> None:
+def store_verdicts(outcome: Outcome) -> None:
     """Writes the verdicts and the headline into the run directory."""
     _write_verdicts(outcome)
     run_directory.keep_headline(outcome.run_dir, outcome.headline)
@@ -228,11 +246,15 @@ def _add_claim_verdicts(outcome: Outcome, tables: RunTables) -> Outcome:
     run_dir, experiment = outcome.run_dir, tables.manifest["experiment"]
     claim_ids = experiment.get("claims", [])
     claim_files = claims.files(claim_ids) if claim_ids else []
-    too_few_runs, script = [], tables.manifest.get("script", {})
+    too_few_runs_notes, script = [], tables.manifest.get("script", {})
     if claim_files and script.get("only_loads"):
-        too_few_runs = [f"only loads are judged; times need {LEAST_RUNS} multicasts at each size"]
+        too_few_runs_notes = [
+            f"only loads are judged; times need {LEAST_RUNS} multicasts at each size"
+        ]
     verdicts = [*judge_claims(tables), *outcome.bounds]
-    unjudged_notes = unjudged(experiment["cells"], claim_files, {row.claim for row in verdicts})
+    network_notes = describe_user_networks(
+        experiment["cells"], claim_files, {row.claim for row in verdicts}
+    )
     return replace(
         outcome,
         verdicts=verdicts,
@@ -241,13 +263,17 @@ def _add_claim_verdicts(outcome: Outcome, tables: RunTables) -> Outcome:
             *network_line.of_runs([tables]),
             *_clock_lines.of_runs([tables]),
             *describe_looks(tables.manifest),
-            *unjudged_notes,
-            *(too_few_runs if tables.runs["nodes"].nunique() > 1 or script.get("claims") else ()),
+            *network_notes,
+            *(
+                too_few_runs_notes
+                if tables.runs["nodes"].nunique() > 1 or script.get("claims")
+                else ()
+            ),
             *user_protocols.compared([tables]),
             *_describe_printed_output(run_dir),
             *_describe_program_counts(tables),
             *_describe_program_events(tables),
-            *_describe_access_loads(tables),
+            *_describe_busiest_host_links(tables),
             *_describe_unknown_hosts(tables),
             *_describe_failed_requests(tables),
             *tables.health.get("captures", ()),
@@ -256,42 +282,45 @@ def _add_claim_verdicts(outcome: Outcome, tables: RunTables) -> Outcome:
     )
 
 
-def unjudged(
-    cells: Sequence[Mapping[str, Any]], chosen: Sequence[str], judged: Collection[str]
+def describe_user_networks(
+    cells: Sequence[Mapping[str, Any]],
+    claim_files: Sequence[str],
+    judged_claim_ids: Collection[str],
 ) -> Iterator[str]:
-    """Yields notes for a network from a user's file: the assumptions of each claim that got no
-    verdict, and the sizes of the subnets.
+    """Yields notes on the networks that come from a user's file; nothing if there are none.
 
-    Shipped experiments have networks that fit their claims. A claim about protocols that did not
-    run is not named.
+    A user's network may not fit a claim, so each claim that got no verdict is listed with its
+    assumptions. Claims about protocols that did not run are skipped. Then a note for each network
+    gives the sizes of its subnets.
     """
     graphs = ((cell["topology"], networks.graph(cell)) for cell in cells if cell.get("network"))
     user_graphs = dict(graphs)
     protocols = {cell["protocol"] for cell in cells}
     # A protocol from a file may stand in for that of a claim.
     has_user_protocol = any(cell.get("protocol_source", "").endswith(".py") for cell in cells)
-    for claim in (claims.load(name).CLAIM for name in chosen if user_graphs):
+    for claim in (claims.load(name).CLAIM for name in claim_files if user_graphs):
         claim_protocols = {name for names in claim.protocols.values() for name in names}
-        if claim.id not in judged and (
+        if claim.id not in judged_claim_ids and (
             has_user_protocol or not claim_protocols or claim_protocols & protocols
         ):
-            assumed = "".join(f"\n  - {each}" for each in claim.assumptions)
-            yield f"{claim.id} is not judged here. It assumes:{assumed}"
+            assumptions = "".join(f"\n  - {assumption}" for assumption in claim.assumptions)
+            yield f"{claim.id} is not judged here. It assumes:{assumptions}"
     for name, graph in user_graphs.items():
-        counts = [len(graph.span(subnet.name)) for subnet in graph.subnets]
-        if len(counts) > 8:
-            size_range = sorted({min(counts), max(counts)})
-            sizes = f"{len(counts)} subnets with {' to '.join(map(str, size_range))} hosts"
+        host_counts = [len(graph.span(subnet.name)) for subnet in graph.subnets]
+        if len(host_counts) > 8:
+            size_range = sorted({min(host_counts), max(host_counts)})
+            size_text = f"{len(host_counts)} subnets with {' to '.join(map(str, size_range))} hosts"
         else:
-            titles = (graph.router(subnet.router).title for subnet in graph.subnets)
+            router_titles = (graph.router(subnet.router).title for subnet in graph.subnets)
             subnet_sizes = (
-                f"{count:,} at {title}" for count, title in zip(counts, titles, strict=True)
+                f"{count:,} at {title}"
+                for count, title in zip(host_counts, router_titles, strict=True)
             )
-            sizes = f"hosts: {', '.join(subnet_sizes)}"
-        yield f"{name}: {sizes}"
+            size_text = f"hosts: {', '.join(subnet_sizes)}"
+        yield f"{name}: {size_text}"
 
 
-def _describe_access_loads(tables: RunTables) -> Iterator[str]:
+def _describe_busiest_host_links(tables: RunTables) -> Iterator[str]:
     """Yields a note on the busiest host links, if the network is a single switch and so has no
     other links."""
     cells = tables.manifest["experiment"]["cells"]
@@ -300,23 +329,25 @@ def _describe_access_loads(tables: RunTables) -> Iterator[str]:
         return
     links = loads.access_links(tables).dropna(subset="packets_per_round")
     if not links.empty:
-        both_directions = links.groupby(["cell", "protocol", "link"])["packets_per_round"].sum()
-        cell, protocol, _ = both_directions.nlargest(1).index[0]
-        busiest = both_directions.loc[cell, protocol].nlargest(8)
-        shown = ", ".join(f"{link} {packets:,.1f}" for link, packets in busiest.items())
-        yield f"busiest links with {protocol}, in packets a round: {shown}"
+        packets_by_link = links.groupby(["cell", "protocol", "link"])["packets_per_round"].sum()
+        cell, protocol, _ = packets_by_link.nlargest(1).index[0]
+        busiest_links = packets_by_link.loc[cell, protocol].nlargest(8)
+        link_list = ", ".join(f"{link} {packets:,.1f}" for link, packets in busiest_links.items())
+        yield f"busiest links with {protocol}, in packets a round: {link_list}"
 
 
 def _describe_printed_output(run_dir: Path) -> Iterator[str]:
-    """Names the files with the protocols' printed output."""
+    """Yields a note for each log file with text that protocols printed: its path and number of
+    lines."""
     for path in sorted((run_dir / "logs").rglob(captured_output.NAME)):
         with path.open("rb") as file:
-            lines = sum(1 for _ in file)
-        yield f"the protocols printed {lines:,} lines: {path.relative_to(run_dir)} in the results"
+            line_count = sum(1 for _ in file)
+        log_path = path.relative_to(run_dir)
+        yield f"the protocols printed {line_count:,} lines: {log_path} in the results"
 
 
 def _describe_program_counts(tables: RunTables) -> Iterator[str]:
-    """Lists the totals that programs counted themselves, in a line for each network."""
+    """Yields a note for each network with the totals that an external program counted itself."""
     for boot in tables.manifest.get("boots", ()):
         if counts := boot.get("counts"):
             totals = ", ".join(f"{count:,} {name}" for name, count in counts.items())
@@ -341,7 +372,8 @@ def _describe_program_events(tables: RunTables) -> Iterator[str]:
 
 
 def _describe_unknown_hosts(tables: RunTables) -> Iterator[str]:
-    """Yields a note for each external program whose failure reports name no known host."""
+    """Yields a note for each external program that reported failures of hosts which the testbed
+    could not identify."""
     if not program_runs.programs(tables):
         return
     counts = notes.total(tables, note_names.UNKNOWN_HOST)
@@ -354,26 +386,34 @@ def _describe_unknown_hosts(tables: RunTables) -> Iterator[str]:
 
 
 def _describe_failed_requests(tables: RunTables) -> Iterator[str]:
-    """Counts the requests that Maelstrom nodes did not answer correctly, for each program."""
+    """Yields a note for each program that answered requests wrongly or not at all. It concerns only
+    programs written for Maelstrom, Jepsen's workbench for distributed systems."""
     runs = tables.runs[tables.runs["run"].isin(program_runs.of_maelstrom(tables))]
     runs = runs[~runs["voided"].astype(bool)]
     if runs.empty:
         return
-    sent = notes.total(tables, note_names.BROADCASTS)
-    counts = {
-        "broadcasts without broadcast_ok": sent - notes.total(tables, note_names.ACKNOWLEDGED),
+    broadcasts_per_run = notes.total(tables, note_names.BROADCASTS)
+    counts_by_problem = {
+        "broadcasts without broadcast_ok": broadcasts_per_run
+        - notes.total(tables, note_names.ACKNOWLEDGED),
         "unanswered reads": notes.total(tables, note_names.UNANSWERED_READS),
         "reads that failed": notes.total(tables, note_names.FAILED_READS),
         "values that a node listed and then forgot": notes.total(tables, note_names.FORGOTTEN),
     }
-    for name, numbers in runs.groupby("protocol")["run"]:
-        totals = {problem: each[numbers].sum() for problem, each in counts.items()}
-        if failures := "; ".join(f"{problem}: {n:,.0f}" for problem, n in totals.items() if n > 0):
-            total = sent[numbers].sum()
-            yield f"{name} got {total:,.0f} broadcasts; {failures}; see the folder `logs`"
+    for name, run_numbers in runs.groupby("protocol")["run"]:
+        totals = {
+            problem: counts[run_numbers].sum() for problem, counts in counts_by_problem.items()
+        }
+        if failures := "; ".join(
+            f"{problem}: {total:,.0f}" for problem, total in totals.items() if total > 0
+        ):
+            broadcasts = broadcasts_per_run[run_numbers].sum()
+            yield f"{name} got {broadcasts:,.0f} broadcasts; {failures}; see the folder `logs`"
 
 
 def _describe_stale_latest(folder: Path) -> Iterator[str]:
+    """Yields a note if `latest` in an experiment's folder is a copied folder, and not a link to the
+    newest run."""
     latest = folder / run_directory.LATEST
     if latest.is_dir() and not latest.is_symlink():
         yield f"{latest} is a copy of an older run, not a link to the newest; remove or rename it"

@@ -1,6 +1,6 @@
-"""Collects the results of runs until they are written to a checkpoint on the disk.
+"""Collects the results of runs in memory until they are written to a checkpoint on the disk.
 
-Runs on hosts and runs of the event engine fill the same lists.
+The emulator and the simulator's engine `event` both use this buffer.
 """
 
 from __future__ import annotations
@@ -29,70 +29,79 @@ from topologies.graph import Graph
 class RunTableBuffer:
     """Buffers the runs, networks and router counts of an experiment until the next checkpoint."""
 
-    def __init__(self, parts: Checkpoints | None = None) -> None:
-        """`parts` are the checkpoints to which finished runs are added. With None, temporary
-        checkpoints are used, which last as long as this object."""
-        self.parts = Checkpoints() if parts is None else parts
+    def __init__(self, checkpoints: Checkpoints | None = None) -> None:
+        """Finished runs are added to `checkpoints`. With None, temporary checkpoints are used,
+        which last as long as this object."""
+        self.checkpoints = Checkpoints() if checkpoints is None else checkpoints
         """The checkpoints, which hold the runs that have left this buffer."""
         self.replicates: list[Replicate] = []
         self.timelines: list[dict[str, Any]] = []
         """For each batch of runs, the faults that were planned and the times at which they were
         injected."""
-        self.facts: list[dict[str, Any]] = []
+        self.network_entries: list[dict[str, Any]] = []
         """The manifest's entries on the networks, such as the number of nodes of each."""
         self.hosts: list[pd.DataFrame] = []
+        """The rows of the table `hosts`, for each new network."""
         self.samples: list[dict[str, Any]] = []
+        """The rows of the table `counters`: readings of the core's packet counters."""
         self.batches: list[dict[str, Any]] = []
+        """The rows of the table `batches`: the packets that the core forwarded between two
+        readings."""
         self._loads: list[loads.Measurement] = []
-        self._checkpointed_boots = {facts["boot"] for facts in self.parts.joined("boots")}
-        self._last_checkpointed_batch = self.parts.last("batch", -1)
+        self._checkpointed_boots = {entry["boot"] for entry in self.checkpoints.joined("boots")}
+        self._last_checkpointed_batch = self.checkpoints.last("batch", -1)
 
     def tables(self) -> dict[str, pd.DataFrame]:
         """Joins the tables of all checkpoints."""
-        return {name: self.parts.table(name) for name in COLUMNS}
+        return {name: self.checkpoints.table(name) for name in COLUMNS}
 
     def _write_checkpoint(
-        self, tables: Mapping[str, pd.DataFrame], run: int, cells: Iterable[Cell], **facts: Any
+        self,
+        tables: Mapping[str, pd.DataFrame],
+        last_run: int,
+        finished_cells: Iterable[Cell],
+        **metadata: Any,
     ) -> None:
-        """Writes these tables as a checkpoint, and empties the buffer. `run` is the highest run
-        number so far, and `cells` are the cells that are now finished."""
-        self.parts.add(tables, **facts, **self._take_metadata(run, cells))
+        """Writes these tables as a checkpoint, and empties the buffer. `last_run` is the highest
+        run number so far."""
+        self.checkpoints.add(tables, **metadata, **self._take_metadata(last_run, finished_cells))
 
-    def _take_metadata(self, run: int, cells: Iterable[Cell]) -> dict[str, Any]:
+    def _take_metadata(self, last_run: int, finished_cells: Iterable[Cell]) -> dict[str, Any]:
         """Returns the metadata for a checkpoint of the buffered runs, and empties the buffer."""
-        self._last_checkpointed_batch = self._last_batch()
-        facts = {
-            "run": run,
+        self._last_checkpointed_batch = self._last_batch_number()
+        metadata = {
+            "run": last_run,
             "batch": self._last_checkpointed_batch,
-            "cells": [cell.index for cell in cells],
-            "boots": self.facts,
+            "cells": [cell.index for cell in finished_cells],
+            "boots": self.network_entries,
             "timelines": self.timelines,
         }
-        self._checkpointed_boots |= {network["boot"] for network in self.facts}
+        self._checkpointed_boots |= {network["boot"] for network in self.network_entries}
         self.replicates, self.timelines, self.samples, self.batches = [], [], [], []
-        self.facts, self.hosts, self._loads = [], [], []
-        return facts
+        self.network_entries, self.hosts, self._loads = [], [], []
+        return metadata
 
-    def _last_batch(self) -> int:
+    def _last_batch_number(self) -> int:
         return int(self.batches[-1]["batch"]) if self.batches else self._last_checkpointed_batch
 
     def drop(self, runs: Set[int]) -> None:
-        """Removes runs that will be repeated. An external program's packets cannot be attributed to
-        single runs, so all counts of their batches are removed too."""
-        self.replicates = [each for each in self.replicates if each.order.run not in runs]
-        self.timelines = [each for each in self.timelines if runs.isdisjoint(each["runs"])]
-        self.batches = [each for each in self.batches if runs.isdisjoint(_list_run_numbers(each))]
-        kept_batches = {each["batch"] for each in self.batches}
-        self.samples = [each for each in self.samples if each["batch"] in kept_batches]
-        self._loads = [each for each in self._loads if each.batch in kept_batches]
+        """Removes runs that will be repeated, given by their numbers. The packet counts of their
+        whole batches are removed too, because an external program's packets cannot be attributed to
+        single runs."""
+        self.replicates = [run for run in self.replicates if run.order.run not in runs]
+        self.timelines = [entry for entry in self.timelines if runs.isdisjoint(entry["runs"])]
+        self.batches = [row for row in self.batches if runs.isdisjoint(_list_run_numbers(row))]
+        kept_batches = {row["batch"] for row in self.batches}
+        self.samples = [row for row in self.samples if row["batch"] in kept_batches]
+        self._loads = [load for load in self._loads if load.batch in kept_batches]
 
-    def add_network(self, boot: int, graph: Graph, **facts: Any) -> None:
-        """Records a new network and its hosts, or adds manifest entries to a network that is
-        already checkpointed."""
+    def add_network(self, boot: int, graph: Graph, **entries: Any) -> None:
+        """Records a network: its hosts, and its `entries` for the manifest. If the network with the
+        serial number `boot` is already in a checkpoint, only the entries are added."""
         if boot not in self._checkpointed_boots:
             self.hosts.append(collector.host_rows(graph).assign(boot=boot))
-            facts = {"graph": graph.name, "nodes": graph.nodes, **facts}
-        self.facts.append({"boot": boot, **facts})
+            entries = {"graph": graph.name, "nodes": graph.nodes, **entries}
+        self.network_entries.append({"boot": boot, **entries})
 
     def add_batch(
         self,
@@ -115,20 +124,23 @@ class RunTableBuffer:
         replicates: Sequence[Replicate],
         amounts: loads.Amounts,
         length_ns: float | npt.NDArray[np.int64] | None = None,
-        part: int = 0,
+        last_interval: int = 0,
     ) -> None:
-        """Records the traffic of all routers and links for the latest batch. `part` is the index of
-        the batch's last interval that the measurement covers.
+        """Records the packets and bytes (`amounts`) of all routers and links for the latest batch.
 
-        `length_ns` is the time for which each run was measured, if not its `window_ns`.
+        A batch may consist of several intervals; `last_interval` is the index of the last one that
+        this measurement covers. `length_ns` is the time for which each run was measured; with None,
+        it is the runs' mean `window_ns`.
         """
         if length_ns is None:
-            length_ns = sum(each.window_ns for each in replicates) / len(replicates)
+            length_ns = sum(replicate.window_ns for replicate in replicates) / len(replicates)
         rounds = length_ns / 1e9 * len(replicates) / replicates[0].order.round_s
-        batch = self._last_batch()
-        self._loads.append(loads.Measurement(replicates[0].cell, batch, part, rounds, amounts))
+        batch = self._last_batch_number()
+        self._loads.append(
+            loads.Measurement(replicates[0].cell, batch, last_interval, rounds, amounts)
+        )
 
-    def add_idle(
+    def add_idle_traffic(
         self, cell: Cell, round_s: float, samples: Sequence[tuple[int, Sequence[Count]]]
     ) -> None:
         """Records an external program's background traffic through the core, before the first
@@ -142,19 +154,22 @@ class RunTableBuffer:
         samples: Sequence[tuple[int, Sequence[Count]]],
         amounts: Sequence[loads.Amounts],
     ) -> None:
-        """Adds the packet counts of a batch of an external program. `amounts` has the traffic
-        between each two `samples`.
+        """Records the packet counts for one batch of an external program's runs.
 
-        The runs share the measured time. From the second sample on, only the traffic that follows
-        the runs is counted. Without runs, the batch has the program's idle traffic.
+        `samples` are readings of the core's counters, and `amounts` has the traffic of all routers
+        and links between each two readings. The first interval contains the runs; later ones
+        contain the traffic that follows them. Each interval's length is divided equally among the
+        runs. With no `replicates`, the counts are the program's idle traffic.
         """
         if replicates:
             self.add_batch(replicates, samples)
         else:
-            self.add_idle(cell, cell.run.planned_round_s, samples)
-        for part, row in enumerate(self.batches[-len(amounts) :]):
+            self.add_idle_traffic(cell, cell.run.planned_round_s, samples)
+        for interval, row in enumerate(self.batches[-len(amounts) :]):
             rounds = row["rounds"]
-            self._loads.append(loads.Measurement(cell, row["batch"], part, rounds, amounts[part]))
+            self._loads.append(
+                loads.Measurement(cell, row["batch"], interval, rounds, amounts[interval])
+            )
             row["rounds"] = rounds / row["runs"]
 
     def _add_counts(
@@ -165,37 +180,40 @@ class RunTableBuffer:
         busy_ns: int | None,
         run_columns: Mapping[str, Any],
     ) -> None:
-        number, has_core = self._last_batch() + 1, bool(cell.graph().cores)
-        self.samples += collector.sample_rows(samples, number)
+        """Adds a new batch: its rows of `counters`, and a row of `batches` for each interval
+        between two `samples`."""
+        batch_number, has_core = self._last_batch_number() + 1, bool(cell.graph().cores)
+        self.samples += collector.sample_rows(samples, batch_number)
         for (from_ns, before), (until_ns, after) in pairwise(samples):
-            packets, size = (
-                sum(getattr(each, name) for each in after)
-                - sum(getattr(each, name) for each in before)
+            packets, byte_count = (
+                sum(getattr(count, name) for count in after)
+                - sum(getattr(count, name) for count in before)
                 for name in ("packets", "bytes")
             )
             self.batches.append(
                 {
                     **run_columns,
-                    "batch": number,
+                    "batch": batch_number,
                     "cell": cell.index,
                     "rounds": (until_ns - from_ns if busy_ns is None else busy_ns) / 1e9 / round_s,
                     "core_packets": packets if has_core else math.nan,
-                    "core_bytes": size if has_core else math.nan,
+                    "core_bytes": byte_count if has_core else math.nan,
                 }
             )
 
     def void_unsent_deliveries(self, events: pd.DataFrame) -> None:
         """Voids the runs in which a node delivers a multicast that nobody sent."""
-        unsent = unsent_deliveries.reasons(events)
-        for each in self.replicates:
-            # A killed source may take the record of its multicast with it.
-            has_kill_fault = any("kill" in fault.record.steps for fault in each.cell.faults)
-            if each.order.run in unsent and not has_kill_fault:
-                each.reasons.append(unsent[each.order.run])
+        reason_by_run = unsent_deliveries.reasons(events)
+        for replicate in self.replicates:
+            # A source that is killed may not have written the record of its multicast.
+            has_kill_fault = any("kill" in fault.record.steps for fault in replicate.cell.faults)
+            if replicate.order.run in reason_by_run and not has_kill_fault:
+                replicate.reasons.append(reason_by_run[replicate.order.run])
 
     def shared_tables(self, runs: pd.DataFrame) -> dict[str, pd.DataFrame]:
-        """Returns the tables that the emulator and the simulator build in the same way: the packet
-        counts and, if there are new networks, `hosts`. A batch is void if one of its `runs` is."""
+        """Returns the buffered tables that the emulator and the simulator build in the same way:
+        the packet counts and, if there are new networks, `hosts`. The table `runs` says which runs
+        are void; their batches are marked void too."""
         batches = pd.DataFrame(self.batches, columns=list(collector.BATCH_COLUMNS))
         return {
             "counters": pd.DataFrame(self.samples, columns=list(collector.SAMPLE_COLUMNS)),
@@ -205,12 +223,12 @@ class RunTableBuffer:
         }
 
 
-def flight_s(cell: Cell) -> float:
-    """Returns the seconds that a packet needs to cross the network if it waits in no queue.
+def crossing_time_s(cell: Cell) -> float:
+    """Returns the longest time, in seconds, that a packet needs to cross the network if it waits in
+    no queue. One millisecond is included for sending.
 
-    On links with rate limits, routers count for this long after the end of a run. Packets that are
-    still queued then are the run's backlog, and not part of its load. One millisecond is added for
-    sending.
+    On links with rate limits, the routers' counters are read this long after the end of a run.
+    Packets that are still queued then count as the run's backlog, and not as its load.
     """
     return (from_cell(asdict(cell)).longest_delay_ms + 1) / 1e3
 
@@ -218,9 +236,9 @@ def flight_s(cell: Cell) -> float:
 def mark_void_batches(batches: pd.DataFrame, runs: pd.DataFrame) -> pd.DataFrame:
     """Returns the table `batches` with a column `voided`, which is true if any run of the batch is
     void."""
-    voided = set(runs.loc[runs["voided"], "run"])
+    void_runs = set(runs.loc[runs["voided"], "run"])
     rows = batches.to_dict("records")
-    return batches.assign(voided=[not voided.isdisjoint(_list_run_numbers(row)) for row in rows])
+    return batches.assign(voided=[not void_runs.isdisjoint(_list_run_numbers(row)) for row in rows])
 
 
 def _list_run_numbers(batch: Mapping[Any, Any]) -> range:

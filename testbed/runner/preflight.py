@@ -17,22 +17,26 @@ from testbed.simulator.sandbox import captured_output, payload_probe
 from testbed.simulator.sandbox.watchdog import describe_hang, time_limit
 
 NODES, ROUNDS = payload_probe.NODES, payload_probe.ROUNDS
-_Found = TypeVar("_Found")
+"""The size of the trial simulation: its maximum number of nodes, and its rounds."""
+_Result = TypeVar("_Result")
 
 
 def preflight_check(cells: Iterable[Cell]) -> None:
-    """Warns if a user's protocol fails. Raises `UsageError` if it never returns from a call."""
-    for cell in _select_user_cells(cells):
+    """Simulates each user's protocol briefly, and warns if it fails. Raises `UsageError` if a
+    protocol hangs."""
+    for cell in _select_user_protocol_cells(cells):
         try:
-            sandbox = _probe(cell, payload_probe.play)
+            sandbox = _run_probe(cell, payload_probe.play)
         except UsageError:
             raise
         except Exception as error:  # its constructor fails
             failures = [f"{type(error).__name__}: {error}"]
         else:
-            kinds = ("error", "deliver") if cell.checked else ("error",)
+            failure_kinds = ("error", "deliver") if cell.checked else ("error",)
             history = sandbox.history if sandbox else []
-            failures = [entry.text for entry in history if entry.kind in kinds and entry.text]
+            failures = [
+                entry.text for entry in history if entry.kind in failure_kinds and entry.text
+            ]
         if failures and cell.run.messages:  # the probe multicasts
             warnings.warn(
                 f"{cell.protocol} fails: {failures[0]}; `testbed check` shows the shortest "
@@ -43,13 +47,18 @@ def preflight_check(cells: Iterable[Cell]) -> None:
 
 
 def allow_encoding(experiment: Experiment) -> Experiment:
-    """Turns off the check of deliveries for protocols that never send the source's bytes, and warns
-    about them. Such protocols gossip only ids, or encode payloads without declaring `ENCODES`.
+    """Returns the experiment with `Cell.checked` turned off for each user's protocol that never
+    sends the payload unchanged, and warns of each.
 
-    Raises `UsageError` if a protocol never returns from a call, or a setting needs its payloads.
+    The testbed normally checks that a node has received a payload before it delivers it. That check
+    cannot work if a protocol gossips only ids, or encodes payloads without declaring `ENCODES`.
+
+    Raises `UsageError` if a protocol hangs, or if a setting works only with unchanged payloads.
     """
     unchecked_protocols = {
-        cell.protocol for cell in _select_user_cells(experiment.cells) if _hides_payloads(cell)
+        cell.protocol
+        for cell in _select_user_protocol_cells(experiment.cells)
+        if _hides_payloads(cell)
     }
     for cell in experiment.cells:
         if cell.protocol in unchecked_protocols and (setting := _find_payload_setting(cell)):
@@ -76,22 +85,31 @@ def _find_payload_setting(cell: Cell) -> str:
 
 
 def _hides_payloads(cell: Cell) -> bool:
+    """Returns whether, in a brief simulation, the cell's protocol delivers a payload that it never
+    sent unchanged."""
     try:
-        return bool(cell.run.messages and _probe(cell, payload_probe.hides_payloads))
+        return bool(cell.run.messages and _run_probe(cell, payload_probe.hides_payloads))
     except UsageError:
         raise
     except Exception:  # `preflight_check` reports it
         return False
 
 
-def _select_user_cells(cells: Iterable[Cell]) -> list[Cell]:
+def _select_user_protocol_cells(cells: Iterable[Cell]) -> list[Cell]:
     """Returns the first cell of each protocol that a user wrote."""
-    first = {cell.protocol_source: cell for cell in reversed([*cells])}
-    return [cell for path, cell in first.items() if path.endswith(".py") and not catalog.find(path)]
+    first_cell_by_source = {cell.protocol_source: cell for cell in reversed([*cells])}
+    return [
+        cell
+        for path, cell in first_cell_by_source.items()
+        if path.endswith(".py") and not catalog.find(path)
+    ]
 
 
 @captured_output.capture_output()
-def _probe(cell: Cell, probe: Callable[[registry.Plugin, Any, int], _Found]) -> _Found | None:
+def _run_probe(cell: Cell, probe: Callable[[registry.Plugin, Any, int], _Result]) -> _Result | None:
+    """Calls `probe` with the cell's protocol, its options and a small number of nodes, and returns
+    the result. Returns None if the options do not fit so few nodes. Raises `UsageError` if the
+    protocol hangs."""
     path = cell.protocol_source
     plugin = registry.load(path)
     nodes = min(cell.nodes, NODES)
@@ -99,7 +117,7 @@ def _probe(cell: Cell, probe: Callable[[registry.Plugin, Any, int], _Found]) -> 
         options = make(plugin.protocol.Options, cell.options)
         plugin.protocol.check(options, nodes)
     except OptionError:
-        return None  # they fit the true number of nodes
+        return None  # the loader has checked the options for the real number of nodes
     try:
         with time_limit():
             return probe(plugin, options, nodes)

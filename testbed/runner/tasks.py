@@ -1,10 +1,10 @@
 """The operations that the command line and the Python API share: run, simulate, validate, sweep and
 compare.
 
-Each function checks its arguments at once, and raises `UsageError`. It returns the long work as a
-`Task`, because the callers differ in how they enter a lab, show progress and present the result.
-`asked` are the keyword arguments for `testbed.experiment.load`. Large libraries are imported only
-when the task runs.
+Each function checks its arguments at once, and raises `UsageError` for a wrong one. Except for
+`compare`, it then hands back the slow work as a `Task`, because the callers differ in how they
+enter a lab, show progress and present the result. Large libraries are imported only when the task
+runs.
 """
 
 from __future__ import annotations
@@ -37,10 +37,10 @@ class Task(Generic[T]):
     """An operation whose arguments have been checked. Calling `work` carries it out."""
 
     name: str
-    """The name of its folder among the results."""
+    """The name of the task's folder inside the results folder."""
     work: Callable[[Progress], T]
     needs_lab: bool
-    """Whether it emulates hosts on this machine."""
+    """Whether the task emulates hosts on this machine, and so must run in a lab."""
 
 
 def run(
@@ -51,13 +51,20 @@ def run(
     pcap: bool,
     plots: bool,
     extend: str | None = None,
-    on_answer: Callable[[Outcome], None] | None = None,
-    **asked: Any,
+    on_summary: Callable[[Outcome], None] | None = None,
+    **load_arguments: Any,
 ) -> Task[Outcome]:
-    """Loads and checks an experiment, and returns the task that runs it on emulated hosts."""
-    loaded, seed = _load_experiment(asked, seed, extend, results, evidence="emulated")
-    if not (asked["protocols"] or extend):
-        loaded = experiment.installed(loaded)
+    """Loads and checks an experiment, and returns the task that runs it on emulated hosts.
+
+    `results` is the folder for run directories. `extend` names a stored result to which runs are
+    added. `on_summary` is called as soon as the runs are summarized. `load_arguments` are passed to
+    `testbed.experiment.load`.
+    """
+    loaded_experiment, seed = _load_experiment(
+        load_arguments, seed, extend, results, evidence="emulated"
+    )
+    if not (load_arguments["protocols"] or extend):
+        loaded_experiment = experiment.installed(loaded_experiment)
     run_directory.check_writable(results)
 
     def work(progress: Progress) -> Outcome:
@@ -65,17 +72,17 @@ def run(
             from testbed.runner import emulation
 
         return emulation.run(
-            loaded,
+            loaded_experiment,
             folder=results,
             progress=progress,
             seed=seed,
             pcap=pcap,
             resume=resume,
             plots=plots,
-            on_answer=on_answer,
+            on_summary=on_summary,
         )
 
-    return Task(loaded.name, work, needs_lab=True)
+    return Task(loaded_experiment.name, work, needs_lab=True)
 
 
 def simulate(
@@ -86,12 +93,13 @@ def simulate(
     engine: str,
     plots: bool,
     extend: str | None = None,
-    on_answer: Callable[[Outcome], None] | None = None,
-    **asked: Any,
+    on_summary: Callable[[Outcome], None] | None = None,
+    **load_arguments: Any,
 ) -> Task[Outcome]:
-    """Loads and checks an experiment, and returns the task that simulates it."""
-    loaded, seed = _load_experiment(
-        asked, seed, extend, results, evidence="simulated", engine=engine
+    """Loads and checks an experiment, and returns the task that simulates it with `engine`. The
+    other arguments are those of `run`."""
+    loaded_experiment, seed = _load_experiment(
+        load_arguments, seed, extend, results, evidence="simulated", engine=engine
     )
     run_directory.check_writable(results)
 
@@ -100,21 +108,21 @@ def simulate(
             from testbed.runner import simulation
 
         return simulation.run(
-            loaded,
+            loaded_experiment,
             folder=results,
             progress=progress,
             seed=seed,
             engine=engine,
             resume=resume,
             plots=plots,
-            on_answer=on_answer,
+            on_summary=on_summary,
         )
 
-    return Task(loaded.name, work, needs_lab=False)
+    return Task(loaded_experiment.name, work, needs_lab=False)
 
 
 def _load_experiment(
-    asked: Mapping[str, Any],
+    load_arguments: Mapping[str, Any],
     seed: int | None,
     extend: str | None,
     results: Path,
@@ -122,15 +130,18 @@ def _load_experiment(
     evidence: str,
     engine: str = "",
 ) -> tuple[experiment.Experiment, int | None]:
-    """Loads the experiment, and returns it with its seed. With `extend`, the experiment has only
-    the runs that the stored result lacks."""
+    """Loads the experiment, and returns it with its seed.
+
+    `extend` names a stored result to which runs are added; the experiment then has only the
+    additional runs. `evidence` is "emulated" or "simulated".
+    """
     if extend is not None:
         from testbed.runner._extension import Extension  # loads pandas
 
         extension = Extension(extend, results, evidence=evidence, engine=engine)
-        return extension.missing_runs(asked), extension.seed(seed)
-    loaded = experiment.load(**asked, network=engine in ("", "event"))
-    return _repetition.with_arguments(loaded, asked), seed
+        return extension.missing_runs(load_arguments), extension.seed(seed)
+    loaded_experiment = experiment.load(**load_arguments, network=engine in ("", "event"))
+    return _repetition.with_arguments(loaded_experiment, load_arguments), seed
 
 
 @contextmanager
@@ -147,15 +158,20 @@ def validate(
     cluster: str | None,
     remote: str | None,
 ) -> Iterator[Task[Outcome]]:
-    """Yields the task that validates some claims. With `hosts=None` it emulates hosts if this
-    machine can, and warns if not. Remote workers stay connected until the context ends."""
+    """Yields the task that validates `claims`. Remote workers stay connected until the context
+    ends.
+
+    `hosts` says whether to emulate hosts. With None, they are emulated if this machine can;
+    otherwise a warning says that simulations are used. `stand_ins` maps a protocol to the one that
+    runs in its place.
+    """
     from testbed.emulator import abilities
 
     if hosts is False and (cluster or remote):
         flag = _spelling.option("simulate", True)
-        other = _spelling.option("cluster" if cluster else "remote")
-        raise UsageError(f"{flag} judges without hosts, on this machine; leave out {other}")
-    names = plugin_index.check_claims(claims, checks=variant == "full")
+        remote_option = _spelling.option("cluster" if cluster else "remote")
+        raise UsageError(f"{flag} judges without hosts, on this machine; leave out {remote_option}")
+    claim_names = plugin_index.check_claims(claims, checks=variant == "full")
     run_directory.check_writable(results)
     if hosts is None and not (cluster or remote) and (obstacle := abilities.obstacle()):
         warnings.warn(
@@ -169,7 +185,7 @@ def validate(
         from testbed.runner.validation import entry
 
         return entry.validate(
-            names,
+            claim_names,
             folder=results,
             progress=progress,
             variant=variant,
@@ -195,13 +211,13 @@ def sweep(
     cluster: str | None,
     remote: str | None,
     plots: bool = True,
-    **asked: Any,
+    **sweep_arguments: Any,
 ) -> Iterator[Task[Sweep]]:
-    """Yields the task that runs a sweep. `asked` are the arguments of
+    """Yields the task that runs a sweep. `sweep_arguments` are passed to
     `testbed.runner.sweep.prepare`. Remote workers stay connected until the context ends."""
     from testbed.runner import sweep as sweeps
 
-    plan = sweeps.prepare(simulated=simulated, **asked)
+    plan = sweeps.prepare(simulated=simulated, **sweep_arguments)
     run_directory.check_writable(results)
     if resume and not (folder := plan.folder(results)).is_dir():
         flag = _spelling.option("resume", True)
@@ -228,6 +244,8 @@ def sweep(
 def _connect_workers(
     cluster: str | None, remote: str | None, *, simulated: bool
 ) -> AbstractContextManager[ClusterWorkers | None]:
+    """Returns a context that connects to Dask workers on other machines. Without `cluster` and
+    `remote`, the context gives None."""
     if not (cluster or remote):
         return nullcontext()
     from testbed.runner.remote import dask_cluster
@@ -238,8 +256,9 @@ def _connect_workers(
 def compare(
     first: str, second: str, *, run: str | None, metrics: Sequence[str], results: Path
 ) -> Comparison:
-    """Compares two stored runs, or two protocols or two values of a setting in `run`."""
-    from testbed.analysis import metrics as measured
+    """Compares the two run directories that `first` and `second` name. If `run` names a run
+    directory, they are instead two protocols, or two values of a setting, within that directory."""
+    from testbed.analysis import metrics as metric_registry
     from testbed.analysis.summaries._groups import choose_group
     from testbed.analysis.summaries.differences import Group
     from testbed.reports import text_tables
@@ -252,12 +271,12 @@ def compare(
             raise UsageError(
                 f"{error}; for protocols or settings of one run add {option}"
             ) from error
-        one, other = (
+        first_group, second_group = (
             Group(f"{path.parent.name}/{path.name}", run_directory.load(path)) for path in paths
         )
     else:
         tables = run_directory.load(run_directory.find(run, results))
-        one, other = (choose_group(tables, name) for name in (first, second))
+        first_group, second_group = (choose_group(tables, name) for name in (first, second))
     for name in metrics:
-        measured.load(name)
-    return text_tables.compared(one, other, metrics)
+        metric_registry.load(name)
+    return text_tables.compared(first_group, second_group, metrics)

@@ -31,7 +31,7 @@ from testbed.progress import Progress
 from testbed.records.fidelity import health
 from testbed.records.tables import RunTables
 from testbed.runner import simulation
-from testbed.runner._finish import message_types
+from testbed.runner._finish import describe_message_types
 from testbed.simulator.events.engine import Simulation
 from testbed.simulator.events.trace_recorder import Recorder
 from testbed.simulator.events.unicast_paths import Network
@@ -70,7 +70,11 @@ def simulated(name: str, settings: tuple[str, ...], repeats: int | None) -> RunT
     run.run()
     tables = run.tables()
     state = health.summarize(tables["runs"], [], {})
-    named = {"evidence": "simulated", "experiment": loaded.manifest(), **message_types(loaded)}
+    named = {
+        "evidence": "simulated",
+        "experiment": loaded.manifest(),
+        **describe_message_types(loaded),
+    }
     return RunTables(manifest=named, health=state, **tables)
 
 

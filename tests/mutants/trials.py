@@ -24,7 +24,7 @@ from pathlib import Path
 
 from agents.registry import FOLDER
 from testbed import experiment, machine
-from testbed.__main__ import GARBAGE
+from testbed.__main__ import GC_THRESHOLDS
 from testbed.analysis import claims
 from testbed.analysis.verdicts.verdict import NOT_RUN, REFUTED, SUPPORTED, VERIFIED, Verdict
 from testbed.experiment import experiment_file
@@ -207,7 +207,7 @@ def main(protocols: Sequence[str], *, anew: bool = False) -> None:
     found = {key: parts for key, parts in before.items() if key in wanted}
     left = [each for name in protocols or TRIALS for each in mutants(name)]
     left = [each for each in left if anew or each.key not in found]
-    gc.set_threshold(*GARBAGE)
+    gc.set_threshold(*GC_THRESHOLDS)
     claims.names()  # imports them once, for all processes
     with multiprocessing.Pool(machine.processors(), maxtasksperchild=1) as pool:
         for mutant, parts in pool.imap_unordered(_try, left):

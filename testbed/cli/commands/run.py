@@ -39,7 +39,7 @@ def run(
     live: bool,
     pcap: bool,
     no_plots: bool,
-    **asked: Any,
+    **experiment_arguments: Any,
 ) -> int:
     """Runs an experiment on emulated hosts.
 
@@ -57,14 +57,14 @@ def run(
         resume=resume,
         pcap=pcap,
         plots=not no_plots,
-        on_answer=screen.answer,
-        **asked,
+        on_summary=screen.show_summary,
+        **experiment_arguments,
     )
 
     def emulate() -> int:
         from testbed import progress
-        from testbed.reports import live as picture
+        from testbed.reports import live as live_display
 
-        return screen.present(task.work, picture.shown() if live else progress.progress_bar())
+        return screen.present(task.work, live_display.shown() if live else progress.progress_bar())
 
     return in_lab(emulate, results / task.name)

@@ -74,7 +74,7 @@ def simulate(
         resume=resume,
         engine=engine,
         plots=not no_plots,
-        on_answer=screen.answer,
+        on_summary=screen.show_summary,
         **asked,
     )
 

@@ -14,7 +14,7 @@ from testbed.experiment import Cell
 from testbed.experiment.horizon import Horizon
 from testbed.experiment.replicates import Replicate
 from testbed.records.fidelity.health import MAX_LATE_SHARE
-from testbed.runner._run_tables import flight_s
+from testbed.runner._run_tables import crossing_time_s
 
 
 class EndDetector:
@@ -26,7 +26,7 @@ class EndDetector:
         self._session, self._fault_injector = session, fault_injector
         self._has_queues = has_rates(session.graph)
         delays_change = any(fault.profile or fault.reroute_s is not None for fault in cell.faults)
-        delay_s = max(flight_s(cell), session.shaping.longest_s if delays_change else 0)
+        delay_s = max(crossing_time_s(cell), session.shaping.longest_s if delays_change else 0)
         # An agent that is later than this share voids the run.
         self._required_silence_ns = (delay_s + MAX_LATE_SHARE * round_s) * 1e9 + 2 * SPACING_NS
         self._last_queued_ns = 0

@@ -108,7 +108,7 @@ class ProgramSessions:
     def save_logs(self, logs: Logs, error: SessionError) -> None:
         """Saves the logs of a command that ends without a run directory, and adds their folder to
         the error."""
-        checkpoints = self._tables.parts
+        checkpoints = self._tables.checkpoints
         if checkpoints.folder is None or not any(logs.values()):
             return
         folder = checkpoints.folder.parent / "logs" / str(unfinished.final_name(checkpoints))
@@ -163,7 +163,7 @@ class ProgramSessions:
     def _is_only_result(self, source: str) -> bool:
         """Whether the experiment has no other protocol than a program, and no finished cell."""
         sources = {cell.protocol_source for cell in self._experiment.cells}
-        return sources == {source} and not self._tables.parts.joined("cells")
+        return sources == {source} and not self._tables.checkpoints.joined("cells")
 
     def _all_failed(self, boot: int) -> bool:
         """Whether an error of a node has voided each of the latest runs of a network."""

@@ -62,7 +62,7 @@ class EmulationTables(RunTableBuffer):
         super().__init__(checkpoints)
         self.pending = PendingResults()
         self.network = NetworkResults()
-        self.run_numbers = itertools.count(self.parts.last("run", 0) + 1)
+        self.run_numbers = itertools.count(self.checkpoints.last("run", 0) + 1)
         self.discarded_runs: Counter[int] = Counter()
         """The number of late runs that were repeated, by cell. The counters that an external
         program keeps itself include these runs."""

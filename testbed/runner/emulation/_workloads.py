@@ -28,7 +28,7 @@ from testbed.experiment.replicates import Replicate, concurrency, replicates
 from testbed.progress import Progress
 from testbed.records import loads
 from testbed.records.fidelity import health
-from testbed.runner._run_tables import flight_s
+from testbed.runner._run_tables import crossing_time_s
 from testbed.runner.emulation._dissemination import POLL_TIMEOUT_S, Dissemination
 from testbed.runner.emulation._ending import EndDetector
 from testbed.runner.emulation._idle_traffic import IdleTraffic, step_s
@@ -234,7 +234,7 @@ class Workloads:
         limits, because the caller can then read later."""
         if not has_rates(self._session.graph):
             return None
-        self._session.wait_until(time.monotonic() + flight_s(cell))
+        self._session.wait_until(time.monotonic() + crossing_time_s(cell))
         return self._meter.read()
 
     def _run_saturated(self, cell: Cell) -> None:

@@ -49,14 +49,14 @@ def emulate(
         if program := programs.find(source):
             check_commands(program)
     run_directory.remove_abandoned(folder)
-    plan = _finish.plan(experiment, seed, "emulated", pcap=pcap)
+    plan = _finish.plan_manifest(experiment, seed, "emulated", pcap=pcap)
     with unfinished.open_checkpoints(folder, plan, resume=resume) as checkpoints:
         _finish.save_sources(checkpoints, experiment)
         if pcap:
             atomic_files.make(checkpoints.files)
         captures = checkpoints.files if pcap else None
         Emulation(experiment, seed, progress, nice, pace, captures, checkpoints).run()
-        return _finish.write(checkpoints, folder)
+        return _finish.write_run_directory(checkpoints, folder)
 
 
 def _drop_tcp_protocols(experiment: Experiment) -> Experiment:
@@ -114,16 +114,16 @@ def run(
     pcap: bool = False,
     resume: bool = False,
     plots: bool = True,
-    on_answer: _finish.Answer | None = None,
+    on_summary: _finish.SummaryCallback | None = None,
 ) -> Outcome:
     """Emulates an experiment, judges its claims, and draws its plots if `plots` is true.
 
-    With `resume`, it continues the newest interrupted run of the same experiment. `on_answer` is
+    With `resume`, it continues the newest interrupted run of the same experiment. `on_summary` is
     called with the summary of the results, before the slower claims and plots.
     """
     experiment = allow_encoding(_drop_tcp_protocols(experiment))
     if resume:
-        plan = _finish.plan(experiment, 0, "emulated", pcap=pcap)
+        plan = _finish.plan_manifest(experiment, 0, "emulated", pcap=pcap)
         seed = unfinished.seed_of(folder, plan, seed)
     seed = secrets.randbits(32) if seed is None else seed
     _skipping.check(experiment.cells, pcap=pcap)
@@ -134,4 +134,4 @@ def run(
         experiment, seed=seed, folder=folder, progress=progress, pcap=pcap, resume=resume
     )
     progress.note("judging and drawing plots" if plots else "judging")
-    return _finish.conclude(run_dir, draws=plots, answer=on_answer)
+    return _finish.conclude(run_dir, draw_plots=plots, on_summary=on_summary)

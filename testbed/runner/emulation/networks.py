@@ -78,7 +78,7 @@ class Emulation(EmulationTables):
 
     def run(self) -> None:
         """Runs every cell that no checkpoint has yet, network by network."""
-        finished_cells = set(self.parts.joined("cells"))
+        finished_cells = set(self.checkpoints.joined("cells"))
         sorted_cells = sorted(self.experiment.cells, key=_session_key)
         networks = [list(group) for _, group in itertools.groupby(sorted_cells, key=_session_key)]
         # A network that was interrupted halfway is built again under a new number.
@@ -96,7 +96,7 @@ class Emulation(EmulationTables):
                 self._run_network(
                     boot if remaining_cells == cells else next(unused_boots), remaining_cells
                 )
-                finished_cells = set(self.parts.joined("cells"))
+                finished_cells = set(self.checkpoints.joined("cells"))
                 self._append_tables(
                     [cell for cell in remaining_cells if cell.index not in finished_cells]
                 )
@@ -185,7 +185,9 @@ class Emulation(EmulationTables):
             self._programs.save_logs(logs, error)
             raise
         for name, text in logs.items():
-            self.parts.add_file(f"logs/{cells[0].protocol}-{cells[0].nodes}-{boot}/{name}", text)
+            self.checkpoints.add_file(
+                f"logs/{cells[0].protocol}-{cells[0].nodes}-{boot}/{name}", text
+            )
 
     def _run_session(self, boot: int, cells: Sequence[Cell], logs: Logs) -> None:
         """Builds a network, starts its agents, runs cells, and takes the network down again."""
@@ -281,7 +283,7 @@ class Emulation(EmulationTables):
             }
             runs = health.add_void_reasons(written["runs"], report.complaints[:1], report.spoilt)
             batches = mark_void_batches(written["batches"], runs)
-            self.parts.replace(len(checkpointed), {"runs": runs, "batches": batches})
+            self.checkpoints.replace(len(checkpointed), {"runs": runs, "batches": batches})
 
 
 @contextmanager

@@ -95,7 +95,7 @@ class EventSimulation(Workloads):
         self._processes = processes
         self._log = captured_output.Log(captured_output.MOST)
         """What protocols have printed since the last part, if the caller directs it here."""
-        self._done = self.parts.last("run", 0)
+        self._done = self.checkpoints.last("run", 0)
         self._networks: dict[str, tuple[int, Network]] = {}
         self._runs = count(1)
 
@@ -131,7 +131,7 @@ class EventSimulation(Workloads):
         """Adds a part to the checkpoints, with the text that its protocols have printed."""
         self._log.write(part.printed)
         printed, self._log.text = self._log.text, ""
-        self.parts.add(part.tables, **part.facts, printed=[printed])
+        self.checkpoints.add(part.tables, **part.facts, printed=[printed])
 
     def _chunks(self) -> Iterator[list[PlannedBatch]]:
         """The batches that are not done yet, in chunks of one cell and of about `_chunk_s`."""
@@ -221,7 +221,7 @@ class EventSimulation(Workloads):
         last, tables = self.replicates[-1], self._tables()
         hosts = collector.host_rows(network.graph).assign(boot=last.boot)
         known = {"experiment": {"cells": [asdict(last.cell)]}, "timelines": self.timelines}
-        known |= _finish.message_types(self.experiment)
+        known |= _finish.describe_message_types(self.experiment)
         whole = RunTables(manifest=known, health={}, **{**tables, "hosts": hosts})
         del tables["events"], tables["deliveries"]
         return tables | {"runs": metrics.per_run(whole)}

@@ -72,7 +72,7 @@ def simulate(
         _check_model(cell, engine)
     _engines.check_engine(experiment.cells, engine)
     run_directory.remove_abandoned(folder)
-    plan = _finish.plan(experiment, seed, "simulated", engine)
+    plan = _finish.plan_manifest(experiment, seed, "simulated", engine)
     with unfinished.open_checkpoints(folder, plan, resume=resume) as parts:
         _finish.save_sources(parts, experiment)
         finished, numbers = {*parts.joined("cells")}, count(parts.last("run", 0) + 1)
@@ -82,7 +82,7 @@ def simulate(
                 runs = _runs(cell, engine, derive_seed(seed, "run", cell.index), numbers)
                 parts.add({"runs": runs}, run=int(runs["run"].iloc[-1]), cells=[cell.index])
             progress.advance(expected_s(cell))
-        return _finish.write(parts, folder)
+        return _finish.write_run_directory(parts, folder)
 
 
 def expected_s(cell: Cell) -> float:

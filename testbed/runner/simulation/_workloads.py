@@ -25,7 +25,7 @@ from testbed.progress import Progress
 from testbed.records import loads
 from testbed.records.checkpoints import Checkpoints
 from testbed.records.fidelity.packet_counts import Count
-from testbed.runner._run_tables import RunTableBuffer, flight_s
+from testbed.runner._run_tables import RunTableBuffer, crossing_time_s
 from testbed.simulator.events.engine import Simulation
 from testbed.simulator.events.fault_injector import SimulatedFaultInjector
 from testbed.simulator.events.trace_recorder import DUPLICATE, RECEIVE, SEND, Recorder
@@ -73,7 +73,7 @@ class Workloads(RunTableBuffer):
 
     def _begin_cell(self, network: Network, cell: Cell) -> None:
         rated = any(direction.rate_mbit for direction in network.graph.impairments())
-        self._counted_s = flight_s(cell) if rated else np.inf
+        self._counted_s = crossing_time_s(cell) if rated else np.inf
         skips = _skipping.skips(cell) and cell.run.transport == "udp"
         self._clock = "skip" if skips and not _skipping.obstacle(cell) else "real"
 

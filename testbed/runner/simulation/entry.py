@@ -52,13 +52,13 @@ def simulate(
     _check_congestion_control(experiment)
     check_size(experiment.cells, thin=thin)
     run_directory.remove_abandoned(folder)
-    plan = _finish.plan(experiment, seed, "simulated", EVENT, thin=thin)
+    plan = _finish.plan_manifest(experiment, seed, "simulated", EVENT, thin=thin)
     with unfinished.open_checkpoints(folder, plan, resume=resume) as parts:
         _finish.save_sources(parts, experiment)
         _watched(
             EventSimulation(experiment, seed, progress, thin=thin, parts=parts, processes=processes)
         )
-        return _finish.write(parts, folder)
+        return _finish.write_run_directory(parts, folder)
 
 
 def _watched(simulation: EventSimulation) -> None:
@@ -74,8 +74,8 @@ def _watched(simulation: EventSimulation) -> None:
                 simulation.run()
         except Hung as error:
             raise UsageError(describe_hang(error, *own)) from None
-    if printed := "".join(simulation.parts.joined("printed"))[: captured_output.MOST]:
-        simulation.parts.add_file(f"logs/{captured_output.NAME}", printed.encode())
+    if printed := "".join(simulation.checkpoints.joined("printed"))[: captured_output.MOST]:
+        simulation.checkpoints.add_file(f"logs/{captured_output.NAME}", printed.encode())
 
 
 def without_programs(experiment: Experiment) -> Experiment:
@@ -114,7 +114,7 @@ def run(
     engine: str = EVENT,
     resume: bool = False,
     plots: bool = True,
-    on_answer: _finish.Answer | None = None,
+    on_summary: _finish.SummaryCallback | None = None,
 ) -> Outcome:
     """Simulates an experiment, judges the claims that it names, and draws its `plots`.
 
@@ -125,7 +125,7 @@ def run(
     check_engine(engine)
     experiment = allow_encoding(without_programs(experiment))
     if resume:
-        plan = _finish.plan(experiment, 0, "simulated", engine)
+        plan = _finish.plan_manifest(experiment, 0, "simulated", engine)
         seed = unfinished.seed_of(folder, plan, seed)
     seed = secrets.randbits(32) if seed is None else seed
     if engine in _rounds.ENGINES:
@@ -145,4 +145,4 @@ def run(
             processes=machine.processors(),
         )
     progress.note("judging and drawing plots" if plots else "judging")
-    return _finish.conclude(final, engine, draws=plots, answer=on_answer)
+    return _finish.conclude(final, engine, draw_plots=plots, on_summary=on_summary)

@@ -104,7 +104,7 @@ def test_the_manifest_has_a_programs_edited_description_and_script(tmp_path):
         edit(tmp_path / "node.py", script)
         loaded = experiment.load("latency", protocols=["./mine.toml"], **SMALL)
         assert loaded.cells[-1].run.round_s == period_s
-        plans.append(_finish.plan(loaded, 1, "emulated"))
+        plans.append(_finish.plan_manifest(loaded, 1, "emulated"))
     assert [plan["programs"]["mine"]["period_s"] for plan in plans] == [1, 2, 2]
     assert len({plan["code"] for plan in plans}) == 3
 

@@ -50,7 +50,7 @@ def test_ctrl_c_after_the_answer_keeps_the_verdicts_on_bounds(tmp_path):
     )
     loaded = experiment.load(str(file))
     with pytest.raises(KeyboardInterrupt):
-        simulation.run(loaded, folder=tmp_path, progress=Progress(), seed=1, on_answer=interrupt)
+        simulation.run(loaded, folder=tmp_path, progress=Progress(), seed=1, on_summary=interrupt)
     (row,) = run_directory.verdicts(tmp_path / "bound" / "latest")
     assert row["verdict"] == "refuted"
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from testbed.runner._finish import unjudged
+from testbed.runner._finish import describe_user_networks
 from topologies import catalog
 from topologies.formats import manifest_json
 
@@ -16,11 +16,15 @@ def test_assumptions_that_a_network_does_not_meet_are_said() -> None:
         "protocol": "topology_aware",
         "network": manifest_json.to_text(graph),
     }
-    claim, network = unjudged([cell, cell], CHOSEN, {"C1"})
+    claim, network = describe_user_networks([cell, cell], CHOSEN, {"C1"})
     assert claim.startswith("C12 is not judged here. It assumes:\n  - two subnets or more")
     assert network == "mine: hosts: 3 at r1, 2 at r2, 1 at r3, 1 at r4"
-    assert [*unjudged([{**cell, "protocol": "push"}], CHOSEN, {"C1"})] == [network]
+    assert [*describe_user_networks([{**cell, "protocol": "push"}], CHOSEN, {"C1"})] == [network]
 
 
 def test_nothing_is_said_about_shipped_topologies() -> None:
-    assert not [*unjudged([{"topology": "star", "protocol": "push", "network": ""}], CHOSEN, set())]
+    assert not [
+        *describe_user_networks(
+            [{"topology": "star", "protocol": "push", "network": ""}], CHOSEN, set()
+        )
+    ]

@@ -9,7 +9,7 @@ from testbed.analysis import metrics
 from testbed.progress import Progress
 from testbed.records.tables import RunTables
 from testbed.runner import simulation
-from testbed.runner._finish import message_types
+from testbed.runner._finish import describe_message_types
 
 PROTOCOL = """
 from dataclasses import dataclass
@@ -49,7 +49,7 @@ def measured(folder: Path, types: dict[str, tuple[int, int]]) -> dict[str, tuple
     loaded = experiment.load("latency", settings=settings, repeats=2)
     run = simulation.EventSimulation(loaded, 1, Progress())
     run.run()
-    manifest = {"experiment": loaded.manifest(), **message_types(loaded)}
+    manifest = {"experiment": loaded.manifest(), **describe_message_types(loaded)}
     found = metrics.per_run(RunTables(manifest=manifest, health={}, **run.tables()))
     return {
         str(name): (rows["updates"].mean(), rows["traffic"].mean())

@@ -12,7 +12,7 @@ from testbed.analysis import metrics
 from testbed.progress import Progress
 from testbed.records.tables import RunTables
 from testbed.runner import simulation
-from testbed.runner._finish import message_types
+from testbed.runner._finish import describe_message_types
 
 pytestmark = pytest.mark.long
 
@@ -45,7 +45,7 @@ def measured(name: str, settings: tuple[str, ...], stand_ins: dict[str, str]) ->
     loaded = experiment.load(name, settings=settings, stand_ins=stand_ins)
     run = simulation.EventSimulation(loaded, 1, Progress())
     run.run()
-    manifest = {"experiment": loaded.manifest(), **message_types(loaded)}
+    manifest = {"experiment": loaded.manifest(), **describe_message_types(loaded)}
     return metrics.per_run(RunTables(manifest=manifest, health={}, **run.tables()))
 
 

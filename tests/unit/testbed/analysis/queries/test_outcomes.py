@@ -38,9 +38,9 @@ def simulate(tmp_path: Path) -> Simulate:
         experiment = load(str(path))
         simulation = EventSimulation(experiment, 1, Progress(), thin=thin)
         simulation.run()
-        manifest = _finish.message_types(experiment) | {"evidence": "simulated"}
+        manifest = _finish.describe_message_types(experiment) | {"evidence": "simulated"}
         manifest |= {"experiment": experiment.manifest()}
-        manifest |= {"timelines": simulation.parts.joined("timelines")}
+        manifest |= {"timelines": simulation.checkpoints.joined("timelines")}
         return RunTables(manifest=manifest, health={}, **simulation.tables())
 
     return simulate
