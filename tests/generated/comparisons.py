@@ -178,7 +178,10 @@ def along(
         if len(line) > 1 and position(line[-1]) == high:
             for each in paired:
                 name, ends = each.split(" = ")
-                for cell, value in zip((line[0], line[-1]), ends.split(" to "), strict=True):
+                stated = re.split(" via | and | to ", ends)
+                for cell, value in zip(
+                    line if " via " in ends else (line[0], line[-1]), stated, strict=True
+                ):
                     require(select([cell], f"with {name} = {value}"), f"{cell} has another {name}")
             named = axis | {each.split(" = ")[0] for each in paired}
             hidden = tables.differences(line[0], line[-1]).keys() - named

@@ -43,11 +43,12 @@ LOSS_NOUN = "(?:added )?loss(?: per link)?"
 LOSS = rf"(?:at {NUMBER}% |without ){LOSS_NOUN}(?: \({SHARES} between hosts\))?"
 KEY = r"(?:[\w.-]+ ){0,2}?[\w.]+"
 VALUE = r"[\w.-]+"
+COURSE = rf"{VALUE}(?: via {VALUE}(?: and {VALUE})*)? to {VALUE}"
 SETTING = rf"(?:{LOSS}|on lossy links|(?:with|and) (?:{NUMBER} hosts|{KEY} = {VALUE}))"
 SETTINGS = rf"(?: {SETTING})*"
 ALONG = (
     rf"from (?:{NUMBER} to {NUMBER} hosts|{NUMBER}% to {NUMBER}% {LOSS_NOUN}"
-    rf"|{KEY} = {NUMBER} to {NUMBER})(?: and from {KEY} = {VALUE} to {VALUE})*"
+    rf"|{KEY} = {NUMBER} to {NUMBER})(?: and from {KEY} = {COURSE})*"
 )
 AMONG = r"among (?:\d+ of )?the \d+ (?:protocols|variants)"
 
@@ -145,6 +146,8 @@ class Headline:
             except Untrue as error:
                 raise Untrue(f"{sentence!r}: {error}") from None
             self.said.append(read.__name__)
+        if "_short_too" in self.said[len(sentences) :]:
+            require("_some_short" in self.said, "the headline hides that more cells fell short")
         self._check_silence()
 
     def _read_conditions(self, text: str) -> str:
@@ -359,10 +362,11 @@ class Headline:
         require(stopped + dead == len(short), f"{len(short)} runs missed hosts")
         return tables.check_stopped(stopped, number(rounds or "0"), cell.runs, self.goes_on)
 
-    def _short_too(self, count: str, values: str, names: str, shares: str) -> None:
-        def share(cell: Cell) -> float:
-            return 100 * abs((self.topic in FAILURES) - mean_of(cell, self.topic))
+    def _coverage(self, cell: Cell) -> float:
+        return 100 * abs((self.topic in FAILURES) - mean_of(cell, self.topic))
 
+    def _short_too(self, count: str, values: str, names: str, shares: str) -> None:
+        share = self._coverage
         failed = [c for c in self.sending if not is_whole(c, self.topic) and c not in self.about]
         if names:
             cells = [
@@ -387,9 +391,12 @@ class Headline:
         )
         check_range(shares, [*map(share, cells)], "the coverage", 100)
 
-    def _some_short(self, count: str, total: str) -> None:
+    def _some_short(self, count: str, total: str, shares: str) -> None:
         failed = sum(not is_whole(cell, self.topic) for cell in self.sending)
         require(0 < int(count) <= failed and int(total) == len(self.cells), f"{failed} did")
+        if int(count) == failed:
+            short = (cell for cell in self.sending if not is_whole(cell, self.topic))
+            check_range(shares, [*map(self._coverage, short)], "the coverage", 100)
 
     def _trend(self, text: str) -> None:
         require(self.span.startswith("from"), "a trend needs an axis")
@@ -616,7 +623,7 @@ class Headline:
         rf"({NAME}) ((?:({DID}) (?:{NUMBER} times|about) as fast|{comparisons.CLAUSE})) "
         rf"(?:as|than) ({NAME})((?: \(\d|, ).+|; .+|)": _pair,
         "the difference in coverage may be chance": _unclear,
-        r"(\d+) of (\d+) cells fell short": _some_short,
+        rf"(\d+) of (\d+) cells fell short \(coverage ({SHARES})\)": _some_short,
         "each figure is from one run": _single_runs,
         rf"(.+) ran with ({RANGE}) hosts(?:, (.+))?": _what_ran,
         rf"hosts made (?:up to )?({NUMBER}) false convictions? a run": _false_alarms,

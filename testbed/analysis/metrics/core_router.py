@@ -99,7 +99,8 @@ def core_peak_mbit_per_second(tables: RunTables) -> pd.Series[float]:
     """What hosts send through the core in a run's busiest round, in all directions together.
 
     This comes from the senders' traces, so packets that are lost before the core count too.
-    Missing without a core, over TCP, and for protocols that send to groups.
+    A run's last round counts as a whole one, so a run of only a round or two can have a higher
+    mean. Missing without a core, over TCP, and for protocols that send to groups.
     """
     return 8e-6 * _core_peak.peak_bytes(tables) / of_run(tables, "round_s")
 

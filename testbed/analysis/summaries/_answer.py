@@ -10,6 +10,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
+from typing import Any
 
 from testbed.analysis.stats import estimates
 from testbed.analysis.summaries import (
@@ -130,27 +131,32 @@ class Writer:
             return
         worst, *others = sorted(self.failed, key=lambda cell: self.shown.share(cell.row))
         summary = f"{len(self.failed)} of {len(self.rows)} cells fell short"
-        yield replace(self._result(worst, FAILURE), is_remark=True, summary=summary)
+        summary += self._describe_coverage(self.failed)
+        sequel = self._other_failures(others) if others else None
+        yield replace(self._result(worst, FAILURE), is_remark=True, summary=summary, sequel=sequel)
+        if sequel:
+            yield sequel
         if _results.waits_for_first_round(worst.row):
             timing = f"with timing = {worst.row['timing']}, a host runs no round before it has one"
             text = f"{self.grid.names([worst])[0]} sent no payload, and {timing}"
             yield replace(self._sentence(MORE_FAILURES, [text], [worst]), is_remark=True)
         with_pattern = [cell for cell in (worst, *others) if cell.row.get("missed_pattern")]
-        if worst in with_pattern:
-            yield self._missed_pattern(worst)
-        if others:
-            shares = figures.span([100 * self.shown.share(cell.row) for cell in others], 100, "%")
-            subjects = [*self._list(others), f"{len(others)} more cell{'s' * (len(others) > 1)}"]
-            wordings = [f"{subject} fell short too (coverage {shares})" for subject in subjects]
-            rows = [cell.row for cell in others]
-            yield Sentence(MORE_FAILURES, wordings, rows=rows, is_remark=True, follows_failure=True)
-        if with_pattern and worst not in with_pattern:
-            yield self._missed_pattern(with_pattern[0])
+        yield from map(self._missed_pattern, with_pattern[:1])
         best = max(self.cells, key=lambda cell: self.shown.share(cell.row))
         if not with_pattern and _coverage_may_be_chance(worst.row, best.row, self.shown):
             rank = FAULTS if len(self.cells) == 2 else REMARK
             doubt = "the difference in coverage may be chance"
             yield Sentence(rank, [doubt], is_remark=True, follows_failure=True)
+
+    def _other_failures(self, cells: Sequence[Cell]) -> Sentence:
+        subjects = [*self._list(cells), f"{len(cells)} more cell{'s' * (len(cells) > 1)}"]
+        wordings = [f"{each} fell short too{self._describe_coverage(cells)}" for each in subjects]
+        rows = [cell.row for cell in cells]
+        return Sentence(MORE_FAILURES, wordings, rows=rows, is_remark=True, follows_failure=True)
+
+    def _describe_coverage(self, cells: Sequence[Cell]) -> str:
+        shares = [100 * self.shown.share(cell.row) for cell in cells]
+        return f" (coverage {figures.span(shares, 100, '%')})"
 
     def _missed_pattern(self, cell: Cell) -> Sentence:
         """What the hosts have in common that the runs of a cell missed."""
@@ -295,8 +301,8 @@ class Writer:
         ends = "from " + along(axis, [first, last], " to ").partition(" ")[2]
         for name in self.grid.paired * (axis == "nodes"):
             if first.settings.get(name) != last.settings.get(name):
-                values = (_settings.value_words(cell.settings.get(name)) for cell in (first, last))
-                ends += f" and from {name} = {' to '.join(values)}"
+                values = [cell.settings.get(name) for cell in line]
+                ends += f" and from {name} = {_describe_course(values)}"
         return repr([first.row[key] for key in ("nodes", "loss_ratio") if key != axis]), ends
 
     def _contests(self, rivals: Sequence[Cell]) -> Iterator[Sentence]:
@@ -400,6 +406,15 @@ class Writer:
     def _conditions(self, cells: Sequence[Cell], but: Sequence[str] = ()) -> str:
         """A load means nothing without the size, so that is named even if all rows have it."""
         return self.grid.conditions(cells, but, with_size=not self.shown.time)
+
+
+def _describe_course(values: Sequence[Any]) -> str:
+    """`0 to 8`, or `0 via 300 to 8` if the values in the middle do not lie between the ends."""
+    first, *middle, last = map(_settings.value_words, values)
+    is_numeric = all(type(value) in (int, float) for value in values)
+    if not middle or (is_numeric and [*values] in (sorted(values), sorted(values, reverse=True))):
+        return f"{first} to {last}"
+    return f"{first} via {' and '.join(middle)} to {last}"
 
 
 def _add_doubt(wordings: Sequence[str], measure: Measure, unclear: Sequence[Row]) -> list[str]:

@@ -33,6 +33,9 @@ class Sentence:
     """Whether it stands below the table if the headline has no room for it."""
     summary: str = ""
     """A few words that then take its place."""
+    sequel: Sentence | None = None
+    """A sentence without which this one would mislead. If only one fits, the `summary` stands for
+    both."""
     follows_failure: bool = False
     """Whether it refers to the sentence on the worst cell, and so cannot follow a summary."""
     may_continue: bool = False
@@ -72,6 +75,10 @@ def fit(sentences: Sequence[Sentence]) -> Answer:
     for sentence in ranked:
         if sentence.rank <= SECOND_FINDING and len(chosen) < _MAX_SHORTENED:
             add(sentence, sentence.wordings[-1:])
+            if sentence.sequel:
+                add(sentence.sequel, sentence.sequel.wordings[-1:])
+                if sentence.sequel not in chosen:
+                    chosen.pop(sentence, None)
             if sentence.summary and sentence not in chosen:
                 summary = Sentence(sentence.rank, [sentence.summary])
                 sentences.insert(sentences.index(sentence), summary)

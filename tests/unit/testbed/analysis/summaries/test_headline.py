@@ -437,6 +437,13 @@ def test_a_peak_names_the_setting_that_is_paired_with_its_size() -> None:
         for nodes, check_ms, time in ((4, 0, 1), (6, 300, 9), (12, 8, 2))
     ]
     assert "peaked at 9 rounds for tree with 6 hosts and check_ms = 300" in headline.of(rows)
+    assert "from check_ms = 0 via 300 to 8" in headline.of(rows)
+
+
+@pytest.mark.parametrize("letters", [10, 60, 160])
+def test_the_worst_cell_never_seems_the_only_one_that_failed(letters: int) -> None:
+    rows = [row("a" * letters, residue=0.75, died_out=1), row("b", residue=0.5, died_out=1)]
+    assert re.search(r"(too|2 of 2 cells fell short) \(coverage", headline.of(rows))
 
 
 @pytest.mark.parametrize(
@@ -568,7 +575,9 @@ def test_remarks_that_do_not_fit_into_three_lines_are_kept() -> None:
 
 def test_missed_hosts_come_first_also_if_a_name_leaves_no_room() -> None:
     answer = _answer.of([row("a" * 230, residue=0.5), row("push", rounds_to_all=3)])
-    assert answer.headline.startswith("1 of 2 cells fell short. Push reached all 8 hosts")
+    assert answer.headline.startswith(
+        "1 of 2 cells fell short (coverage 50%). Push reached all 8 hosts"
+    )
     assert answer.remarks[0].endswith("a reached 4 of 8 hosts.")
 
 
