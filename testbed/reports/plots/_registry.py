@@ -1,4 +1,5 @@
-"""Finds the plots by their files, draws those that fit the runs, and writes them."""
+"""Finds the plots, one in each public file of this folder, draws those for which the runs have
+data, and saves them."""
 
 from __future__ import annotations
 
@@ -25,23 +26,29 @@ if TYPE_CHECKING:
 
 
 class PendingPlot(NamedTuple):
-    """A plot that is drawn but not yet saved. `shown` are its runs, and the keys of `figures` are
-    suffixes for its file names."""
+    """A plot that is drawn but not yet saved."""
 
     name: str
     module: ModuleType
     shown: Sequence[RunTables]
+    """The tables of the run directories that the plot shows."""
     figures: Mapping[str, Figure]
+    """The plot's figures, by the suffix for each one's file name. The suffix of a single figure is
+    ""."""
 
 
 def names() -> list[str]:
+    """Returns the names of all plots, sorted."""
     return sorted(
-        m.name for m in pkgutil.iter_modules([str(Path(__file__).parent)]) if m.name[0] != "_"
+        module.name
+        for module in pkgutil.iter_modules([str(Path(__file__).parent)])
+        if module.name[0] != "_"
     )
 
 
 def load(name: str) -> ModuleType:
-    """Imports the plot of that name; raises `UsageError` with the near matches."""
+    """Imports the plot of that name. If there is none, raises a `UsageError` that suggests similar
+    names."""
     if name not in names():
         raise UsageError(f"unknown plot {name!r}; {suggest_names(name, names())}")
     return importlib.import_module(f"{__package__}.{name}")
@@ -49,13 +56,14 @@ def load(name: str) -> ModuleType:
 
 def every() -> dict[str, ModuleType]:
     """Imports all plots, and returns them by name, the overview first."""
-    ordered = sorted(names(), key=OVERVIEW.__ne__)
-    return {name: importlib.import_module(f"{__package__}.{name}") for name in ordered}
+    ordered_names = sorted(names(), key=OVERVIEW.__ne__)
+    return {name: importlib.import_module(f"{__package__}.{name}") for name in ordered_names}
 
 
-def _may_fit(plot: ModuleType, tables: Sequence[RunTables]) -> bool:
+def _has_required_kind(plot: ModuleType, tables: Sequence[RunTables]) -> bool:
+    """Returns whether any run is of the plot's `KIND`. A plot without `KIND` accepts all kinds."""
     kind = getattr(plot, "KIND", None)
-    return any(kind is None or kind in each.runs["kind"].unique() for each in tables)
+    return any(kind is None or kind in run_tables.runs["kind"].unique() for run_tables in tables)
 
 
 def draw(
@@ -71,18 +79,20 @@ def draw(
     """Draws plots of the runs into a folder. Returns the path of each plot in the first of the
     `formats`.
 
-    `chosen` are names of plots; without any, all plots are drawn that the runs have data for.
-    Raises `UsageError` if there is no data for a chosen plot.
+    `chosen` are the names of the plots to draw. If it is empty, every plot is drawn for which the
+    runs have data. Raises `UsageError` if there is no data for a chosen plot.
 
-    `of` maps each claim to the names of its experiments. With it, a plot shows only the experiments
-    of its `CLAIMS`. If there are none, a chosen plot shows all runs, and any other plot shows the
-    experiment that has the same name as the plot.
+    `of` is given for a validation, and maps each claim to the names of its experiments. A plot then
+    shows only the experiments of the claims in its `CLAIMS`. If these claims have no experiments, a
+    chosen plot shows all runs, and any other plot shows the experiment that has the plot's name.
+
+    `view` selects the axes of the overview plot. `begun` is passed to `write`.
     """
-    named = (
+    pending_plots = (
         plot._replace(name=view.file_name) if view and plot.name == OVERVIEW else plot
         for plot in sketches(tables, chosen, of, view)
     )
-    return write(named, folder, begun, formats)
+    return write(pending_plots, folder, begun, formats)
 
 
 def sketches(
@@ -100,30 +110,38 @@ def sketches(
         experiments = {name for claim in module.CLAIMS for name in (of or {}).get(claim, ())}
         if of is not None and not experiments and not chosen:
             experiments = {name}
-        shown = (
-            [t for t in tables if t.manifest["experiment"]["name"] in experiments]
+        shown_tables = (
+            [
+                run_tables
+                for run_tables in tables
+                if run_tables.manifest["experiment"]["name"] in experiments
+            ]
             if experiments
             else tables
         )
         try:
-            drawn = None
-            if _may_fit(module, shown) and (
-                chosen or experiments or getattr(module, "fits", bool)(shown)
+            figures = None
+            if _has_required_kind(module, shown_tables) and (
+                chosen or experiments or getattr(module, "fits", bool)(shown_tables)
             ):
                 with _style.style_context():
-                    drawn = module.draw(shown, view) if name == OVERVIEW else module.draw(shown)
+                    figures = (
+                        module.draw(shown_tables, view)
+                        if name == OVERVIEW
+                        else module.draw(shown_tables)
+                    )
         except Exception as error:
             if chosen:
                 raise
             warn_plugin_failed(f"plot {name} is", error, module.__file__)
             continue
-        if drawn is None and chosen:
+        if figures is None and chosen:
             raise UsageError(
                 f"plot {name!r}: there is no data for it in these runs; {module.NEEDS}"
             )
-        if drawn is not None:
+        if figures is not None:
             yield PendingPlot(
-                name, module, shown, drawn if isinstance(drawn, dict) else {"": drawn}
+                name, module, shown_tables, figures if isinstance(figures, dict) else {"": figures}
             )
 
 
@@ -133,34 +151,41 @@ def write(
     begun: Begun = nullcontext,
     formats: Sequence[str] = FORMATS,
 ) -> dict[str, Path]:
-    """Saves the figures of plots, and their data as CSV. Returns the path of each figure. `begun`
-    may start the saving of a file in the background."""
+    """Saves the figures of plots, and their data as CSV. Returns the path of each figure.
+
+    `sketched` are the plots that `sketches` yields. With `begun`, the caller can have files saved
+    in the background; by default they are saved one after another.
+    """
     from testbed.reports.plots import _numbers, _style
 
-    drawn = {}
-    size = f"_{_style.paper_size()}" if _style.paper_size() else ""
-    for name, module, shown, figures in sketched:
+    paths = {}
+    size_suffix = f"_{_style.paper_size()}" if _style.paper_size() else ""
+    for name, module, shown_tables, figures in sketched:
         folder.mkdir(parents=True, exist_ok=True)
         for suffix, figure in figures.items():
-            path = folder / f"{name}{suffix}{size}"
-            drawn[name + suffix] = _style.save(figure, path, begun, formats)[0]
-            if size and (caption := _style.captions.get(figure)):
-                to_text = partial(Path.write_text, data=f"{caption}\n", encoding="utf-8")
-                _style.write_whole(path.with_suffix(".txt"), to_text)
+            path = folder / f"{name}{suffix}{size_suffix}"
+            paths[name + suffix] = _style.save(figure, path, begun, formats)[0]
+            if size_suffix and (caption := _style.captions.get(figure)):
+                write_caption = partial(Path.write_text, data=f"{caption}\n", encoding="utf-8")
+                _style.write_whole(path.with_suffix(".txt"), write_caption)
         if hasattr(module, "table"):
-            numbers = {"": module.table(shown)}
+            csv_tables = {"": module.table(shown_tables)}
         else:
-            numbers = {suffix: _numbers.of(figure) for suffix, figure in figures.items()}
-        numbers |= {key: table(shown) for key, table in getattr(module, "FURTHER", {}).items()}
-        for suffix, table in numbers.items():
-            to_csv = partial(spreadsheet.write, _add_clock(table, shown))
-            _style.write_whole(folder / f"{name}{suffix}{size}.csv", to_csv)
-    return drawn
+            csv_tables = {suffix: _numbers.of(figure) for suffix, figure in figures.items()}
+        csv_tables |= {
+            key: table(shown_tables) for key, table in getattr(module, "FURTHER", {}).items()
+        }
+        for suffix, table in csv_tables.items():
+            write_csv = partial(spreadsheet.write, _add_clock(table, shown_tables))
+            _style.write_whole(folder / f"{name}{suffix}{size_suffix}.csv", write_csv)
+    return paths
 
 
-def _add_clock(table: pd.DataFrame, shown: Sequence[RunTables]) -> pd.DataFrame:
-    """Adds the column `clock` to a table without it, if all runs on hosts have the same clock."""
-    clock = _host_clock.of_runs(shown)
+def _add_clock(table: pd.DataFrame, shown_tables: Sequence[RunTables]) -> pd.DataFrame:
+    """Adds the column `clock`, which says whether the runs on hosts ran in real time or skipped
+    idle time. Returns the table unchanged if it has that column, or if these runs have no common
+    clock."""
+    clock = _host_clock.of_runs(shown_tables)
     if "clock" in table or clock not in ("real", "skip"):
         return table
     table = table.assign(clock=clock)

@@ -17,7 +17,7 @@ from testbed.analysis.summaries import figures
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _general, _selection
 from testbed.reports.plots._general import labels, layout, points, predictions
-from testbed.reports.plots._general.cells import comparable, groups
+from testbed.reports.plots._general.cells import group_cells, make_comparable
 
 TITLE = "which fan-out reaches 99.9% of the hosts?"
 NEEDS = (
@@ -40,15 +40,17 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
 
 def _answer(cells: Sequence[_general.Cell]) -> str:
     """For each line, which fan-outs meet the goal."""
-    cells = comparable(cells)
-    others = [name for name in layout.varied(cells) if name != "fan_out"]
+    cells = make_comparable(cells)
+    others = [name for name in layout.find_varied_settings(cells) if name != "fan_out"]
     others = [
         n for n in others if n not in ("concurrent", "round_s") or cells[0].conditions.counts(n)
     ]
-    lines = groups(cells, others).values()
+    lines = group_cells(cells, others).values()
     if len(lines) > _MOST_ANSWERS:
         return ""
-    names = (f" with {labels.group(line[0], others, cells)}" * bool(others) for line in lines)
+    names = (
+        f" with {labels.describe_group(line[0], others, cells)}" * bool(others) for line in lines
+    )
     return " ".join(
         f"Fan-outs{name}: {_verdicts(line)}." for name, line in zip(names, lines, strict=True)
     )
@@ -58,7 +60,10 @@ def _verdicts(line: Sequence[_general.Cell]) -> str:
     fan_outs: dict[str, list[str]] = {}
     predicted = []
     for cell in sorted(line, key=lambda cell: cell.settings["fan_out"]):
-        point, fan_out = points.of(cell, "residue", predictions.of), cell.settings["fan_out"]
+        point, fan_out = (
+            points.make_point(cell, "residue", predictions.predict_mean),
+            cell.settings["fan_out"],
+        )
         if point.mean.high <= _GOAL.value:
             verdict = "enough"
         elif figures.stopped(cell.row):
@@ -67,7 +72,7 @@ def _verdicts(line: Sequence[_general.Cell]) -> str:
             verdict = "too small" if point.mean.low > _GOAL.value else "undecided (too few runs)"
         fan_outs.setdefault(verdict, []).append(str(fan_out))
         predicted += [f"in theory {fan_out} is enough"] * bool(point.predicted <= _GOAL.value)
-    measured = [f"{labels.listed(own)} {verdict}" for verdict, own in fan_outs.items()]
+    measured = [f"{labels.join_words(own)} {verdict}" for verdict, own in fan_outs.items()]
     return "; ".join([*measured, *predicted[:1]])
 
 
@@ -81,8 +86,10 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
         if "residue" not in cell.row:  # all its runs are void
             continue
         residue, times = cell.row["residue"], cell.row["rounds_to_all"]
-        missed, traffic = (points.of(cell, name, None).mean for name in ("residue", "traffic"))
-        predicted = predictions.of(cell, "residue")
+        missed, traffic = (
+            points.make_point(cell, name, None).mean for name in ("residue", "traffic")
+        )
+        predicted = predictions.predict_mean(cell, "residue")
         rows.append(
             {
                 "variant": ", ".join(f"{name} = {each[place]}" for name, each in varied.items()),

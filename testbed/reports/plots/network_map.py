@@ -146,7 +146,9 @@ def _figure(panels: Sequence[_Panel], left_out: str) -> Figure:
     for axes, panel, load in zip(grid, panels, packets, strict=False):
         shares = {str(name): share for name, share in (load / most).items()}
         _draw(axes, panel.graph, maps[panel.graph], shares, thickest)
-        options = [labels.value_of(n, v) for n, v in panel.cell.options.items() if n in unequal]
+        options = [
+            labels.format_setting(n, v) for n, v in panel.cell.options.items() if n in unequal
+        ]
         name = ", ".join([panel.name, *options])
         name += _style.evidence_label(panel.cell.evidence, evidence)
         axes.set_title(

@@ -20,8 +20,8 @@ def draw(tables: Sequence[RunTables], view: _general.View | None = None) -> Figu
 
 
 def of_cells(cells: Sequence[_general.Cell], view: _general.View, note: str = "") -> Figure | None:
-    """Draws the overview of some cells. Returns None if there is nothing to compare, and the user
-    chose no view."""
+    """Draws the overview of some cells, and adds `note` to its footnote. Returns None if there is
+    nothing to compare, unless `view` holds a choice of the user."""
     cells, view = by_kind.assign_metrics(cells, view)
     is_worth_drawing = view.is_chosen or (len(cells) > 1 and layout.default_metrics(cells)[0])
     return _general.draw(cells, view, note=note) if is_worth_drawing else None

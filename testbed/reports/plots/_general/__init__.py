@@ -3,8 +3,9 @@
 `cells` reads the settings and the summary row of each cell. `layout` assigns each varying setting
 to the x axis, the lines or the panels. `points` computes the values to draw, using `predictions`
 for theory and `censoring` for unfinished runs. `drawing` makes the figure with the help of
-`scales`, `marks` and `labels`. `by_router` splits a cell's load by router, and `by_kind` assigns
-metrics to kinds of run.
+`scales`, `marks` and `labels`. `by_router` splits a cell's load by router. If cells have different
+kinds of run, such as streams and single multicasts, `by_kind` decides which kind supplies each
+metric.
 """
 
 from testbed.reports.plots._general.cells import Cell, cells_of

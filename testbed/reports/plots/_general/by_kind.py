@@ -1,5 +1,5 @@
-"""Handles results that mix kinds of run, as interactive sessions do: each metric is drawn from the
-cells of one kind."""
+"""Prepares the plot of results that mix kinds of run, such as single multicasts and saturated runs.
+Interactive sessions have such results. Each metric is drawn from the cells of one kind."""
 
 from __future__ import annotations
 
@@ -12,32 +12,37 @@ from testbed.reports.plots._general.cells import Cell
 from testbed.reports.plots._view import View
 
 _KIND_SETTINGS = frozenset({"kind", "sources", "messages"})
+"""The settings by which the kinds of run differ."""
 
 
 def assign_metrics(cells: Sequence[Cell], view: View) -> tuple[Sequence[Cell], View]:
     """Assigns each metric to one kind of run, and returns the cells and the view to draw.
 
-    A load per round is taken from saturated runs. A view that names `kind` shows all cells.
+    A load per round is taken from saturated runs if they have it, and any other metric from the
+    first kind that has it. Nothing changes if there is only one kind, or if the view compares the
+    kinds.
     """
-    kinds = _kinds.divided([cell.row for cell in cells])
-    if len(kinds) < 2 or _KIND_SETTINGS & {view.x, view.hue, view.col}:
+    rows_by_kind = _kinds.divided([cell.row for cell in cells])
+    if len(rows_by_kind) < 2 or _KIND_SETTINGS & {view.x, view.hue, view.col}:
         return cells, view
-    by_kind = {kind: [cell for cell in cells if _kinds.of(cell.row) == kind] for kind in kinds}
+    cells_by_kind = {
+        kind: [cell for cell in cells if _kinds.of(cell.row) == kind] for kind in rows_by_kind
+    }
     default_metrics = {
-        kind: layout.default_metrics(kind_cells)[0] for kind, kind_cells in by_kind.items()
+        kind: layout.default_metrics(kind_cells)[0] for kind, kind_cells in cells_by_kind.items()
     }
     if default_metrics.get(_kinds.SATURATED):
         default_metrics[_kinds.SATURATED] = default_metrics[_kinds.SATURATED][:1]
     kind_of_metric = {}
     for name in view.y or [name for names in default_metrics.values() for name in names]:
         kinds_with_metric = [
-            kind for kind, rows in kinds.items() if any(name in row for row in rows)
+            kind for kind, rows in rows_by_kind.items() if any(name in row for row in rows)
         ]
         if not kinds_with_metric:  # the plot says which metrics there are
             return cells, view
         is_load = name.endswith("_per_round") and _kinds.SATURATED in kinds_with_metric
         kind_of_metric[name] = _kinds.SATURATED if is_load else kinds_with_metric[0]
-    drawn = [
+    drawn_cells = [
         replace(
             cell,
             settings={
@@ -46,6 +51,8 @@ def assign_metrics(cells: Sequence[Cell], view: View) -> tuple[Sequence[Cell], V
             metrics=frozenset(name for name in kind_of_metric if kind_of_metric[name] == kind),
         )
         for kind in dict.fromkeys(kind_of_metric.values())
-        for cell in by_kind[kind]
+        for cell in cells_by_kind[kind]
     ]
-    return (drawn, replace(view, y=tuple(kind_of_metric))) if kind_of_metric else (cells, view)
+    return (
+        (drawn_cells, replace(view, y=tuple(kind_of_metric))) if kind_of_metric else (cells, view)
+    )

@@ -1,4 +1,5 @@
-"""The settings `router` and `level`, which divide the load of each cell among its routers."""
+"""Splits the load of each cell by router, or by level, which is a router's distance from the core
+in hops. The plot treats `router` and `level` like settings of the cells."""
 
 from __future__ import annotations
 
@@ -16,6 +17,7 @@ from testbed.reports.plots._general.cells import Cell, cells_of
 from testbed.reports.plots._general.layout import MAX_LINES
 from testbed.reports.plots._view import View
 
+# The metrics of a router: packets per round, bytes per round, and packets per multicast.
 PACKETS, _BYTES, _PER_MULTICAST = _router_groups.MEASURES
 _ROUTER_METRIC_FOR = {
     figures.LOAD: PACKETS,
@@ -24,7 +26,7 @@ _ROUTER_METRIC_FOR = {
     "added_core_packets": _PER_MULTICAST,
 }
 """Maps each metric of the core to the matching metric of a single router."""
-_NOTES = {
+_FOOTNOTES = {
     "router": "A router's load includes the packets within its own subnets.",
     "level": "A level has the routers that are so many hops from the core. Its load is that of "
     "these routers together: a packet counts each time it leaves the level, even within a subnet.",
@@ -39,32 +41,46 @@ def split_cells(tables: Sequence[RunTables], view: View) -> tuple[list[Cell], Vi
     user_options = {
         name: option(role, name)
         for role, name in (("x", view.x), ("hue", view.hue), ("col", view.col))
-        if name in _NOTES and not any(name in cell.settings for cell in cells)
+        if name in _FOOTNOTES and not any(name in cell.settings for cell in cells)
     }
     if not user_options:
         return cells, view, ""
-    by = "router" if "router" in user_options else "level"
-    y, note = _choose_metrics(cells, view, user_options[by]), _NOTES[by]
-    graphs = [cell.conditions.graph for cell in cells if _has_router_counts(cell)]
-    only_core = (
-        by == "router" and bool(view.y) and all(name in _ROUTER_METRIC_FOR for name in view.y)
+    split_setting = "router" if "router" in user_options else "level"
+    metric_names, note = (
+        _choose_metrics(cells, view, user_options[split_setting]),
+        _FOOTNOTES[split_setting],
     )
-    if ("level" in user_options or only_core) and not all(graph.cores for graph in graphs):
+    graphs = [cell.conditions.graph for cell in cells if _has_router_counts(cell)]
+    is_core_only = (
+        split_setting == "router"
+        and bool(view.y)
+        and all(name in _ROUTER_METRIC_FOR for name in view.y)
+    )
+    if ("level" in user_options or is_core_only) and not all(graph.cores for graph in graphs):
+        user_option = user_options.get("level", user_options[split_setting])
         raise UsageError(
-            f"{user_options.get('level', user_options[by])}: a network of these runs has no core; "
+            f"{user_option}: a network of these runs has no core; "
             f"name its core routers in the setting core, or try {option('hue', 'router')} alone"
         )
-    names = {router.name for graph in graphs for router in graph.routers}
-    if view.hue == "router" and len(names) > MAX_LINES and all(graph.cores for graph in graphs):
-        only_core, note = True, f"Only the core is drawn, of {len(names)} routers. {note}"
+    router_names = {router.name for graph in graphs for router in graph.routers}
+    if (
+        view.hue == "router"
+        and len(router_names) > MAX_LINES
+        and all(graph.cores for graph in graphs)
+    ):
+        is_core_only, note = True, f"Only the core is drawn, of {len(router_names)} routers. {note}"
     router_cells = [
-        part for each in tables for part in _make_router_cells(each, [*user_options], y, only_core)
-    ]
-    if uncounted_cells := len(cells) - len(graphs):
-        note += (
-            f" Not drawn: {uncounted_cells} of {len(cells)} cells, which have no counts of routers."
+        router_cell
+        for run_tables in tables
+        for router_cell in _make_router_cells(
+            run_tables, [*user_options], metric_names, is_core_only
         )
-    return router_cells, replace(view, y=y), note
+    ]
+    if omitted_count := len(cells) - len(graphs):
+        note += (
+            f" Not drawn: {omitted_count} of {len(cells)} cells, which have no counts of routers."
+        )
+    return router_cells, replace(view, y=metric_names), note
 
 
 def _has_router_counts(cell: Cell) -> bool:
@@ -72,36 +88,49 @@ def _has_router_counts(cell: Cell) -> bool:
 
 
 def _choose_metrics(cells: Sequence[Cell], view: View, user_option: str) -> tuple[str, ...]:
+    """Returns the router metrics to draw. `user_option` is the option that asked for the split, for
+    error messages."""
     if not any(map(_has_router_counts, cells)):
         raise UsageError(
             f"{user_option}: these runs have no counts of single routers, because they are void, "
             "old or of a model of rounds; run them again on hosts or in the event simulator"
         )
     for name in view.y:
-        if name not in (known := [*_router_groups.MEASURES, *_ROUTER_METRIC_FOR]):
+        if name not in (load_metrics := [*_router_groups.MEASURES, *_ROUTER_METRIC_FOR]):
             raise UsageError(
                 f"{option('y', name)}: {user_option} divides only a load; "
-                f"name one of {', '.join(known)}"
+                f"name one of {', '.join(load_metrics)}"
             )
-    commonest = max(PACKETS, _PER_MULTICAST, key=lambda name: sum(name in c.row for c in cells))
-    return tuple(_ROUTER_METRIC_FOR.get(name, name) for name in view.y or [commonest])
+    default_metric = max(
+        PACKETS, _PER_MULTICAST, key=lambda name: sum(name in cell.row for cell in cells)
+    )
+    return tuple(_ROUTER_METRIC_FOR.get(name, name) for name in view.y or [default_metric])
 
 
 def _make_router_cells(
-    tables: RunTables, settings: Sequence[str], y: Sequence[str], only_core: bool
+    tables: RunTables, split_settings: Sequence[str], metric_names: Sequence[str], only_core: bool
 ) -> Iterator[Cell]:
-    routers, links = (
+    """Yields a copy of each cell for each router or level, with the load of those routers in its
+    row. `split_settings` holds `router`, `level` or both."""
+    router_loads, link_loads = (
         {load.cell: load for load in loads.by_cell(tables, kind)} for kind in loads.KINDS
     )
     for cell in filter(_has_router_counts, cells_of([tables])):
-        counts = routers[cell.row["cell"]], links.get(cell.row["cell"])
-        for names, group in _group_routers(cell, "router" in settings, only_core):
+        cell_loads = router_loads[cell.row["cell"]], link_loads.get(cell.row["cell"])
+        for group_labels, router_group in _group_routers(
+            cell, "router" in split_settings, only_core
+        ):
             row = dict(cell.row)
-            for metric in (name for name in y if name in row):
-                values = _router_groups.measurements(metric, group, *counts)
+            for metric in (name for name in metric_names if name in row):
+                values = _router_groups.measurements(metric, router_group, *cell_loads)
                 row[metric] = row[metric] | cell_summary.describe(values[~np.isnan(values)])
-            cell_settings = {**cell.settings, **{name: names[name] for name in settings}}
-            yield replace(cell, row=row, settings=cell_settings, lower_bounds={}, routers=group)
+            cell_settings = {
+                **cell.settings,
+                **{name: group_labels[name] for name in split_settings},
+            }
+            yield replace(
+                cell, row=row, settings=cell_settings, lower_bounds={}, routers=router_group
+            )
 
 
 def _group_routers(
@@ -113,11 +142,11 @@ def _group_routers(
     levels = _router_groups.levels(graph) or [frozenset(graph.numbers)]
     titles = [router.title for router in graph.routers]
     for hops, level in enumerate(levels[:1] if only_core else levels):
-        names = {"level": str(hops or "0 (core)")}
+        group_labels = {"level": str(hops or "0 (core)")}
         if not per_router:
-            yield names, level
+            yield group_labels, level
             continue
-        for router in (each for each in graph.routers if each.name in level):
+        for router in (router for router in graph.routers if router.name in level):
             title = router.title if titles.count(router.title) == 1 else router.name
-            mark = " (core)" * (router.name in graph.cores)
-            yield names | {"router": title + mark}, frozenset([router.name])
+            core_suffix = " (core)" * (router.name in graph.cores)
+            yield group_labels | {"router": title + core_suffix}, frozenset([router.name])

@@ -1,4 +1,5 @@
-"""The cells of some run directories, with their settings under the names that users type."""
+"""Reads the cells of run directories for the general plot, and groups them by their settings.
+Settings have the names that users type on the command line."""
 
 from __future__ import annotations
 
@@ -20,8 +21,9 @@ from topologies.parts._core import split_core
 from topologies.parts.impairments import parse
 
 _IMPAIRMENTS = ("access", "access_up", "core", "core_up")
-"""Parameters whose text, such as `loss_ratio=0.3,delay_ms=5`, may hold the number that varies."""
-COPY = "repetition"
+"""The topology parameters that impair links. Each is a text with fields, such as
+`loss_ratio=0.3,delay_ms=5`, and one of the fields may vary between cells."""
+REPETITION = "repetition"
 """An extra setting that numbers cells whose other settings are equal, as when one command was run
 twice."""
 
@@ -37,11 +39,11 @@ class Cell:
     settings: Mapping[str, Any]
     lower_bounds: Mapping[str, censoring.LowerBound]
     is_users: bool
-    """Whether the protocol is from a user's file, whatever its name."""
+    """Whether the protocol comes from a user's file, even if it has the name of a built-in one."""
     signed: frozenset[str] = frozenset()
     """The metrics that are negative in some run."""
     routers: frozenset[str] | None = None
-    """The routers whose load the row has, if `by_router` has divided the cell."""
+    """If `by_router` has split the cell, the routers whose load this part shows; otherwise None."""
     metrics: frozenset[str] | None = None
     """The metrics that may be drawn for this cell; None for all."""
 
@@ -54,57 +56,58 @@ class Cell:
 
 
 _cache: WeakKeyDictionary[RunTables, list[Cell]] = WeakKeyDictionary()
-"""The cells of each run directory, which several plots need."""
+"""The cells of each run directory. They are cached because several plots need them."""
 
 
 def cells_of(tables: Iterable[RunTables]) -> list[Cell]:
     """Returns the cells of some run directories."""
     cells = []
-    for each in tables:
-        if each not in _cache:
-            _cache[each] = from_rows(each, cell_summary.rows(each))
-        cells += _cache[each]
+    for run_tables in tables:
+        if run_tables not in _cache:
+            _cache[run_tables] = from_rows(run_tables, cell_summary.rows(run_tables))
+        cells += _cache[run_tables]
     return cells
 
 
 def from_rows(tables: RunTables, rows: Sequence[Row]) -> list[Cell]:
     """Returns the cells of a run directory, given its summary rows."""
-    conditions, runs = cell_conditions.of(tables), metrics.per_run(tables)
+    conditions_by_cell, runs = cell_conditions.of(tables), metrics.per_run(tables)
     user_protocol_names = user_protocols.protocols([tables])
-    negative = runs.select_dtypes("number").lt(0).any()
-    signed = frozenset(negative.index[negative])
+    has_negative_value = runs.select_dtypes("number").lt(0).any()
+    signed_metrics = frozenset(has_negative_value.index[has_negative_value])
     cells = []
     for row in rows:
-        cell_setup = conditions[row["cell"]]
-        healthy = (runs["cell"] == row["cell"]) & ~runs["voided"].astype(bool)
-        bounds = censoring.lower_bounds(row, runs[healthy])
-        settings = {name.replace(" ", "."): value for name, value in cell_setup.settings.items()}
+        conditions = conditions_by_cell[row["cell"]]
+        is_valid_run = (runs["cell"] == row["cell"]) & ~runs["voided"].astype(bool)
+        bounds = censoring.compute_lower_bounds(row, runs[is_valid_run])
+        settings = {name.replace(" ", "."): value for name, value in conditions.settings.items()}
         cells.append(
             Cell(
-                cell_setup,
+                conditions,
                 row,
                 settings,
                 bounds,
-                cell_setup.protocol in user_protocol_names,
-                signed,
+                conditions.protocol in user_protocol_names,
+                signed_metrics,
             )
         )
     return cells
 
 
-def comparable(cells: Sequence[Cell]) -> list[Cell]:
+def make_comparable(cells: Sequence[Cell]) -> list[Cell]:
     """Returns copies of the cells whose settings can be compared in one plot.
 
-    Each setting gets the same name in all cells, and a field that varies within an impairment, such
-    as `delay_ms`, becomes a setting itself. `COPY` numbers the cells that are otherwise equal.
+    A topology parameter that has the prefix `topology.` in one cell gets it in all cells. A field
+    that varies within an impairment becomes a setting of its own, such as `core.delay_ms`. Cells
+    whose settings are all equal are numbered in an extra setting.
     """
     settings = [dict(cell.settings) for cell in cells]
-    qualified = {
+    prefixed_names = {
         name for cell_settings in settings for name in cell_settings if name.startswith("topology.")
     }
     for cell, cell_settings in zip(cells, settings, strict=True):
         for name in cell.conditions.parameters:
-            if f"topology.{name}" in qualified - cell_settings.keys():
+            if f"topology.{name}" in prefixed_names - cell_settings.keys():
                 cell_settings[f"topology.{name}"] = cell_settings.pop(name)
     for name in _IMPAIRMENTS:
         for field, numbers in _find_varying_fields(cells, name).items():
@@ -115,10 +118,10 @@ def comparable(cells: Sequence[Cell]) -> list[Cell]:
         name for cell_settings in settings for name in cell_settings if name.endswith(".nodes")
     }:
         _mark_node_shares(settings, name)
-    copies: dict[frozenset[Any], int] = {}
+    repetition_counts: dict[frozenset[Any], int] = {}
     for cell, cell_settings in zip(cells, settings, strict=True):
         key = frozenset([*cell_settings.items(), cell.metrics])
-        cell_settings[COPY] = copies[key] = copies.get(key, 0) + 1
+        cell_settings[REPETITION] = repetition_counts[key] = repetition_counts.get(key, 0) + 1
     return [
         replace(cell, settings=cell_settings)
         for cell, cell_settings in zip(cells, settings, strict=True)
@@ -126,45 +129,56 @@ def comparable(cells: Sequence[Cell]) -> list[Cell]:
 
 
 def _mark_node_shares(settings: Sequence[dict[str, Any]], name: str) -> None:
-    """Marks the values of a fault's `nodes` that are shares and not counts, because the two cannot
-    share an axis."""
-    with_setting = [each for each in settings if name in each]
-    shares = [each for each in with_setting if isinstance(each[name], float)]
-    for each in shares:
-        if len(shares) == len(with_setting):
-            each[f"{name}.ratio"] = each.pop(name)
+    """Marks the values of a fault's setting `nodes` that are shares of the nodes, so that they are
+    not plotted as counts. If all values are shares, the setting gets the suffix `.ratio`. Otherwise
+    each share becomes a text such as "25%"."""
+    with_any_value = [cell_settings for cell_settings in settings if name in cell_settings]
+    with_share = [
+        cell_settings for cell_settings in with_any_value if isinstance(cell_settings[name], float)
+    ]
+    for cell_settings in with_share:
+        if len(with_share) == len(with_any_value):
+            cell_settings[f"{name}.ratio"] = cell_settings.pop(name)
         else:
-            each[name] = f"{100 * each[name]:g}%"
+            cell_settings[name] = f"{100 * cell_settings[name]:g}%"
 
 
 def _find_varying_fields(cells: Sequence[Cell], parameter: str) -> dict[str, list[Any]]:
     """Returns each field of an impairment, such as `delay_ms`, that varies between cells, with its
     value in each cell.
 
-    The result is empty unless all cells name the same fields, because a missing field need not be
-    0. The exception is a core without impairments, whose loss is known to be 0.
+    The result is empty unless all cells give the same fields, because the value of an omitted field
+    is not known here. The exception is a core that is known to lose nothing: if it has no fields,
+    it counts as `loss_ratio=0`.
     """
-    texts = [split_core(cell.conditions.parameters.get(parameter) or "") for cell in cells]
-    if len({routers for routers, _ in texts}) > 1:
+    routers_and_fields = [
+        split_core(cell.conditions.parameters.get(parameter) or "") for cell in cells
+    ]
+    if len({routers for routers, _ in routers_and_fields}) > 1:
         return {}
-    parsed = [parse(fields) for _, fields in texts]
-    if parameter.startswith("core") and any(parsed):
-        parsed = [
-            {"loss_ratio": 0.0} if not each and cell.conditions.loses_only_at_receivers else each
-            for cell, each in zip(cells, parsed, strict=True)
+    impairments = [parse(fields) for _, fields in routers_and_fields]
+    if parameter.startswith("core") and any(impairments):
+        impairments = [
+            {"loss_ratio": 0.0}
+            if not impairment and cell.conditions.loses_only_at_receivers
+            else impairment
+            for cell, impairment in zip(cells, impairments, strict=True)
         ]
-    if any(each.keys() != parsed[0].keys() or None in each.values() for each in parsed):
+    if any(
+        impairment.keys() != impairments[0].keys() or None in impairment.values()
+        for impairment in impairments
+    ):
         return {}
-    fields = {name: [each[name] for each in parsed] for name in parsed[0]}
+    fields = {name: [impairment[name] for impairment in impairments] for name in impairments[0]}
     return {name: numbers for name, numbers in fields.items() if len(set(numbers)) > 1}
 
 
-def values(cells: Iterable[Cell], setting: str) -> list[Any]:
+def distinct_values(cells: Iterable[Cell], setting: str) -> list[Any]:
     """Returns the distinct values of a setting: numbers in ascending order, and names in the
     experiment's order."""
-    different = {cell.settings.get(setting): None for cell in cells}
-    present = [value for value in different if value is not None]
-    return sorted(present) if all(map(is_number, present)) else present
+    distinct = {cell.settings.get(setting): None for cell in cells}
+    non_null_values = [value for value in distinct if value is not None]
+    return sorted(non_null_values) if all(map(is_number, non_null_values)) else non_null_values
 
 
 def is_number(value: Any) -> bool:
@@ -172,23 +186,32 @@ def is_number(value: Any) -> bool:
 
 
 def is_numeric(cells: Iterable[Cell], setting: str) -> bool:
-    return setting != COPY and all(map(is_number, values(cells, setting)))
+    """Returns whether all values of a setting are numbers, so that it can have a numeric axis."""
+    return setting != REPETITION and all(map(is_number, distinct_values(cells, setting)))
 
 
-def groups(cells: Sequence[Cell], settings: Sequence[str]) -> dict[tuple[Any, ...], list[Cell]]:
-    """Groups the cells by their values of some settings. The groups are in the order of
-    `values`."""
-    ranks = [{value: index for index, value in enumerate(values(cells, name))} for name in settings]
+def group_cells(
+    cells: Sequence[Cell], settings: Sequence[str]
+) -> dict[tuple[Any, ...], list[Cell]]:
+    """Groups the cells by their values of some settings. The groups are sorted: numbers in
+    ascending order, and names in the experiment's order."""
+    ranks = [
+        {value: index for index, value in enumerate(distinct_values(cells, name))}
+        for name in settings
+    ]
 
     def rank(cell: Cell) -> list[int]:
-        return [each.get(value, -1) for each, value in zip(ranks, cell.key(settings), strict=True)]
+        return [
+            rank_of_value.get(value, -1)
+            for rank_of_value, value in zip(ranks, cell.key(settings), strict=True)
+        ]
 
-    grouped: dict[tuple[Any, ...], list[Cell]] = {}
+    cells_by_key: dict[tuple[Any, ...], list[Cell]] = {}
     for cell in sorted(cells, key=rank):
-        grouped.setdefault(cell.key(settings), []).append(cell)
-    return grouped
+        cells_by_key.setdefault(cell.key(settings), []).append(cell)
+    return cells_by_key
 
 
-def count(cells: Iterable[Cell], settings: Sequence[str]) -> int:
+def count_combinations(cells: Iterable[Cell], settings: Sequence[str]) -> int:
     """Counts the distinct combinations of values that these settings have among the cells."""
     return len({cell.key(settings) for cell in cells})

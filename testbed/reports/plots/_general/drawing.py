@@ -17,17 +17,23 @@ from testbed.analysis import metrics
 from testbed.analysis.summaries import figures
 from testbed.reports.plots import _frame, _numbers, _style
 from testbed.reports.plots._general import labels, layout, marks, points, predictions, scales
-from testbed.reports.plots._general.cells import Cell, comparable, groups, is_numeric, values
+from testbed.reports.plots._general.cells import (
+    Cell,
+    distinct_values,
+    group_cells,
+    is_numeric,
+    make_comparable,
+)
 from testbed.reports.plots._general.points import Point
 from testbed.reports.plots._view import View
 
 MAX_PANELS_PER_ROW = {"": 4, "page": 4, "column": 1}
 """The maximum number of panels side by side, for the screen ("") and for each paper size."""
-WIDTHS = (7.4, 9.6, 12.0, 13.6)
+SCREEN_WIDTHS = (7.4, 9.6, 12.0, 13.6)
 """The width in inches of a figure for the screen, with one to four panels side by side."""
 DODGE = 0.25
 """The horizontal offset between two series at the same x, so that their markers do not hide each
-other. It is in font sizes: half a marker."""
+other. The unit is the font size; 0.25 is half the width of a marker."""
 MAX_CELLS_WITH_PREDICTIONS = 200
 """A plot of more cells shows no predictions, because computing them would take longer than
 drawing."""
@@ -44,6 +50,9 @@ class Goal(NamedTuple):
 
 
 class _Panel(NamedTuple):
+    """One pair of axes: its metric, the settings that the metric is plotted against, and its
+    cells."""
+
     metric: str
     x: tuple[str, ...]
     cells: Sequence[Cell]
@@ -56,66 +65,81 @@ def draw(
     title: str = "",
     claim: str = "",
     note: str = "",
-    predict: predictions.Predict = predictions.of,
+    predict: predictions.Predict = predictions.predict_mean,
     goal: Goal | None = None,
 ) -> Figure:
     """Draws the general plot of some cells. The default title names the metrics and the setting;
     `note` is added to the footnote. Raises `UsageError` if the view names a metric or setting that
     the cells lack."""
-    cells = comparable(cells)
-    plot = _Plot(cells, layout.of(cells, view), predict, goal)
+    cells = make_comparable(cells)
+    plot = _Plot(cells, layout.choose_layout(cells, view), predict, goal)
     with _style.style_context():
-        return plot.figure(title or labels.title(cells, plot.layout), claim, note)
+        return plot.make_figure(title or labels.make_title(cells, plot.layout), claim, note)
 
 
 @dataclass
 class _Plot:
+    """The state of one general plot while it is drawn."""
+
     cells: Sequence[Cell]
     layout: layout.Layout
     predict: predictions.Predict
     goal: Goal | None = None
-    omitted_counts: int = 0
+    omitted_label_count: int = 0
+    """The number of labels such as "59 of 60" for which there was no room."""
 
     @property
-    def is_dots(self) -> bool:
+    def is_dot_plot(self) -> bool:
         return self.layout.kind == "dots"
 
     @cached_property
     def points(self) -> Mapping[tuple[str, Cell], Point]:
-        predicts = self.layout.kind != "scatter" and len(self.cells) <= MAX_CELLS_WITH_PREDICTIONS
-        predict = self.predict if predicts else None
-        pairs = ((name, cell) for name in self.layout.y for cell in self._cells_showing(name))
-        return {(name, cell): points.of(cell, name, predict) for name, cell in pairs}
+        shows_predictions = (
+            self.layout.kind != "scatter" and len(self.cells) <= MAX_CELLS_WITH_PREDICTIONS
+        )
+        predict = self.predict if shows_predictions else None
+        metrics_and_cells = (
+            (name, cell) for name in self.layout.y for cell in self._cells_showing(name)
+        )
+        return {
+            (name, cell): points.make_point(cell, name, predict) for name, cell in metrics_and_cells
+        }
 
     @cached_property
     def styles(self) -> Mapping[Cell, marks.Style]:
         hue_settings = self.layout.hue or ("protocol",)
-        styles = marks.styles(self.cells, hue_settings, joined=self.layout.kind == "lines")
+        styles = marks.choose_styles(
+            self.cells, hue_settings, has_lines=self.layout.kind == "lines"
+        )
         for name in self.layout.shade:
-            shade_values = values(self.cells, name)
+            shade_values = distinct_values(self.cells, name)
             styles = {
-                c: marks.shaded(style, c.settings[name], shade_values)
-                for c, style in styles.items()
+                cell: marks.shade(style, cell.settings[name], shade_values)
+                for cell, style in styles.items()
             }
         return styles
 
     @cached_property
     def series(self) -> list[list[Cell]]:
-        return [*groups(self.cells, self.layout.hue).values()]
+        """Returns the cells of each series, which is one line or one colour of dots."""
+        return [*group_cells(self.cells, self.layout.hue).values()]
 
     @cached_property
     def grid(self) -> Mapping[tuple[int, int], _Panel]:
-        """Returns the panels by row and column. Panels side by side show the same metric, unless
-        the plot is a dot plot or each metric has only one panel."""
+        """Returns the panels by row and column.
+
+        Usually each metric has a row of panels. In a dot plot, or if each metric has only one
+        panel, the metrics stand side by side instead. A row that is too long is wrapped.
+        """
         x, y = self.layout.x, self.layout.y
-        facets = groups(self.cells, self.layout.col).values()
-        parts = [*product([x] if self.is_dots else [(name,) for name in x], facets)]
+        cell_groups = group_cells(self.cells, self.layout.col).values()
+        x_and_cells = [*product([x] if self.is_dot_plot else [(name,) for name in x], cell_groups)]
         max_columns = MAX_PANELS_PER_ROW[_style.paper_size()]
-        if self.is_dots or len(parts) == 1:
-            rows = [[_Panel(name, *part) for name in y] for part in parts]
+        if self.is_dot_plot or len(x_and_cells) == 1:
+            rows = [[_Panel(name, *pair) for name in y] for pair in x_and_cells]
             max_columns = min(max_columns, 3)
         else:
-            rows = [[_Panel(name, *part) for part in parts] for name in y]
+            rows = [[_Panel(name, *pair) for pair in x_and_cells] for name in y]
             max_columns = max(max_columns, 2)
         rows_per_group = math.ceil(len(rows[0]) / max_columns)
         panels_per_row = math.ceil(len(rows[0]) / rows_per_group)
@@ -125,73 +149,89 @@ class _Plot:
             for index, panel in enumerate(panels)
         }
 
-    def figure(self, title: str, claim: str, note: str) -> Figure:
+    def make_figure(self, title: str, claim: str, note: str) -> Figure:
         rows, columns = (1 + max(indexes) for indexes in zip(*self.grid, strict=True))
-        em = _style.text_size() / 72
-        width = _style.paper_width() or WIDTHS[columns - 1]
-        panel_size = self._estimate_panel_size(width / em, rows, columns)
-        height = em * rows * (panel_size[1] + 3.6 + 1.6 * bool(self.layout.col))
-        figure, panels = _style.grid_canvas([*self.grid], width, height)
-        for position, axes in zip(self.grid, panels, strict=True):
+        font_inches = _style.text_size() / 72
+        width = _style.paper_width() or SCREEN_WIDTHS[columns - 1]
+        panel_size = self._estimate_panel_size(width / font_inches, rows, columns)
+        height = font_inches * rows * (panel_size[1] + 3.6 + 1.6 * bool(self.layout.col))
+        figure, all_axes = _style.grid_canvas([*self.grid], width, height)
+        for position, axes in zip(self.grid, all_axes, strict=True):
             if axes.figure is figure:
                 self._draw_panel(axes, self.grid[position], panel_size)
                 self._drop_repeated_labels(axes, *position)
             else:
-                user_panel_size = [pixels / axes.figure.dpi / em for pixels in axes.bbox.size]
+                user_panel_size = [
+                    pixels / axes.figure.dpi / font_inches for pixels in axes.bbox.size
+                ]
                 self._draw_panel(axes, self.grid[position], user_panel_size)
         all_points = [*self.points.values()]
         _style.title(figure, claim, title)
         _style.footnote(figure, self._make_footnote(note))
-        _frame.legend_above(figure, panels, self._make_legend())
-        varied = [name for name in layout.varied(self.cells) if values(self.cells, name)[1:]]
-        # Without a role, the text of a network only follows other settings, such as the loss.
-        varied = [name for name in varied if name != "network"]
-        csv_settings = ["protocol", *self.layout.hue, *self.layout.col, *self.layout.x, *varied]
-        _numbers.attach(figure, points.table(all_points, [*dict.fromkeys(csv_settings)]))
+        _frame.legend_above(figure, all_axes, self._make_legend())
+        varied_settings = [
+            name
+            for name in layout.find_varied_settings(self.cells)
+            if distinct_values(self.cells, name)[1:]
+        ]
+        # Unless it has a role, `network` only repeats other settings, such as the loss, as a text.
+        varied_settings = [name for name in varied_settings if name != "network"]
+        csv_settings = [
+            "protocol",
+            *self.layout.hue,
+            *self.layout.col,
+            *self.layout.x,
+            *varied_settings,
+        ]
+        _numbers.attach(figure, points.make_table(all_points, [*dict.fromkeys(csv_settings)]))
         return figure
 
     def _cells_showing(self, metric: str) -> list[Cell]:
         return [cell for cell in self.cells if cell.shows(metric)]
 
     def _make_legend(self) -> _frame.Entries:
-        explanations = marks.explanations([*self.points.values()], self.is_dots)
-        has_one_protocol = len(values(self.cells, "protocol")) == 1 and not self.layout.shade
-        hue = self.layout.hue or (("protocol",) if has_one_protocol and explanations else ())
+        mark_entries = marks.make_legend_entries([*self.points.values()], self.is_dot_plot)
+        has_one_protocol = (
+            len(distinct_values(self.cells, "protocol")) == 1 and not self.layout.shade
+        )
+        hue = self.layout.hue or (("protocol",) if has_one_protocol and mark_entries else ())
         labelled_styles = [
-            (self.styles[c], labels.group(c, hue, self.cells)) for c, *_ in self.series if hue
+            (self.styles[cell], labels.describe_group(cell, hue, self.cells))
+            for cell, *_ in self.series
+            if hue
         ]
         for name in self.layout.shade:
             labelled_styles = [
-                (marks.coloured(style, _style.GREY), label) for style, label in labelled_styles
+                (marks.recolour(style, _style.GREY), label) for style, label in labelled_styles
             ]
-            shade_values = values(self.cells, name)
+            shade_values = distinct_values(self.cells, name)
             swatch_style = {"lw": _style.text_size() / 3, "mfc": ""}
             for value in (
                 shade_values[round(step * (len(shade_values) - 1) / 4)] for step in range(5)
             ):
-                label = labels.value_of(name, labels.rounded(value))
-                labelled_styles.append((marks.shaded(swatch_style, value, shade_values), label))
+                label = labels.format_setting(name, labels.round_for_label(value))
+                labelled_styles.append((marks.shade(swatch_style, value, shade_values), label))
         entries = [(Line2D([], [], **style), label) for style, label in labelled_styles]
         if self.goal:
-            explanations.append((Line2D([], [], **marks.goal()), self.goal.label))
-        return entries + explanations
+            mark_entries.append((Line2D([], [], **marks.goal_style()), self.goal.label))
+        return entries + mark_entries
 
     def _estimate_panel_size(self, width: float, rows: int, columns: int) -> tuple[float, float]:
-        """Estimates the width and the height of each panel's axes. They are in font sizes, as is
-        the figure's `width`."""
-        if not self.is_dots:
+        """Estimates the width and the height of each panel's axes. Both results and the figure's
+        `width` are in multiples of the font size."""
+        if not self.is_dot_plot:
             panel_width = (width - 1) / columns - 4.6
             return panel_width, min(
                 max(0.62 * panel_width, 13 if _style.paper_size() else 17), 22 - 3 * (rows > 1)
             )
-        names = self._make_category_labels(self.layout.x).values()
-        label_width = max(map(_frame.text_width, names)) + 3
-        lines = max(name.count("\n") for name in names) + 1
+        row_labels = self._make_category_labels(self.layout.x).values()
+        label_width = max(map(_frame.text_width, row_labels)) + 3
+        max_label_lines = max(label.count("\n") for label in row_labels) + 1
         max_dots_in_row = max(
-            map(len, groups(self.cells, (*self.layout.x, *self.layout.col)).values())
+            map(len, group_cells(self.cells, (*self.layout.x, *self.layout.col)).values())
         )
-        row_height = max(1.25 * lines + 0.6, 0.9 * max_dots_in_row + 1)
-        return (width - label_width) / columns - 1.5, max(row_height * len(names), 10)
+        row_height = max(1.25 * max_label_lines + 0.6, 0.9 * max_dots_in_row + 1)
+        return (width - label_width) / columns - 1.5, max(row_height * len(row_labels), 10)
 
     def _make_category_labels(self, settings: Sequence[str]) -> dict[tuple[Any, ...], str]:
         """Returns the tick labels of a categorical axis, one for each combination of values of
@@ -199,47 +239,52 @@ class _Plot:
         max_width = 10 if _style.paper_size() == "column" else 17
         return {
             key: _frame.fold(
-                labels.group(first, settings, self.cells, len(settings) == 1), max_width
+                labels.describe_group(first_cell, settings, self.cells, len(settings) == 1),
+                max_width,
             )
-            for key, (first, *_) in groups(self.cells, settings).items()
+            for key, (first_cell, *_) in group_cells(self.cells, settings).items()
         }
 
     def _draw_panel(self, axes: Axes, panel: _Panel, panel_size: Sequence[float]) -> None:
-        sideways = self.is_dots or not is_numeric(self.cells, panel.x[0])
-        label, unit = labels.axis(panel.metric, self._cells_showing(panel.metric))
+        sideways = self.is_dot_plot or not is_numeric(self.cells, panel.x[0])
+        label, unit = labels.describe_axis(panel.metric, self._cells_showing(panel.metric))
         metric_points = [
             self.points[panel.metric, cell] for cell in self._cells_showing(panel.metric)
         ]
-        scale = scales.of_metric(metric_points, unit == "%")
+        scale = scales.choose_metric_scale(metric_points, unit == "%")
         if unit == "ms" and scale.high > LONG_MS:
             scale, unit = replace(scale, divisor=1e3), "s"
         if self.goal and self.goal.metric == panel.metric:
-            scale = scale.showing(self.goal.value)
-            axes.axhline(self.goal.value, **marks.goal())
-        window = labels.window(panel.metric, self._cells_showing(panel.metric))
-        _set_axis(axes, "x" if sideways else "y", scale, label, unit, panel_size, window)
+            scale = scale.extend_to(self.goal.value)
+            axes.axhline(self.goal.value, **marks.goal_style())
+        period_label = labels.describe_period(panel.metric, self._cells_showing(panel.metric))
+        _set_axis(axes, "x" if sideways else "y", scale, label, unit, panel_size, period_label)
         positions = (self._set_up_category_axis if sideways else self._set_up_numeric_axis)(
             axes, panel, panel_size
         )
         series_settings = (*(self.layout.hue or ["protocol"]), *self.layout.shade)
-        series = groups([c for c in panel.cells if c.shows(panel.metric)], series_settings)
+        series = group_cells(
+            [cell for cell in panel.cells if cell.shows(panel.metric)], series_settings
+        )
         drawn_points = []
         dodge_step = (
             0 if sideways or self.layout.shade else min(DODGE, 3 * DODGE / (len(series) or 1))
         )
-        for index, members in enumerate(series.values()):
+        for index, series_cells in enumerate(series.values()):
             pen = marks.Pen(axes, sideways, dodge_step * (index - (len(series) - 1) / 2))
-            first = members[0]
+            first_cell = series_cells[0]
             series_points = [
-                (position, self.points[panel.metric, c])
-                for c in members
-                for position in positions[c]
+                (position, self.points[panel.metric, cell])
+                for cell in series_cells
+                for position in positions[cell]
             ]
             series_points.sort(key=lambda pair: pair[0])
-            is_horizontal_line = len(series_points) > len(members) and series_points[0][1].is_exact
-            style = self.styles[first] | ({"markevery": [0, -1]} if is_horizontal_line else {})
-            name = labels.group(first, series_settings, self.cells)
-            pen.series(
+            is_horizontal_line = (
+                len(series_points) > len(series_cells) and series_points[0][1].is_exact
+            )
+            style = self.styles[first_cell] | ({"markevery": [0, -1]} if is_horizontal_line else {})
+            name = labels.describe_group(first_cell, series_settings, self.cells)
+            pen.draw_series(
                 [position for position, _ in series_points],
                 [point for _, point in series_points],
                 style,
@@ -247,19 +292,22 @@ class _Plot:
             )
             drawn_points += series_points
         if self.layout.kind != "scatter" and series:
-            self.omitted_counts += pen.write_counts(drawn_points, panel_size, self.styles)
+            self.omitted_label_count += pen.write_counts(drawn_points, panel_size, self.styles)
         if self.layout.col:
-            name = labels.group(panel.cells[0], self.layout.col, self.cells)
+            name = labels.describe_group(panel.cells[0], self.layout.col, self.cells)
             axes.set_title(_frame.fold(name, panel_size[0]), fontsize="medium")
 
     def _set_up_numeric_axis(
         self, axes: Axes, panel: _Panel, panel_size: Sequence[float]
     ) -> dict[Cell, list[float]]:
-        """Sets up a numeric x axis, and returns the positions of each cell. A cell without the
-        setting stands at both ends, which makes a horizontal line."""
+        """Sets up a numeric x axis, and returns the x positions of each cell. A cell that lacks the
+        setting gets both ends of the axis, so that it is drawn as a horizontal line."""
         (name,) = panel.x
-        numbers, (label, unit) = values(self.cells, name), labels.setting(name, self.cells)
-        scale = scales.of_setting(numbers, unit == "%", self.layout.kind == "scatter")
+        numbers, (label, unit) = (
+            distinct_values(self.cells, name),
+            labels.describe_setting(name, self.cells),
+        )
+        scale = scales.choose_setting_scale(numbers, unit == "%", self.layout.kind == "scatter")
         _set_axis(axes, "x", scale, label, unit, panel_size)
         x_values = {cell: cell.settings.get(name) for cell in panel.cells}
         return {cell: [scale.low, scale.high] if x is None else [x] for cell, x in x_values.items()}
@@ -269,36 +317,38 @@ class _Plot:
     ) -> dict[Cell, list[float]]:
         """Sets up a categorical y axis with a row for each label. Returns the position of each
         cell."""
-        names = self._make_category_labels(panel.x)
-        axes.set_yticks(range(len(names)), [*names.values()])
-        axes.set_ylim(len(names) - 0.5, -0.5)
+        row_labels = self._make_category_labels(panel.x)
+        axes.set_yticks(range(len(row_labels)), [*row_labels.values()])
+        axes.set_ylim(len(row_labels) - 0.5, -0.5)
         axes.tick_params(axis="y", length=0, pad=0.6 * _style.text_size())
         axes.grid(False, axis="y")
-        for row in range(1, len(names), 2):
+        for row in range(1, len(row_labels), 2):
             axes.axhspan(row - 0.5, row + 0.5, color="#f5f5f5", lw=0, zorder=0)
         if len(panel.x) == 1 and panel.x != ("protocol",):
-            axes.set_ylabel(_frame.fold(labels.setting(panel.x[0])[0], panel_size[1] + 2))
+            axes.set_ylabel(_frame.fold(labels.describe_setting(panel.x[0])[0], panel_size[1] + 2))
         positions = {}
-        for key, members in groups(
-            [c for c in panel.cells if c.shows(panel.metric)], panel.x
+        for key, row_cells in group_cells(
+            [cell for cell in panel.cells if cell.shows(panel.metric)], panel.x
         ).items():
-            ordered = [cell for series in self.series for cell in series if cell in members]
-            for rank, cell in enumerate(ordered, 1):
-                positions[cell] = [[*names].index(key) - 0.5 + rank / (len(ordered) + 1)]
+            ordered_cells = [cell for series in self.series for cell in series if cell in row_cells]
+            for rank, cell in enumerate(ordered_cells, 1):
+                positions[cell] = [[*row_labels].index(key) - 0.5 + rank / (len(ordered_cells) + 1)]
         return positions
 
     def _drop_repeated_labels(self, axes: Axes, row: int, column: int) -> None:
+        """Removes a panel's title and axis labels where a neighbouring panel shows the same
+        ones."""
         panel = self.grid[row, column]
         left, below = self.grid.get((row, column - 1)), self.grid.get((row + 1, column))
-        if not (self.is_dots or all(is_numeric(self.cells, name) for name in self.layout.x)):
+        if not (self.is_dot_plot or all(is_numeric(self.cells, name) for name in self.layout.x)):
             return
         above = self.grid.get((row - 1, column))
         if above and above.cells is panel.cells:
             axes.set_title("")
-        if left and (self.is_dots or left.metric == panel.metric):
+        if left and (self.is_dot_plot or left.metric == panel.metric):
             axes.set_ylabel("")
             axes.tick_params(labelleft=False)
-        if below and (below.metric == panel.metric if self.is_dots else below.x == panel.x):
+        if below and (below.metric == panel.metric if self.is_dot_plot else below.x == panel.x):
             axes.set_xlabel("")
 
     def _describe_missing_predictions(self) -> Iterator[str]:
@@ -308,43 +358,65 @@ class _Plot:
                 cell: math.isfinite(self.points[name, cell].predicted)
                 for cell in self._cells_showing(name)
             }
-            predicted = [cell.settings for cell in is_predicted if is_predicted[cell]]
-            unpredicted = [cell.settings for cell in is_predicted if not is_predicted[cell]]
-            if predicted and unpredicted:
+            predicted_settings = [cell.settings for cell in is_predicted if is_predicted[cell]]
+            unpredicted_settings = [
+                cell.settings for cell in is_predicted if not is_predicted[cell]
+            ]
+            if predicted_settings and unpredicted_settings:
                 description = (
-                    labels.describe_subset(unpredicted, predicted)
-                    or f"{len(unpredicted)} of the points"
+                    labels.describe_subset(unpredicted_settings, predicted_settings)
+                    or f"{len(unpredicted_settings)} of the points"
                 )
-                yield f"No prediction of {labels.metric(name, self.cells)[0]} for {description}."
+                label, _ = labels.describe_metric(name, self.cells)
+                yield f"No prediction of {label} for {description}."
 
     def _make_footnote(self, note: str) -> str:
         all_points = self.points.values()
         # The routers of a cell share its runs.
         cells = self._cells_showing(self.layout.y[0])
-        cell_rows = {id(c.conditions if c.routers else c): c.row for c in cells}.values()
-        runs = [*map(figures.healthy, cell_rows)]
-        counts = " to ".join(f"{each:,}" for each in sorted({min(runs), max(runs)}))
+        cell_rows = {
+            id(cell.conditions if cell.routers else cell): cell.row for cell in cells
+        }.values()
+        run_counts = [*map(figures.healthy, cell_rows)]
+        run_range = " to ".join(
+            f"{run_count:,}" for run_count in sorted({min(run_counts), max(run_counts)})
+        )
         has_bars = any(point.mean.low < point.mean.high for point in all_points)
-        bars = f", with {_style.LEVEL:.0%} intervals" * has_bars
-        sentences = ["Single runs." if max(runs) == 1 else f"Means of {counts} runs{bars}."]
+        intervals_phrase = f", with {_style.LEVEL:.0%} intervals" * has_bars
+        sentences = [
+            "Single runs."
+            if max(run_counts) == 1
+            else f"Means of {run_range} runs{intervals_phrase}."
+        ]
         if figures.is_saturated([cell.row for cell in self.cells]):
-            sentences = [f"Means over rounds in which every host spreads a multicast{bars}."]
-        elif max(runs) == 1 and has_bars:
-            sentences = [f"Single runs{bars}."]
+            sentences = [
+                f"Means over rounds in which every host spreads a multicast{intervals_phrase}."
+            ]
+        elif max(run_counts) == 1 and has_bars:
+            sentences = [f"Single runs{intervals_phrase}."]
         if len({figures.is_saturated([cell.row]) for cell in self.cells if cell.metrics}) > 1:
             sentences.append("The load is a mean over the counted rounds.")
         if any(point.is_rough for point in all_points):
             sentences.append("Pale bars: the runs are too few for a useful interval.")
         if any(point.is_binomial for point in all_points):
             sentences.append("Bars near 0% or 100% assume that misses are independent.")
-        if any(p.is_exact and p.mean.runs > 1 and math.isnan(p.mean.low) for p in all_points):
+        if any(
+            point.is_exact and point.mean.runs > 1 and math.isnan(point.mean.low)
+            for point in all_points
+        ):
             sentences.append(
                 "A point without a bar was the same in all runs, which gives no interval."
             )
         if layout.CROSSINGS in self.layout.y:
             sentences.append("The load is the mean until the last host is reached.")
-        if partial := [labels.metric(p.metric, self.cells)[0] for p in all_points if p.lacks_runs]:
-            sentences.append(f"Not every run has a value for {labels.listed(partial)}.")
+        if incomplete_metrics := [
+            labels.describe_metric(point.metric, self.cells)[0]
+            for point in all_points
+            if point.lacks_runs
+        ]:
+            sentences.append(
+                f"Not every run has a value for {labels.join_words(incomplete_metrics)}."
+            )
         if has_bars and any(
             point.mean.runs == 1 and metrics.load(point.metric).OF == "batch"
             for point in all_points
@@ -354,46 +426,49 @@ class _Plot:
             has_counts = self.layout.kind != "scatter" and any(
                 point.unfinished and not point.is_stopped for point in all_points
             )
-            counted = '; "k of n" says how many did' * has_counts
-            sentences.append(f"Arrows: not all runs finished{counted}.")
-            if self.omitted_counts:
+            counts_phrase = '; "k of n" says how many did' * has_counts
+            sentences.append(f"Arrows: not all runs finished{counts_phrase}.")
+            if self.omitted_label_count:
                 sentences.append("Counts without room here are in the CSV file.")
             bounds = filter(
                 None, (point.cell.lower_bounds.get(point.metric) for point in all_points)
             )
             if any(bound.left_out and math.isfinite(bound.value) for bound in bounds):
                 sentences.append("Runs without a time are left out of these points.")
-        if stopped := sum(map(figures.stopped, cell_rows)):
-            sentences.append(f"Stopped at the horizon: {stopped:,} of {sum(runs):,} runs.")
+        if stopped_runs := sum(map(figures.stopped, cell_rows)):
+            sentences.append(
+                f"Stopped at the horizon: {stopped_runs:,} of {sum(run_counts):,} runs."
+            )
         if name := self.layout.omitted_reach:
             rows = (cell.row for cell in self.cells if figures.has_result(cell.row))
             share = figures.figure(name).mean(next(rows)).value
-            sentences.append(
-                f"{labels.metric(name, self.cells)[0].capitalize()}: {share:.0%} in every run."
-            )
-        if self.layout.kind == "lines" and (None,) in groups(self.cells, self.layout.x):
+            label, _ = labels.describe_metric(name, self.cells)
+            sentences.append(f"{label.capitalize()}: {share:.0%} in every run.")
+        if self.layout.kind == "lines" and (None,) in group_cells(self.cells, self.layout.x):
             sentences.append(f"Level lines have no setting {self.layout.x[0]}.")
         sentences += [
             *self._describe_missing_predictions(),
             note,
-            labels.conditions(self.cells, self.layout),
+            labels.describe_conditions(self.cells, self.layout),
         ]
         return " ".join(filter(None, dict.fromkeys(sentences)))
 
 
 def _set_axis(
     axes: Axes,
-    name: str,
+    axis_name: str,
     scale: scales.Scale,
     quantity: str,
     unit: str,
     panel_size: Sequence[float],
-    window: str = "",
+    period_label: str = "",
 ) -> None:
-    axis, length = (axes.xaxis, panel_size[0]) if name == "x" else (axes.yaxis, panel_size[1])
-    scale.apply(axis, name, length)
-    remark = ", ".join(filter(None, [unit, "log scale" * scale.log]))
-    parts = [quantity, f"({remark})"] if remark else [quantity]
-    fits = _frame.text_width(" ".join(parts)) <= length - 1
-    label = (" " if fits else "\n").join(_frame.fold(p, length) for p in parts)
-    axis.set_label_text(f"{label}\n{_frame.fold(window, length)}" if window else label)
+    """Sets the scale and the label of the axis "x" or "y". `period_label` is a further line for the
+    label, which says when the quantity was measured."""
+    axis, length = (axes.xaxis, panel_size[0]) if axis_name == "x" else (axes.yaxis, panel_size[1])
+    scale.apply(axis, axis_name, length)
+    unit_text = ", ".join(filter(None, [unit, "log scale" * scale.log]))
+    label_parts = [quantity, f"({unit_text})"] if unit_text else [quantity]
+    fits_one_line = _frame.text_width(" ".join(label_parts)) <= length - 1
+    label = (" " if fits_one_line else "\n").join(_frame.fold(part, length) for part in label_parts)
+    axis.set_label_text(f"{label}\n{_frame.fold(period_label, length)}" if period_label else label)

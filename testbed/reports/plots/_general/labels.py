@@ -14,8 +14,14 @@ from testbed.analysis.metrics._registry import display
 from testbed.analysis.summaries import _equal_terms, figures
 from testbed.experiment.settings import Grid, RunSettings
 from testbed.reports.plots import _captions, _style
-from testbed.reports.plots._general.cells import COPY, Cell, count, is_number, values
-from testbed.reports.plots._general.layout import CROSSINGS, Layout, varied
+from testbed.reports.plots._general.cells import (
+    REPETITION,
+    Cell,
+    count_combinations,
+    distinct_values,
+    is_number,
+)
+from testbed.reports.plots._general.layout import CROSSINGS, Layout, find_varied_settings
 
 _SETTING_LABELS = {
     **{info.name: info.words for info in describe(Grid) + describe(RunSettings) if info.words},
@@ -47,94 +53,103 @@ _UNITS = {
     "packets": "packets",
 }
 """The unit of a setting, by the suffix of its name."""
-_WINDOWS = {"dissemination": "while the rumor spreads", "saturated": "while all hosts gossip"}
+_PERIOD_PHRASES = {
+    "dissemination": "while the rumor spreads",
+    "saturated": "while all hosts gossip",
+}
+"""By kind of run, the phrase that says when a load was measured."""
 _MAX_LISTED_VALUES = 6
 """The maximum number of values that a footnote lists."""
 _SELF_EXPLAINING = ("topology", "kind", "router")
+"""The settings whose values are shown without the setting's name."""
 
 
-def setting(name: str, cells: Sequence[Cell] = ()) -> tuple[str, str]:
+def describe_setting(name: str, cells: Sequence[Cell] = ()) -> tuple[str, str]:
     """Returns the label and the unit of a setting."""
-    if name == "loss_ratio" and values(cells, "loss") == ["per_link"]:
+    if name == "loss_ratio" and distinct_values(cells, "loss") == ["per_link"]:
         return "loss per link", "%"
     if name == "loss_ratio" and any(
-        each.lossy_faults or each.uniform_loss != each.loss_ratio
-        for each in (cell.conditions for cell in cells)
+        conditions.lossy_faults or conditions.uniform_loss != conditions.loss_ratio
+        for conditions in (cell.conditions for cell in cells)
     ):
         return "added packet loss", "%"
-    fault = re.fullmatch(r"(\w+(?:\.\d+)?)\.(.+)", name)
-    if fault and fault[2] in _FAULT_FIELD_LABELS:
-        label, unit_text = _FAULT_FIELD_LABELS[fault[2]]
+    fault_match = re.fullmatch(r"(\w+(?:\.\d+)?)\.(.+)", name)
+    if fault_match and fault_match[2] in _FAULT_FIELD_LABELS:
+        label, unit_text = _FAULT_FIELD_LABELS[fault_match[2]]
         label = "hosts killed" if name.startswith("kill.nodes") else label
-        return label.format(fault[1].replace(".", " ")), unit_text
+        return label.format(fault_match[1].replace(".", " ")), unit_text
     stem, _, suffix = name.rpartition("_")
     unit_text = _UNITS.get(suffix, "") if stem and not stem.endswith("_per") else ""
     label = (stem if unit_text else name).replace(".", ": ", 1).replace(".", " ").replace("_", " ")
     return _SETTING_LABELS.get(name, label), unit_text
 
 
-def unit(name: str) -> str:
+def get_unit(name: str) -> str:
     """Returns the unit of a metric, as the terminal's table shows it."""
     declared_unit = metrics.load(name).UNIT.replace("period", "round")
     return display(name).axis_unit or figures.figure(name).plural or declared_unit
 
 
-def metric(name: str, cells: Sequence[Cell] = ()) -> tuple[str, str]:
-    """Returns the label and the unit for a metric's axis."""
+def describe_metric(name: str, cells: Sequence[Cell] = ()) -> tuple[str, str]:
+    """Returns the label and the unit of a metric."""
     default_label = (
         name.replace("seconds_to", "time_to").replace("rounds_to", "time_to").replace("_", " ")
     )
-    is_share = unit(name).startswith(("ratio", "share"))
+    is_share = get_unit(name).startswith(("ratio", "share"))
     label = display(name).words or default_label
     if name == CROSSINGS and all(cell.conditions.has_central_core for cell in cells):
         core_is_lossless = all(cell.conditions.loses_only_at_receivers for cell in cells)
         label = "core load" if core_is_lossless else "offered core load"
     if any(figures.hosts("dead", cell.row) for cell in cells):
         label = re.sub(r"(?<=all )hosts|(?<=the )hosts|^hosts(?= missed)", "live hosts", label)
-    return label, "%" if is_share else unit(name)
+    return label, "%" if is_share else get_unit(name)
 
 
-def window(name: str, cells: Sequence[Cell]) -> str:
-    """Returns a phrase for a load's axis that says during which time it was measured; "" for other
-    metrics, and for most streams."""
+def describe_period(name: str, cells: Sequence[Cell]) -> str:
+    """Returns a phrase for the axis of a load that says when the load was measured, such as "while
+    the rumor spreads". Returns "" for other metrics, and for most streams."""
     rows = [cell.row for cell in cells if name in cell.row]
     if _equal_terms.mixes_windows(name, rows):
         return "over unequal times: only some protocols stop"
     if not re.fullmatch(r"(core|busiest|router)_\w+_per_round", name):
         return ""
     kinds = {cell.conditions.run.kind for cell in cells if name in cell.row}
-    is_total = name != CROSSINGS and not any(row.get("cost_until") for row in rows)
-    if kinds == {"dissemination"} and is_total:
+    covers_whole_run = name != CROSSINGS and not any(row.get("cost_until") for row in rows)
+    if kinds == {"dissemination"} and covers_whole_run:
         return "until the protocol stopped"
-    return " or ".join(_WINDOWS[kind] for kind in sorted(kinds)) if kinds <= {*_WINDOWS} else ""
+    return (
+        " or ".join(_PERIOD_PHRASES[kind] for kind in sorted(kinds))
+        if kinds <= {*_PERIOD_PHRASES}
+        else ""
+    )
 
 
-def axis(name: str, cells: Sequence[Cell]) -> tuple[str, str]:
-    """Returns the label and the unit as `metric` does. The label also says if a cost covers only
-    part of a run, or if the cells' rounds differ in length."""
-    label, unit_text = metric(name, cells)
+def describe_axis(name: str, cells: Sequence[Cell]) -> tuple[str, str]:
+    """Returns the label and the unit of a metric for its axis, with a warning in the label if a
+    cost covers only part of a run, or if the cells' rounds differ in length."""
+    label, unit_text = describe_metric(name, cells)
     rows = [cell.row for cell in cells]
     if _equal_terms.rounds_distort(name, rows):
         return f"{label} at unequal rounds", unit_text
     return f"{label} {_equal_terms.cost_words(name, rows)}".rstrip(), unit_text
 
 
-def number(value: float) -> str:
+def format_number(value: float) -> str:
     if abs(value) >= 1000 and value % 1 == 0:
         return f"{value:,.0f}"
     return figures.number(value, 6) if not 0 < abs(value) < 1e-5 else f"{value:.3g}"
 
 
-def rounded(value: float) -> float:
-    """Rounds a number to three significant digits, unless it is whole. This shortens the values
-    that a sweep drew at random."""
+def round_for_label(value: float) -> float:
+    """Rounds a number to three significant digits, unless it is an integer. This shortens the
+    values that a sweep drew at random."""
     return value if value % 1 == 0 else float(f"{value:.3g}")
 
 
-def value_of(name: str, value: Any, bare: bool = False) -> str:
+def format_setting(name: str, value: Any, bare: bool = False) -> str:
     """Formats a setting with its value, as in `32 hosts` or `packet loss 30%`. With `bare`, it
     formats only the value."""
-    label, unit_text = setting(name)
+    label, unit_text = describe_setting(name)
     if name == "protocol":
         return _style.words(value)
     if name == "evidence":
@@ -146,117 +161,154 @@ def value_of(name: str, value: Any, bare: bool = False) -> str:
     if name == "level" and isinstance(value, str) and not bare:
         return f"level {value}"
     if is_number(value):
-        text = f"{number(100 * value)}%" if unit_text == "%" else f"{number(value)} {unit_text}"
+        text = (
+            f"{format_number(100 * value)}%"
+            if unit_text == "%"
+            else f"{format_number(value)} {unit_text}"
+        )
         return (text if bare else f"{label} {text}").strip()
     text = ("yes" if value else "no") if isinstance(value, bool) else str(value)
     text = text.strip("[]").replace(",", ", ").replace(",  ", ", ") or "default"
-    if name.endswith(".nodes") and re.fullmatch(r"\d+(, \d+)*", text):  # no count, and 6 is not h6
+    if name.endswith(".nodes") and re.fullmatch(r"\d+(, \d+)*", text):  # node numbers, not a count
         text = f"node{'s' * (',' in text)} {text}"
     text = "none" if name == "faults" and not value else text
     return text if bare or name in _SELF_EXPLAINING else f"{label}: {text}"
 
 
-def group(cell: Cell, settings: Sequence[str], among: Sequence[Cell], bare: bool = False) -> str:
-    """Returns the label of a line, row or panel: the cell's values of `settings`. A protocol comes
-    with the options that another one sets differently, and without those that have one value."""
+def describe_group(
+    cell: Cell, settings: Sequence[str], all_cells: Sequence[Cell], bare: bool = False
+) -> str:
+    """Returns the label of a line, row or panel: the cell's values of `settings`.
+
+    A label with a protocol also gives the options in which the protocols of `all_cells` differ, and
+    omits the options that have one value in all cells. With `bare`, the values of `settings` stand
+    without their names.
+    """
     options = cell.conditions.options if "protocol" in settings else {}
-    parts = [
-        value_of(name, value, bare)
+    phrases = [
+        format_setting(name, value, bare)
         for name, value in zip(settings, cell.key(settings), strict=True)
-        if value is not None and not (name in options and len(values(among, name)) == 1)
+        if value is not None
+        and not (name in options and len(distinct_values(all_cells, name)) == 1)
     ]
-    unequal = _find_unequal_options(among) if options else ()
-    parts += [value_of(n, options[n]) for n in unequal if n in options and n not in settings]
-    return ", ".join(parts) or ("default" if settings else "")
+    unequal_options = _find_unequal_options(all_cells) if options else ()
+    phrases += [
+        format_setting(name, options[name])
+        for name in unequal_options
+        if name in options and name not in settings
+    ]
+    return ", ".join(phrases) or ("default" if settings else "")
 
 
 def _find_unequal_options(cells: Sequence[Cell]) -> list[str]:
+    """Returns the options that are constant within each protocol, but differ between protocols."""
     return [*_captions.find_unequal_options(cell.conditions for cell in cells)]
 
 
 def describe_subset(
     subset: Sequence[Mapping[str, Any]], others: Sequence[Mapping[str, Any]]
 ) -> str:
-    """Describes a subset of the cells by values that no other cell has, as in `pull and 8 hosts`.
-    Each cell is given as its settings. Returns "" if a few values, or pairs of values, do not cover
-    the subset."""
-    names = dict.fromkeys(name for each in subset for name in each)
-    differing = [name for name in names if len({each.get(name) for each in (*subset, *others)}) > 1]
+    """Describes the cells of `subset` by values of settings that none of the `others` has, as in
+    `pull and 8 hosts`. Each cell is given as its settings. Returns "" if no short list of values,
+    or of pairs of values, describes the whole subset."""
+    names = dict.fromkeys(name for settings in subset for name in settings)
+    varied_names = [
+        name for name in names if len({settings.get(name) for settings in (*subset, *others)}) > 1
+    ]
     phrases = []
-    for chosen in (*combinations(differing, 1), *combinations(differing, 2)):
-        keys_of_others = {tuple(map(each.get, chosen)) for each in others}
-        keys = [tuple(map(each.get, chosen)) for each in subset]
+    for chosen_names in (*combinations(varied_names, 1), *combinations(varied_names, 2)):
+        keys_of_others = {tuple(map(settings.get, chosen_names)) for settings in others}
+        keys = [tuple(map(settings.get, chosen_names)) for settings in subset]
         unique_keys = dict.fromkeys(
             key for key in keys if key not in keys_of_others and None not in key
         )
         for key in unique_keys:
-            first, *second = map(value_of, (name.replace(" ", ".") for name in chosen), key)
-            first = f"kind {first}" if chosen[0] == "kind" else first  # it follows "runs with"
+            first, *second = map(
+                format_setting, (name.replace(" ", ".") for name in chosen_names), key
+            )
+            first = (
+                f"kind {first}" if chosen_names[0] == "kind" else first
+            )  # it follows "runs with"
             phrases.append(f"{first} ({second[0]})" if second else first)
-        subset = [each for each, key in zip(subset, keys, strict=True) if key not in unique_keys]
-    return "" if subset or not 0 < len(phrases) <= _MAX_LISTED_VALUES else listed(phrases)
+        subset = [
+            settings for settings, key in zip(subset, keys, strict=True) if key not in unique_keys
+        ]
+    return "" if subset or not 0 < len(phrases) <= _MAX_LISTED_VALUES else join_words(phrases)
 
 
-def listed(words: Sequence[str]) -> str:
+def join_words(words: Sequence[str]) -> str:
+    """Joins the distinct words into a phrase such as "a, b and c"."""
     words = [*dict.fromkeys(words)]
     return " and ".join(filter(None, [", ".join(words[:-1]), words[-1]]))
 
 
-def title(cells: Sequence[Cell], layout: Layout) -> str:
-    measured = listed([metric(name, cells)[0] for name in layout.y])
+def make_title(cells: Sequence[Cell], layout: Layout) -> str:
+    metrics_phrase = join_words([describe_metric(name, cells)[0] for name in layout.y])
     if layout.kind == "dots":
-        return f"{measured} by {setting(layout.x[0])[0]}"
-    against = (*layout.x, *find_paired(cells, layout))
-    return f"{measured} against {listed([setting(name, cells)[0] for name in against])}"
+        return f"{metrics_phrase} by {describe_setting(layout.x[0])[0]}"
+    x_settings = (*layout.x, *find_paired_settings(cells, layout))
+    settings_phrase = join_words([describe_setting(name, cells)[0] for name in x_settings])
+    return f"{metrics_phrase} against {settings_phrase}"
 
 
-def find_paired(cells: Sequence[Cell], layout: Layout) -> list[str]:
-    """The settings of `[run]` that change along the lines, because they are paired with x."""
-    lines = (*layout.hue, *layout.shade, *layout.col)
+def find_paired_settings(cells: Sequence[Cell], layout: Layout) -> list[str]:
+    """Returns the settings of the experiment's `[run]` table that change together with the x axis,
+    so that the points of one line differ in them too."""
+    line_settings = (*layout.hue, *layout.shade, *layout.col)
     return [
         name
-        for name in varied(cells)
+        for name in find_varied_settings(cells)
         if layout.kind == "lines" and name not in layout.x and hasattr(RunSettings, name)
         if any(cell.conditions.counts(name) for cell in cells)
-        if count(cells, [*lines, name]) > count(cells, lines)
+        if count_combinations(cells, [*line_settings, name])
+        > count_combinations(cells, line_settings)
     ]
 
 
-def conditions(cells: Sequence[Cell], layout: Layout) -> str:
+def describe_conditions(cells: Sequence[Cell], layout: Layout) -> str:
     """Returns the footnote on the conditions: the settings that all cells share, and those that
     vary but have no axis, line or panel."""
     shown_settings = (*layout.x, *layout.hue, *layout.shade, *layout.col)
     shows_seconds = any(map(_equal_terms.in_seconds, layout.y)) and "round_s" not in shown_settings
-    drawn = (cell.conditions for cell in cells)
-    # `group` names the options in which protocols differ.
-    shared = _captions.conditions(drawn, in_seconds=shows_seconds, with_options=False)
-    if count(cells, ["protocol"]) == 1:
-        shared = f"Protocol: {_style.words(cells[0].conditions.protocol)}. {shared}"
+    cell_conditions = (cell.conditions for cell in cells)
+    # The legend already names the options in which protocols differ.
+    footnote = _captions.conditions(cell_conditions, in_seconds=shows_seconds, with_options=False)
+    if count_combinations(cells, ["protocol"]) == 1:
+        footnote = f"Protocol: {_style.words(cells[0].conditions.protocol)}. {footnote}"
     rows = [cell.row for cell in cells if figures.has_result(cell.row)]
     for state, word in (("dead", figures.dead(rows)), ("cut_off", "cut off")):
-        if any(hosts := [figures.hosts(state, row) for row in rows]):
-            count_range = dict.fromkeys(figures.number(end, 3) for end in (min(hosts), max(hosts)))
-            aside = "" if figures.has_detection_only(rows) else ", which do not count as missed"
-            shared += f" Hosts {word} at the end{aside}: {' to '.join(count_range)}."
+        if any(host_counts := [figures.hosts(state, row) for row in rows]):
+            count_range = dict.fromkeys(
+                figures.number(end, 3) for end in (min(host_counts), max(host_counts))
+            )
+            missed_remark = (
+                "" if figures.has_detection_only(rows) else ", which do not count as missed"
+            )
+            footnote += f" Hosts {word} at the end{missed_remark}: {' to '.join(count_range)}."
     if "protocol" in shown_settings:
         shown_settings += tuple(_find_unequal_options(cells))
-    others = [
-        f"{setting(name)[0]} ({_describe_range(cells, name)})"
-        for name in varied(cells)
-        if name not in (*shown_settings, "network", COPY) and len(values(cells, name)) > 1
+    unshown_settings = [
+        f"{describe_setting(name)[0]} ({_describe_range(cells, name)})"
+        for name in find_varied_settings(cells)
+        if name not in (*shown_settings, "network", REPETITION)
+        and len(distinct_values(cells, name)) > 1
         if "." in name or any(cell.conditions.counts(name) for cell in cells)
     ]
-    also = f" The points also differ in {listed(others)}." if others else ""
-    partial = dict.fromkeys(_equal_terms.partial_footnote(name, rows) for name in layout.y)
+    unshown_sentence = (
+        f" The points also differ in {join_words(unshown_settings)}." if unshown_settings else ""
+    )
+    partial_cost_notes = dict.fromkeys(
+        _equal_terms.partial_footnote(name, rows) for name in layout.y
+    )
     shows_load = any("packets" in name for name in layout.y)
-    missing = _equal_terms.unmeasurable_loads(rows) if shows_load else []
-    sentences = (f"{text[0].upper()}{text[1:]}." for text in missing)
-    return " ".join(filter(None, [shared + also, *partial, *sentences]))
+    missing_load_notes = _equal_terms.unmeasurable_loads(rows) if shows_load else []
+    sentences = (f"{text[0].upper()}{text[1:]}." for text in missing_load_notes)
+    return " ".join(filter(None, [footnote + unshown_sentence, *partial_cost_notes, *sentences]))
 
 
 def _describe_range(cells: Sequence[Cell], name: str) -> str:
-    different = values(cells, name)
-    if all(map(is_number, different)):
-        ends = map(rounded, (different[0], different[-1]))
-        return " to ".join(value_of(name, end, bare=True) for end in ends)
-    return " or ".join(value_of(name, each, bare=True) for each in different)
+    setting_values = distinct_values(cells, name)
+    if all(map(is_number, setting_values)):
+        ends = map(round_for_label, (setting_values[0], setting_values[-1]))
+        return " to ".join(format_setting(name, end, bare=True) for end in ends)
+    return " or ".join(format_setting(name, value, bare=True) for value in setting_values)

@@ -1,5 +1,5 @@
-"""Assigns each varying setting to the x axis, the lines (`hue`) or the panels (`col`), so that
-every cell gets its own point.
+"""Gives each varying setting a role, so that every cell gets its own point. The roles are the x
+axis (`x`), the lines (`hue`) and the panels (`col`).
 
 The numeric setting with the most values is the x axis. Protocols and their options become lines,
 and the other settings become panels. The user's choices take precedence.
@@ -18,7 +18,13 @@ from testbed.analysis import metrics
 from testbed.analysis.metrics._registry import shown_in
 from testbed.analysis.summaries import _equal_terms, figures
 from testbed.errors import UsageError
-from testbed.reports.plots._general.cells import COPY, Cell, count, is_numeric, values
+from testbed.reports.plots._general.cells import (
+    REPETITION,
+    Cell,
+    count_combinations,
+    distinct_values,
+    is_numeric,
+)
 from testbed.reports.plots._view import View
 
 MAX_LINES = 36
@@ -33,17 +39,19 @@ MAX_LEGEND_COLOURS = 9
 entries."""
 _PRIMARY_SETTINGS = ("evidence", "engine", "protocol", "topology", "faults", "kind")
 """The settings that get a role first, because they decide which other settings a cell has."""
-_DERIVED_SETTINGS = ("network", "round_s", "concurrent", "horizon_rounds", COPY)
-"""The settings that get a role last, because they mostly follow from others."""
+_DERIVED_SETTINGS = ("network", "round_s", "concurrent", "horizon_rounds", REPETITION)
+"""The settings that get a role last, because other settings usually determine their values."""
 _ALWAYS_NAMED = ("evidence", "protocol", "topology", "nodes", "loss_ratio")
-"""If one of these varies together with another setting, the lines are named by both."""
+"""The settings that labels name whenever they vary, even if another setting already tells the same
+cells apart."""
 CROSSINGS = "core_crossings_per_round"
+"""The metric that counts, from the senders' traces, the messages that cross the core in a round."""
 _LOAD_METRICS = (
     *(figures.LOAD, "added_core_packets", CROSSINGS),
     *(figures.BUSIEST["link"], "busiest_link_packets_per_multicast"),
 )
-"""The candidates for the load panel, the preferred one first: the core's load from its counters or
-from the senders' traces, and the busiest link's."""
+"""The metrics that the panel for load can show, in order of preference. Those of the core come
+before those of the busiest link."""
 
 
 @dataclass(frozen=True)
@@ -59,26 +67,26 @@ class Layout:
     hue: tuple[str, ...]
     col: tuple[str, ...]
     omitted_reach: str = ""
-    """The metric of reach, such as `residue`, if it gets no panel because no run missed a host;
-    otherwise ""."""
+    """The metric that says how many hosts were reached, such as `residue`, if it gets no panel
+    because no run missed a host; otherwise ""."""
     shade: tuple[str, ...] = ()
     """A numeric setting with too many values for a legend, which is shown by a colour scale."""
 
 
-def varied(cells: Sequence[Cell]) -> list[str]:
+def find_varied_settings(cells: Sequence[Cell]) -> list[str]:
     """Returns the settings in which the cells differ."""
     names = dict.fromkeys(name for cell in cells for name in cell.settings)
-    ordered = [
+    ordered_names = [
         *_PRIMARY_SETTINGS,
         *(name for name in names if name not in (*_PRIMARY_SETTINGS, *_DERIVED_SETTINGS)),
         *_DERIVED_SETTINGS,
     ]
-    return [name for name in ordered if count(cells, [name]) > 1]
+    return [name for name in ordered_names if count_combinations(cells, [name]) > 1]
 
 
-def of(cells: Sequence[Cell], view: View) -> Layout:
-    """Chooses the layout for some cells. Raises `UsageError` for a name that these cells lack, and
-    for too many lines or panels."""
+def choose_layout(cells: Sequence[Cell], view: View) -> Layout:
+    """Chooses the layout for some cells. Raises `UsageError` if the view names a setting or metric
+    that the cells lack, or asks for too many lines or panels."""
     x, hue, col = (
         [_resolve_setting(cells, role, name)] if name else []
         for role, name in (("x", view.x), ("hue", view.hue), ("col", view.col))
@@ -88,8 +96,8 @@ def of(cells: Sequence[Cell], view: View) -> Layout:
             raise UsageError(
                 f"{option(role, x[0])}: that is the x axis already; name another setting"
             )
-    _check_count(cells, "hue", _select_legend_settings(cells, hue), MAX_LINES)
-    _check_count(cells, "col", col, MAX_PANELS)
+    _check_value_count(cells, "hue", _select_legend_settings(cells, hue), MAX_LINES)
+    _check_value_count(cells, "col", col, MAX_PANELS)
     y, omitted_reach = default_metrics(cells)
     if view.y or not y:
         y, omitted_reach = (
@@ -98,21 +106,24 @@ def of(cells: Sequence[Cell], view: View) -> Layout:
         )
     unassigned = _find_distinguishing_settings(cells, [*x, *hue, *col])
     random_settings = [name for key in view.random for name in _match_settings(cells, key)[:1]]
-    kind, *roles = _assign_roles(cells, unassigned, x, hue, col, one_panel=view.panels == 1)
+    kind, *settings_by_role = _assign_roles(
+        cells, unassigned, x, hue, col, one_panel=view.panels == 1
+    )
     if (
         any(is_numeric(cells, name) for name in random_settings)
-        or count(cells, _select_legend_settings(cells, roles[1])) > MAX_LINES
+        or count_combinations(cells, _select_legend_settings(cells, settings_by_role[1]))
+        > MAX_LINES
     ):
         unassigned = [
             name
             for name in dict.fromkeys([*random_settings, *unassigned])
             if name not in (*x, *hue, *col)
         ]
-        kind, roles = "scatter", [*_assign_scatter_roles(cells, unassigned, x, hue), col]
-    x, hue, col = roles
+        kind, settings_by_role = "scatter", [*_assign_scatter_roles(cells, unassigned, x, hue), col]
+    x, hue, col = settings_by_role
     if view.panels:
         x = x[: view.panels] if kind == "scatter" else x
-        panels_per_metric = count(cells, col) * (len(x) if kind == "scatter" else 1)
+        panels_per_metric = count_combinations(cells, col) * (len(x) if kind == "scatter" else 1)
         y = y if view.y else y[: max(1, view.panels // panels_per_metric)]
     legend_settings = _select_legend_settings(cells, hue)
     shade = tuple(name for name in hue if name not in legend_settings)
@@ -122,13 +133,13 @@ def of(cells: Sequence[Cell], view: View) -> Layout:
 
 
 def _select_legend_settings(cells: Sequence[Cell], hue: Sequence[str]) -> list[str]:
-    """Returns the settings of `hue` that the legend names value by value. One numeric setting with
-    many values is left out, because a scale of colours shows it."""
+    """Returns the settings of `hue` whose values the legend lists. The first numeric setting with
+    more than `MAX_LEGEND_COLOURS` values is left out, because a colour scale shows it."""
     with_many_values = [
         name
         for name in hue
         if is_numeric(cells, name) and _share_with_setting(cells, name) == 1
-        if count(cells, [name]) > MAX_LEGEND_COLOURS
+        if count_combinations(cells, [name]) > MAX_LEGEND_COLOURS
     ]
     return [name for name in hue if name not in with_many_values[:1]]
 
@@ -136,12 +147,14 @@ def _select_legend_settings(cells: Sequence[Cell], hue: Sequence[str]) -> list[s
 def _find_distinguishing_settings(cells: Sequence[Cell], assigned: Sequence[str]) -> list[str]:
     """Returns the settings that are needed, besides those already `assigned`, to tell all cells
     apart. An option with one value per protocol is not needed."""
-    needed = [*assigned]
-    for name in varied(cells):
-        splits = count(cells, [*needed, name]) > count(cells, needed)
-        if splits or (name in ("evidence", "protocol") and name not in needed):
-            needed.append(name)
-    return needed[len(assigned) :]
+    needed_settings = [*assigned]
+    for name in find_varied_settings(cells):
+        separates_cells = count_combinations(cells, [*needed_settings, name]) > count_combinations(
+            cells, needed_settings
+        )
+        if separates_cells or (name in ("evidence", "protocol") and name not in needed_settings):
+            needed_settings.append(name)
+    return needed_settings[len(assigned) :]
 
 
 def _assign_roles(
@@ -157,35 +170,40 @@ def _assign_roles(
     x = x or _choose_x(cells, unassigned)
     has_lines = is_numeric(cells, x[0])
     unassigned = [name for name in unassigned if name not in x]
-    line_settings = ("evidence", "engine", COPY, *(() if hue else ("protocol",)))
+    line_settings = ("evidence", "engine", REPETITION, *(() if hue else ("protocol",)))
     hue = [
         *hue,
         *sorted((name for name in unassigned if name in line_settings), key="protocol".__ne__),
     ]
-    may_split = not (col or one_panel)
+    may_add_panels = not (col or one_panel)
     for name in (name for name in unassigned if name not in line_settings):
         if not _is_crossed(cells, name):
             x, hue = (x, [*hue, name]) if has_lines else ([*x, name], hue)
-        elif not hue and count(cells, [name]) <= FEW_LINES:
+        elif not hue and count_combinations(cells, [name]) <= FEW_LINES:
             hue = [name]
-        elif may_split and count(cells, [*col, name]) <= MAX_PANELS:
+        elif may_add_panels and count_combinations(cells, [*col, name]) <= MAX_PANELS:
             col = [*col, name]
         else:
             hue = [*hue, name]
     for name in _ALWAYS_NAMED:
-        if name not in (*x, *hue, *col) and count(cells, [name]) > 1:
-            for role in (hue, col) if has_lines else (hue, col, x):
-                if count(cells, [*role, name]) == count(cells, role):
-                    role.append(name)
+        if name not in (*x, *hue, *col) and count_combinations(cells, [name]) > 1:
+            for role_settings in (hue, col) if has_lines else (hue, col, x):
+                if count_combinations(cells, [*role_settings, name]) == count_combinations(
+                    cells, role_settings
+                ):
+                    role_settings.append(name)
                     break
     return "lines" if has_lines else "dots", x, hue, col
 
 
 def _is_crossed(cells: Sequence[Cell], setting: str) -> bool:
     """Returns whether every protocol ran with every value of a setting."""
-    pairs = count(cells, ["protocol"]) * len(values(cells, setting))
+    possible_pair_count = count_combinations(cells, ["protocol"]) * len(
+        distinct_values(cells, setting)
+    )
     return setting == "protocol" or (
-        count(cells, ["protocol", setting]) == pairs and _share_with_setting(cells, setting) == 1
+        count_combinations(cells, ["protocol", setting]) == possible_pair_count
+        and _share_with_setting(cells, setting) == 1
     )
 
 
@@ -195,94 +213,107 @@ def _share_with_setting(cells: Sequence[Cell], setting: str) -> float:
 
 
 def _choose_x(cells: Sequence[Cell], unassigned: Sequence[str]) -> list[str]:
-    numeric = [
+    """Chooses the setting for the x axis: the one with the most values, a numeric one if possible.
+    Returns a list of that one name."""
+    numeric_settings = [
         name
         for name in unassigned
         if is_numeric(cells, name)
-        and len(values(cells, name)) > 1
+        and len(distinct_values(cells, name)) > 1
         and _share_with_setting(cells, name) > 0.7
     ]
-    categorical = [
+    categorical_settings = [
         name
         for name in unassigned
-        if name not in ("evidence", "engine", "protocol", COPY) and _is_crossed(cells, name)
+        if name not in ("evidence", "engine", "protocol", REPETITION) and _is_crossed(cells, name)
     ]
 
     def score(name: str) -> tuple[int, bool]:
-        # Most experiments come with several sizes, so another setting is the user's question.
-        return len(values(cells, name)), name != "nodes"
+        # In a tie, `nodes` loses: most experiments have several sizes by default, so the other
+        # setting is more likely the one that the user studies.
+        return len(distinct_values(cells, name)), name != "nodes"
 
-    return [max(numeric or categorical, key=score, default="protocol")]
+    return [max(numeric_settings or categorical_settings, key=score, default="protocol")]
 
 
 def _assign_scatter_roles(
     cells: Sequence[Cell], unassigned: Sequence[str], x: list[str], hue: list[str]
 ) -> tuple[list[str], list[str]]:
-    """Returns the settings for x and hue in a scatter plot. Settings without a role vary from point
-    to point."""
+    """Returns the settings for x and for hue in a scatter plot. Non-numeric settings go to hue
+    while the legend has room. The others go to x, unless the user has chosen x."""
     for name in sorted(unassigned, key="protocol".__ne__):
         if (
             not is_numeric(cells, name)
-            and count(cells, _select_legend_settings(cells, [*hue, name])) <= MAX_LINES
+            and count_combinations(cells, _select_legend_settings(cells, [*hue, name])) <= MAX_LINES
         ):
             hue = [*hue, name]
     return x or [name for name in unassigned if name not in hue] or ["protocol"], hue
 
 
 def default_metrics(cells: Sequence[Cell]) -> tuple[list[str], str]:
-    """Returns the metrics that get a panel by default: those of the headline, and those with
-    "overview" in `shown_in`. Also returns the value for `Layout.omitted_reach`."""
+    """Returns the metrics that get a panel by default, and the value for `Layout.omitted_reach`.
+
+    The metrics are the main ones of the terminal's summary, and those that are declared with
+    "overview" in `shown_in`.
+    """
     rows = [cell.row for cell in cells if figures.has_result(cell.row)]
     names, omitted_reach = _choose_headline_metrics(rows)
-    more = [name for name in shown_in("overview") if any(name in row for row in rows)]
-    return [*dict.fromkeys([*names, *more])], omitted_reach
+    overview_metrics = [name for name in shown_in("overview") if any(name in row for row in rows)]
+    return [*dict.fromkeys([*names, *overview_metrics])], omitted_reach
 
 
 def _choose_headline_metrics(rows: Sequence[figures.Row]) -> tuple[list[str], str]:
-    """Chooses one metric each for time, reach and load. Also returns `Layout.omitted_reach`."""
+    """Chooses the main metrics of these rows, usually one each for time, reach and load. Returns
+    them, and the value for `Layout.omitted_reach`."""
     if figures.has_detection_only(rows):
-        missed = any(figures.figure("noticed").mean(row).value < 1 for row in rows)
-        wanted = (
+        has_unnoticed_failures = any(figures.figure("noticed").mean(row).value < 1 for row in rows)
+        detection_metrics = (
             "seconds_to_last_notice",
-            *["noticed"] * missed,
+            *["noticed"] * has_unnoticed_failures,
             "pause_noticed",
             figures._FALSE_RATE,
             figures._BANDWIDTH,
             "seconds_to_last",
         )
-        return [name for name in wanted if any(name in row for row in rows)], ""
-    chosen = figures.of(rows)
-    if chosen.topic is None:
+        return [name for name in detection_metrics if any(name in row for row in rows)], ""
+    headline = figures.of(rows)
+    if headline.topic is None:
         return [], ""
-    reach = chosen.topic.metric
+    reach = headline.topic.metric
     # A cell in which nothing arrived has no time, and the headline then has none at all.
-    rows_with_time = [row for row in rows if any(name in row for name in chosen.topic.times)]
-    time = chosen.time or figures.of(rows_with_time).time
-    shown = [each.metric for each in (time, figures.figure(reach), chosen.cost) if each]
+    rows_with_time = [row for row in rows if any(name in row for name in headline.topic.times)]
+    time = headline.time or figures.of(rows_with_time).time
+    shown_metrics = [
+        figure.metric for figure in (time, figures.figure(reach), headline.cost) if figure
+    ]
     if any(figures.hosts("cut_off", row) for row in rows) and not figures.is_saturated(rows):
-        shown.insert(shown.index(reach) + 1, "hosts_cut_off")  # they do not count as missed
-    if chosen.topic is figures.SINGLE:
+        shown_metrics.insert(
+            shown_metrics.index(reach) + 1, "hosts_cut_off"
+        )  # they do not count as missed
+    if headline.topic is figures.SINGLE:
         # After a multicast has died out, idle rounds would lower the mean load per round.
         # A program without a period has no rounds at all.
         has_idle_rounds = any(figures.figure("died_out").mean(row).value > 0 for row in rows)
         has_idle_rounds |= not all(
             row.get("has_period", True) for row in rows
         ) and figures.has_programs(rows)
-        loads = [
+        load_metrics = [
             name for name in _LOAD_METRICS if not (has_idle_rounds and name.endswith("_per_round"))
         ]
         load = max(
-            loads,
+            load_metrics,
             key=lambda name: (
                 sum(_covers_all_runs(row, name) for row in rows),
                 _equal_terms.is_fair_load(name, rows),
             ),
         )
-        shown += [load] * any(_covers_all_runs(row, load) for row in rows)
+        shown_metrics += [load] * any(_covers_all_runs(row, load) for row in rows)
     elif figures.is_saturated(rows) and any(row["topology"] != "two_subnets" for row in rows):
-        shown += [name for name in figures.BUSIEST.values() if any(name in row for row in rows)]
-    names = [*dict.fromkeys(shown)]
-    if len(names) > 1 and all(map(chosen.is_whole, rows)):
+        shown_metrics += [
+            name for name in figures.BUSIEST.values() if any(name in row for row in rows)
+        ]
+    names = [*dict.fromkeys(shown_metrics)]
+    if len(names) > 1 and all(map(headline.is_whole, rows)):
         return [name for name in names if name != reach], reach
     return names, ""
 
@@ -298,75 +329,101 @@ def _covers_all_runs(row: figures.Row, metric: str) -> bool:
 def _match_settings(cells: Sequence[Cell], name: str) -> list[str]:
     """Returns the settings that a name typed by the user may refer to. The name may be any key of
     `--set` or `--over`."""
-    known = [*dict.fromkeys(each for cell in cells for each in cell.settings)]
-    if name == "loss" and len(values(cells, name)) < 2:  # as the terminal's table calls it
+    setting_names = [*dict.fromkeys(setting for cell in cells for setting in cell.settings)]
+    if name == "loss" and len(distinct_values(cells, name)) < 2:  # as the terminal's table calls it
         return ["loss_ratio"]
-    if name in known:
+    if name in setting_names:
         return [name]
-    table, last = name.partition(".")[0], name.rpartition(".")[2]
-    if fault := re.fullmatch(r"faults\.(\d+)\.\w+", name):
-        index = int(fault[1])
-        kinds = max(([each.kind for each in cell.conditions.faults] for cell in cells), key=len)
+    table, field = name.partition(".")[0], name.rpartition(".")[2]
+    if fault_match := re.fullmatch(r"faults\.(\d+)\.\w+", name):
+        index = int(fault_match[1])
+        kinds = max(([fault.kind for fault in cell.conditions.faults] for cell in cells), key=len)
         if index >= len(kinds):
             return []
-        kind, number = kinds[index], kinds[: index + 1].count(kinds[index])
-        wanted = ["faults"] if last == "kind" else [f"{kind}.{last}", f"{kind}.{number}.{last}"]
-        return [match for each in wanted for match in _match_name_part(known, each)]
+        kind, occurrence = kinds[index], kinds[: index + 1].count(kinds[index])
+        name_parts = (
+            ["faults"] if field == "kind" else [f"{kind}.{field}", f"{kind}.{occurrence}.{field}"]
+        )
+        return [match for part in name_parts for match in _match_name_part(setting_names, part)]
     if table in ("grid", "run", "protocol", "topology"):
-        return [f"{table}.{last}"] if f"{table}.{last}" in known else _match_name_part(known, last)
-    return _match_name_part(known, name)
+        return (
+            [f"{table}.{field}"]
+            if f"{table}.{field}" in setting_names
+            else _match_name_part(setting_names, field)
+        )
+    return _match_name_part(setting_names, name)
 
 
-def _match_name_part(known: Sequence[str], part: str) -> list[str]:
-    return [part] if part in known else [each for each in known if f".{part}." in f".{each}."]
+def _match_name_part(setting_names: Sequence[str], part: str) -> list[str]:
+    """Returns the setting named `part`, or else the settings that have `part` between the dots of
+    their names."""
+    return (
+        [part]
+        if part in setting_names
+        else [name for name in setting_names if f".{part}." in f".{name}."]
+    )
 
 
 def _resolve_setting(cells: Sequence[Cell], role: str, name: str) -> str:
-    matches = [each for each in _match_settings(cells, name) if values(cells, each)]
-    differing = [each for each in varied(cells) if len(values(cells, each)) > 1]
-    matches = [each for each in matches if each in differing] or matches
+    """Returns the setting that the user means by `name`. Raises `UsageError` if none or several
+    match."""
+    matches = [
+        setting for setting in _match_settings(cells, name) if distinct_values(cells, setting)
+    ]
+    varied_settings = [
+        setting
+        for setting in find_varied_settings(cells)
+        if len(distinct_values(cells, setting)) > 1
+    ]
+    matches = [setting for setting in matches if setting in varied_settings] or matches
     if len(matches) == 1:
         return matches[0]
     if matches:
         raise UsageError(f"{option(role, name)}: it may mean {' or '.join(matches)}; name one")
-    known = {each for cell in cells for each in cell.settings} | {"router", "level"}
-    prefix_matches = [each for each in differing if each.startswith(name)]
-    guess = (
+    setting_names = {setting for cell in cells for setting in cell.settings} | {"router", "level"}
+    prefix_matches = [setting for setting in varied_settings if setting.startswith(name)]
+    suggestion = (
         f" did you mean {' or '.join(prefix_matches)}?"
         if prefix_matches
-        else _suggest_name(name, [*known])
+        else _suggest_name(name, [*setting_names])
     )
-    problem = f"these runs have no such setting;{guess}"
+    problem = f"these runs have no such setting;{suggestion}"
     if name in metrics.names():
         problem = f"that is a metric, which only {option('y')} takes;"
     raise UsageError(
-        f"{option(role, name)}: {problem} the runs vary {', '.join(differing) or 'nothing'}"
+        f"{option(role, name)}: {problem} the runs vary {', '.join(varied_settings) or 'nothing'}"
     )
 
 
 def _resolve_metric(cells: Sequence[Cell], name: str) -> str:
-    measured = [each for each in metrics.names() if any(each in cell.row for cell in cells)]
-    if name in measured:
+    measured_metrics = [
+        metric for metric in metrics.names() if any(metric in cell.row for cell in cells)
+    ]
+    if name in measured_metrics:
         return name
     if any(_equal_terms.is_unmeasurable(name, cell.row) for cell in cells):
-        why, *_ = _equal_terms.unmeasurable_loads([cell.row for cell in cells])
-        raise UsageError(f"{option('y', name)}: {why}")
-    if not measured:
+        reason, *_ = _equal_terms.unmeasurable_loads([cell.row for cell in cells])
+        raise UsageError(f"{option('y', name)}: {reason}")
+    if not measured_metrics:
         raise UsageError("all runs are void, so there is nothing to draw; run the experiment again")
     raise UsageError(
-        f"{option('y', name)}: these runs have no such metric;{_suggest_name(name, measured)} "
-        f"they have {', '.join(measured)}"
+        f"{option('y', name)}: these runs have no such metric;"
+        f"{_suggest_name(name, measured_metrics)} they have {', '.join(measured_metrics)}"
     )
 
 
-def _suggest_name(name: str, known: Sequence[str]) -> str:
-    close = get_close_matches(name.casefold(), known)
-    return f" did you mean {' or '.join(close)}?" if close else ""
+def _suggest_name(name: str, valid_names: Sequence[str]) -> str:
+    close_matches = get_close_matches(name.casefold(), valid_names)
+    return f" did you mean {' or '.join(close_matches)}?" if close_matches else ""
 
 
-def _check_count(cells: Sequence[Cell], role: str, settings: Sequence[str], limit: int) -> None:
-    if (number := count(cells, settings)) > limit:
+def _check_value_count(
+    cells: Sequence[Cell], role: str, settings: Sequence[str], limit: int
+) -> None:
+    """Raises `UsageError` if the settings of a role would need more than `limit` lines or
+    panels."""
+    if (value_count := count_combinations(cells, settings)) > limit:
         raise UsageError(
-            f"{option(role, settings[0])}: it has {number} values, and a plot has room for "
+            f"{option(role, settings[0])}: it has {value_count} values, and a plot has room for "
             f"{limit}; try {option('x', settings[0])}"
         )

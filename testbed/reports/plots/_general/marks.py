@@ -21,14 +21,15 @@ from matplotlib.text import Text
 from matplotlib.transforms import ScaledTranslation, Transform
 
 from testbed.reports.plots import _frame, _style
-from testbed.reports.plots._general.cells import Cell, groups, values
+from testbed.reports.plots._general.cells import Cell, distinct_values, group_cells
 from testbed.reports.plots._general.points import Point
 
-_ARROW = [(0, 0), (0, 1), (-0.22, 0.7), (0, 1), (0.22, 0.7)]
-_STROKES = [Path.MOVETO, Path.LINETO, Path.MOVETO, Path.LINETO, Path.LINETO]
-EDGE = 0.97
-"""The position of the infinity sign for an event that never happened, as a share of the axis."""
-_COUNT_HEIGHTS = (1.8, -1.0, 2.75, -1.95, 3.7, -2.9)
+_ARROW_VERTICES = [(0, 0), (0, 1), (-0.22, 0.7), (0, 1), (0.22, 0.7)]
+_ARROW_PATH_CODES = [Path.MOVETO, Path.LINETO, Path.MOVETO, Path.LINETO, Path.LINETO]
+INFINITY_POSITION = 0.97
+"""Where the infinity sign of a point without any finished run is drawn, as a share of the length of
+the metric's axis."""
+_LABEL_OFFSETS = (1.8, -1.0, 2.75, -1.95, 3.7, -2.9)
 """The vertical offsets to try for a label such as "59 of 60" at a point, in font sizes, the best
 first."""
 
@@ -36,63 +37,72 @@ Style = dict[str, Any]
 """The matplotlib properties of a series' line and markers."""
 
 
-def styles(cells: Sequence[Cell], settings: Sequence[str], joined: bool) -> dict[Cell, Style]:
-    """Returns the style of each cell's series.
+def choose_styles(
+    cells: Sequence[Cell], settings: Sequence[str], has_lines: bool
+) -> dict[Cell, Style]:
+    """Returns the style of each cell's series. Cells with equal values of `settings` form a series,
+    whose points are connected by a line if `has_lines`.
 
     Any two series differ in marker or line style, so they can be told apart in greyscale. If runs
     on hosts are shown too, simulated runs have the same style with hollow markers.
     """
-    size, protocols = _style.text_size(), values(cells, "protocol")
-    series = groups(cells, [name for name in settings if name != "evidence"])
+    font_size, protocols = _style.text_size(), distinct_values(cells, "protocol")
+    series = group_cells(cells, [name for name in settings if name != "evidence"])
     palette = [_style.nth_style(index) for index in range(_style.STYLES)]
-    first_values = [*dict.fromkeys(key[:1] for key in series)]
-    unused = [
+    primary_keys = [*dict.fromkeys(key[:1] for key in series)]
+    free_pairs = [
         (style.marker, _style.nth_style((index + shift) % 4).line)
         for shift, (index, style) in product(range(4), enumerate(palette))
     ]
-    by_protocol = "protocol" in settings[:1] or (first_values == [()] and len(protocols) == 1)
-    has_mixed_evidence = len(values(cells, "evidence")) > 1
-    styles = {
-        first: _style.protocol_style(first[0] if first else protocols[0], protocols)
-        if by_protocol
+    is_styled_by_protocol = "protocol" in settings[:1] or (
+        primary_keys == [()] and len(protocols) == 1
+    )
+    has_mixed_evidence = len(distinct_values(cells, "evidence")) > 1
+    primary_styles = {
+        primary_key: _style.protocol_style(
+            primary_key[0] if primary_key else protocols[0], protocols
+        )
+        if is_styled_by_protocol
         else _style.nth_style(index)
-        for index, first in enumerate(first_values)
+        for index, primary_key in enumerate(primary_keys)
     }
-    # The first variant of a protocol has its usual style, so the other variants take that last.
-    unused.sort(key=[style[1:] for style in styles.values()].__contains__)
-    spare_colours = [style.colour for style in palette if style not in styles.values()]
-    # Variants have their protocol's colour, unless they have nothing in common with other variants.
-    is_crossed = len(series) == len(first_values) * len({key[1:] for key in series})
-    chosen = {}
-    for key, members in series.items():
-        colour, marker, line = styles[key[:1]]
-        if unused and (marker, line) not in unused:
-            marker, line = unused[0]
+    # A primary key is a value of the first setting, usually a protocol. Its first series gets its
+    # primary style, so other series take these pairs of marker and line style last.
+    free_pairs.sort(key=[style[1:] for style in primary_styles.values()].__contains__)
+    spare_colours = [style.colour for style in palette if style not in primary_styles.values()]
+    # Series with the same primary key share a colour if every primary key occurs with every value
+    # of the other settings. Otherwise they get colours of their own, while these last.
+    is_crossed = len(series) == len(primary_keys) * len({key[1:] for key in series})
+    cell_styles = {}
+    for key, series_cells in series.items():
+        colour, marker, line = primary_styles[key[:1]]
+        if free_pairs and (marker, line) not in free_pairs:
+            marker, line = free_pairs[0]
             colour = spare_colours.pop(0) if spare_colours and not is_crossed else colour
-        unused = [pair for pair in unused if pair != (marker, line)]
+        free_pairs = [pair for pair in free_pairs if pair != (marker, line)]
         line = line if len(series) > 1 else "-"
-        for cell in members:
+        for cell in series_cells:
             is_hollow = has_mixed_evidence and cell.conditions.evidence == "simulated"
-            chosen[cell] = {
+            cell_styles[cell] = {
                 "color": colour,
                 "marker": marker,
-                "ls": line if joined else "none",
-                "ms": size / 2,
-                "mew": size / 12,
-                "lw": size / (14 if is_hollow else 7),
+                "ls": line if has_lines else "none",
+                "ms": font_size / 2,
+                "mew": font_size / 12,
+                "lw": font_size / (14 if is_hollow else 7),
                 "mfc": "white" if is_hollow else colour,
             }
-    return chosen
+    return cell_styles
 
 
-def shaded(style: Style, value: float, among: Sequence[float]) -> Style:
+def shade(style: Style, value: float, all_values: Sequence[float]) -> Style:
     """Returns the style with a colour from a dark-to-light scale, by the rank of `value` in
-    `among`."""
-    rank = among.index(value) / (len(among) - 1)
-    return coloured(style, to_hex(colormaps["viridis"](0.9 * rank)))  # its end is too light
+    `all_values`."""
+    rank = all_values.index(value) / (len(all_values) - 1)
+    return recolour(style, to_hex(colormaps["viridis"](0.9 * rank)))  # its end is too light
 
 
-def coloured(style: Style, colour: str) -> Style:
+def recolour(style: Style, colour: str) -> Style:
     return style | {"color": colour, "mfc": "white" if style["mfc"] == "white" else colour}
 
 
@@ -111,23 +121,25 @@ class Pen:
         shift = ScaledTranslation(inches, 0, self.axes.figure.dpi_scale_trans)
         return (transform or self.axes.transData) + shift
 
-    def series(
+    def draw_series(
         self, positions: Sequence[float], points: Sequence[Point], style: Style, name: str
     ) -> None:
-        """Draws one series: its means, intervals and predictions. A lower bound is joined to its
-        neighbours by a faint line, and a cell without a value by none."""
-        exact = [point.value if point.is_exact else math.nan for point in points]
-        if self.axes.get_yscale() == "symlog" and 0 in exact and points[0].is_share:
+        """Draws one series: its means, intervals and predictions. The line to a lower bound is
+        faint and dotted, and the line has a gap at a cell without a value."""
+        exact_values = [point.value if point.is_exact else math.nan for point in points]
+        if self.axes.get_yscale() == "symlog" and 0 in exact_values and points[0].is_share:
             # A line down to 0 would seem to cross every small share on its way.
-            zeros = [0 if value == 0 else math.nan for value in exact]
+            zeros = [0 if value == 0 else math.nan for value in exact_values]
             self._plot(positions, zeros, **style | {"ls": "none"}, gid="means", zorder=3)
-            exact = [value or math.nan for value in exact]
-        self._plot(positions, exact, **style, label=name, gid="means", zorder=3)
+            exact_values = [value or math.nan for value in exact_values]
+        self._plot(positions, exact_values, **style, label=name, gid="means", zorder=3)
         if style["ls"] != "none" and any(point.unfinished for point in points):
-            faint = {"color": style["color"], "ls": ":", "lw": style["lw"] / 2, "alpha": 0.7}
-            for (start, one), (end, other) in pairwise(zip(positions, points, strict=True)):
-                if one.unfinished or other.unfinished:
-                    self._plot([start, end], [one.value, other.value], **faint)
+            faint_style = {"color": style["color"], "ls": ":", "lw": style["lw"] / 2, "alpha": 0.7}
+            for (start, start_point), (end, end_point) in pairwise(
+                zip(positions, points, strict=True)
+            ):
+                if start_point.unfinished or end_point.unfinished:
+                    self._plot([start, end], [start_point.value, end_point.value], **faint_style)
         self._draw_intervals(positions, points, style["color"])
         self._draw_predictions(positions, [point.predicted for point in points], style)
         for position, point in zip(positions, points, strict=True):
@@ -142,28 +154,28 @@ class Pen:
         self, positions: Sequence[float], points: Sequence[Point], colour: str
     ) -> None:
         bars = [
-            (position, p.mean.low, p.mean.high, p.is_rough)
-            for position, p in zip(positions, points, strict=True)
-            if p.is_exact and p.mean.low < p.mean.high
+            (position, point.mean.low, point.mean.high, point.is_rough)
+            for position, point in zip(positions, points, strict=True)
+            if point.is_exact and point.mean.low < point.mean.high
         ]
         if bars:
-            bar_positions, low, high, rough = np.array(bars, float).T
-            draw = self.axes.hlines if self.sideways else self.axes.vlines
-            draw(
+            bar_positions, low, high, is_rough = np.array(bars, float).T
+            draw_lines = self.axes.hlines if self.sideways else self.axes.vlines
+            draw_lines(
                 bar_positions,
                 low,
                 high,
                 colour,
                 lw=_style.text_size() / 10,
-                alpha=1 - 0.6 * rough,
+                alpha=1 - 0.6 * is_rough,
                 transform=self._add_dodge(),
             )
 
     def _draw_predictions(
         self, positions: Sequence[float], numbers: Sequence[float], style: Style
     ) -> None:
-        """Draws a dash at each predicted value. No line joins them, because the theory is not
-        linear between two cells."""
+        """Draws a dash at each predicted value. No line joins the dashes, because theory does not
+        predict a straight line between two cells."""
         if np.isfinite(numbers).any():
             self._plot(
                 positions,
@@ -173,65 +185,89 @@ class Pen:
             )
 
     def _draw_inexact_point(self, position: float, point: Point, series_style: Style) -> None:
+        """Draws a point that is no measured mean: a cross if it has no value, an infinity sign if
+        no run finished, and an arrow if it is a lower bound."""
         style = series_style | {"ls": "none", "zorder": 4, "clip_on": False}
         axes = self.axes
-        edge = axes.get_yaxis_transform() if self.sideways else axes.get_xaxis_transform()
+        edge_transform = axes.get_yaxis_transform() if self.sideways else axes.get_xaxis_transform()
         if math.isnan(point.value):
-            self._plot([position], [0], **style | {"marker": "x"}, transform=edge, gid="missing")
+            self._plot(
+                [position], [0], **style | {"marker": "x"}, transform=edge_transform, gid="missing"
+            )
         elif math.isinf(point.value):
-            wider = replace(self, dodge=4 * self.dodge)  # the sign is as wide as four steps
-            wider._plot(
-                [position], [EDGE], **style | _infinity_style(), transform=edge, gid="never"
+            wider_pen = replace(self, dodge=4 * self.dodge)  # the sign is four times `DODGE` wide
+            wider_pen._plot(
+                [position],
+                [INFINITY_POSITION],
+                **style | _infinity_style(),
+                transform=edge_transform,
+                gid="never",
             )
         else:
             self._plot([position], [point.value], **style | _arrow_style(self.sideways))
-            pale = {"mfc": _style.tint(series_style["mfc"], 0.3)}
-            self._plot([position], [point.value], **style | pale, gid="censored")
+            pale_fill = {"mfc": _style.tint(series_style["mfc"], 0.3)}
+            self._plot([position], [point.value], **style | pale_fill, gid="censored")
 
     def write_counts(
         self,
-        placed: Sequence[tuple[float, Point]],
+        positioned_points: Sequence[tuple[float, Point]],
         panel_size: Sequence[float],
         styles: Mapping[Cell, Style],
     ) -> int:
         """Writes a label such as "59 of 60" at each censored point, where it covers no other mark.
         `panel_size` is the width and height of the axes in font sizes. Returns the number of labels
         that did not fit."""
-        shown = [(position, point) for position, point in placed if math.isfinite(point.value)]
-        data = [
-            (p.value, position) if self.sideways else (position, p.value) for position, p in shown
+        finite_points = [
+            (position, point) for position, point in positioned_points if math.isfinite(point.value)
+        ]
+        data_xy = [
+            (point.value, position) if self.sideways else (position, point.value)
+            for position, point in finite_points
         ]
         to_axes = self.axes.transData - self.axes.transAxes
-        spots = [to_axes.transform(each) * panel_size for each in data]
-        occupied = [(x, y, 0.3) for x, y in spots]
-        censored = [each for each in zip(shown, data, spots, strict=True) if each[0][1].unfinished]
+        panel_xy = [to_axes.transform(xy) * panel_size for xy in data_xy]
+        occupied_areas = [(x, y, 0.3) for x, y in panel_xy]
+        censored_points = [
+            entry
+            for entry in zip(finite_points, data_xy, panel_xy, strict=True)
+            if entry[0][1].unfinished
+        ]
         if not self.sideways:
-            occupied += [(x, y + 0.7, 0.3) for *_, (x, y) in censored]  # the arrows
-            dashes = [
-                (position, p.predicted) for position, p in placed if math.isfinite(p.predicted)
+            occupied_areas += [(x, y + 0.7, 0.3) for *_, (x, y) in censored_points]  # the arrows
+            prediction_xy = [
+                (position, point.predicted)
+                for position, point in positioned_points
+                if math.isfinite(point.predicted)
             ]
-            occupied += [
-                (x, y, 1.0) for x, y in (to_axes.transform(each) * panel_size for each in dashes)
+            occupied_areas += [
+                (x, y, 1.0) for x, y in (to_axes.transform(xy) * panel_size for xy in prediction_xy)
             ]
-        written: dict[tuple[str, float, float], Text] = {}
-        size, omitted = _style.text_size(), 0
+        written_labels: dict[tuple[str, float, float], Text] = {}
+        font_size, omitted_count = _style.text_size(), 0
         # The highest point goes first, so that the counts stand in the order of their points.
-        for (_, point), xy, (x, y) in sorted(censored, key=lambda each: -each[2][1]):
-            if shared := written.get((point.count, *xy)):
-                shared.set_color(_style.INK)
+        for (_, point), xy, (x, y) in sorted(censored_points, key=lambda entry: -entry[2][1]):
+            if same_label := written_labels.get((point.count_label, *xy)):
+                same_label.set_color(_style.INK)
                 continue
-            half_width = 0.35 * _frame.text_width(point.count) + 0.1
-            if not (spot := self._find_label_position(x, y, half_width, panel_size, occupied)):
-                omitted += 1
+            half_width = 0.35 * _frame.text_width(point.count_label) + 0.1
+            if not (
+                label_xy := self._find_label_position(x, y, half_width, panel_size, occupied_areas)
+            ):
+                omitted_count += 1
                 continue
-            occupied.append((*spot, half_width))
-            style: Any = {"ha": "center", "va": "center", "size": 0.7 * size, "in_layout": False}
-            style["color"] = [0.75 * part for part in to_rgb(styles[point.cell]["color"])]
-            offset = ((spot[0] - x) * size, (spot[1] - y) * size)
-            written[point.count, xy[0], xy[1]] = self.axes.annotate(
-                point.count, xy, offset, textcoords="offset points", **style
+            occupied_areas.append((*label_xy, half_width))
+            style: Any = {
+                "ha": "center",
+                "va": "center",
+                "size": 0.7 * font_size,
+                "in_layout": False,
+            }
+            style["color"] = [0.75 * channel for channel in to_rgb(styles[point.cell]["color"])]
+            offset = ((label_xy[0] - x) * font_size, (label_xy[1] - y) * font_size)
+            written_labels[point.count_label, xy[0], xy[1]] = self.axes.annotate(
+                point.count_label, xy, offset, textcoords="offset points", **style
             )
-        return omitted
+        return omitted_count
 
     def _find_label_position(
         self,
@@ -239,12 +275,12 @@ class Pen:
         y: float,
         half_width: float,
         panel_size: Sequence[float],
-        occupied: Sequence[tuple[float, float, float]],
+        occupied_areas: Sequence[tuple[float, float, float]],
     ) -> tuple[float, float] | None:
-        """Returns a free centre for a label near (x, y), or None if there is none. `occupied` has
-        the centre and half width of each mark that must stay visible."""
+        """Returns a free centre for a label near (x, y), or None if there is none. `occupied_areas`
+        has the centre and half width of each mark that must stay visible."""
         clipped_x = float(np.clip(x, half_width + 0.2, panel_size[0] - half_width))
-        candidates = [(clipped_x, y + offset) for offset in _COUNT_HEIGHTS]
+        candidates = [(clipped_x, y + offset) for offset in _LABEL_OFFSETS]
         for label_x, label_y in (
             [(x + 1.6 + half_width, y), (x - 0.7 - half_width, y)] if self.sideways else candidates
         ):
@@ -255,7 +291,7 @@ class Pen:
             if is_inside and all(
                 abs(label_x - other_x) >= half_width + other_half_width
                 or abs(label_y - other_y) >= 0.9
-                for other_x, other_y, other_half_width in occupied
+                for other_x, other_y, other_half_width in occupied_areas
             ):
                 return label_x, label_y
         return None
@@ -273,13 +309,13 @@ def _prediction_style(colour: str, sideways: bool) -> Style:
     }
 
 
-def goal() -> Style:
+def goal_style() -> Style:
     return {"color": _style.INK, "ls": "--", "lw": _style.text_size() / 12}
 
 
 def _arrow_style(sideways: bool, shift: float = 0.0) -> Style:
-    corners = np.array(_ARROW) - (0, shift)
-    marker = Path(corners[:, ::-1] if sideways else corners, _STROKES)
+    corners = np.array(_ARROW_VERTICES) - (0, shift)
+    marker = Path(corners[:, ::-1] if sideways else corners, _ARROW_PATH_CODES)
     return {"marker": marker, "ms": 2.4 * (1 - shift) * _style.text_size(), "mfc": "none"}
 
 
@@ -287,10 +323,10 @@ def _infinity_style() -> Style:
     return {"marker": _style.glyph("∞"), "ms": _style.text_size(), "mew": _style.text_size() / 30}
 
 
-def explanations(points: Sequence[Point], sideways: bool) -> list[tuple[Line2D, str]]:
+def make_legend_entries(points: Sequence[Point], sideways: bool) -> list[tuple[Line2D, str]]:
     """Returns the legend entries for the special marks among these points, such as predictions and
     lower bounds."""
-    kinds = (
+    special_marks = (
         (
             "prediction",
             _prediction_style(_style.INK, sideways),
@@ -304,5 +340,9 @@ def explanations(points: Sequence[Point], sideways: bool) -> list[tuple[Line2D, 
         ("no run finished", _infinity_style(), any(math.isinf(point.value) for point in points)),
         ("no value", {"marker": "x"}, any(math.isnan(point.value) for point in points)),
     )
-    plain: Style = {"color": _style.INK, "ls": "none"}
-    return [(Line2D([], [], **plain | style), name) for name, style, is_drawn in kinds if is_drawn]
+    base_style: Style = {"color": _style.INK, "ls": "none"}
+    return [
+        (Line2D([], [], **base_style | style), name)
+        for name, style, is_drawn in special_marks
+        if is_drawn
+    ]

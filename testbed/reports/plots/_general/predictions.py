@@ -20,19 +20,24 @@ from testbed.reports.plots._general.cells import Cell
 from testbed.simulator.oracles._crossings import crossings_per_round
 
 Predict = Callable[[Cell, str], float]
+"""A function that returns the predicted mean of a metric in a cell, or NaN."""
 
 MAX_NODES = {"reference": 8192, "chain": 256, "residue": 2048}
+"""The largest group for each method of prediction: the reference simulation, the exact Markov
+chain, and the distribution of the residue. Beyond it, one point would take more than about a
+second."""
 MAX_ROUNDS = 300
-"""Beyond `MAX_NODES` or `MAX_ROUNDS`, predicting one point would take more than about a second."""
+"""No time is predicted for a multicast that needs more rounds, because that would be too slow."""
 _ONE_MULTICAST = (
     assume.setting("kind", "dissemination"),
     assume.setting("sources", "one"),
     assume.NO_FAULTS,
     assume.CONNECTED,
 )
+"""The assumptions that one source sends one multicast in a connected network without faults."""
 
 
-def of(cell: Cell, metric: str) -> float:
+def predict_mean(cell: Cell, metric: str) -> float:
     """Returns the mean that theory predicts for a metric in a cell, or NaN if there is no
     prediction."""
     conditions = cell.conditions
@@ -40,61 +45,74 @@ def of(cell: Cell, metric: str) -> float:
         return math.nan
     if metric in (figures.LOAD, by_router.PACKETS):
         return _predict_load(cell, metric) if metric in cell.row else math.nan
-    if metric not in _THEORIES or (metric == "residue" and figures.stopped(cell.row)):
+    if metric not in _PREDICTORS or (metric == "residue" and figures.stopped(cell.row)):
         return math.nan
-    return _THEORIES[metric](conditions)
+    return _PREDICTORS[metric](conditions)
 
 
-def _predict_rounds_to_all(cell: Conditions) -> float:
-    if not _reaches_all(cell):
+def _predict_rounds_to_all(conditions: Conditions) -> float:
+    if not _reaches_all_in_time(conditions):
         return math.nan
-    if cell.timing == "sync" and cell.protocol == "push" and cell.nodes <= MAX_NODES["chain"]:
-        return rules.expected_time(cell.nodes, cell.settings).value
-    if not _has_reference(cell):
+    if (
+        conditions.timing == "sync"
+        and conditions.protocol == "push"
+        and conditions.nodes <= MAX_NODES["chain"]
+    ):
+        return rules.expected_time(conditions.nodes, conditions.settings).value
+    if not _has_reference_simulation(conditions):
         return math.nan
-    aware = cell.protocol == "topology_aware"
-    conditions = {**cell.settings, "subnets": len(cell.subnet_sizes) if aware else 2}
-    return _reference_means.rounds_to_all(cell.nodes, conditions, aware=aware)
+    is_topology_aware = conditions.protocol == "topology_aware"
+    settings = {
+        **conditions.settings,
+        "subnets": len(conditions.subnet_sizes) if is_topology_aware else 2,
+    }
+    return _reference_means.rounds_to_all(conditions.nodes, settings, aware=is_topology_aware)
 
 
-def _reaches_all(cell: Conditions) -> bool:
-    needs = (*_ONE_MULTICAST, assume.KEEP_GOSSIPING, *assume.LOSS_RATIO_ONLY)
-    return assume.hold(needs, [cell]) and assume.rounds_needed(cell) <= MAX_ROUNDS
+def _reaches_all_in_time(conditions: Conditions) -> bool:
+    """Returns whether the cell's multicast is sure to reach all nodes under the theory's
+    assumptions, and is expected to need at most `MAX_ROUNDS`."""
+    assumptions = (*_ONE_MULTICAST, assume.KEEP_GOSSIPING, *assume.LOSS_RATIO_ONLY)
+    return assume.hold(assumptions, [conditions]) and assume.rounds_needed(conditions) <= MAX_ROUNDS
 
 
-def _has_reference(cell: Conditions) -> bool:
-    if cell.timing != "free" or cell.nodes > MAX_NODES["reference"]:
+def _has_reference_simulation(conditions: Conditions) -> bool:
+    """Returns whether the reference simulation, a simple model of the epidemic that does not run
+    the protocol's code, covers the cell's timing, size and network."""
+    if conditions.timing != "free" or conditions.nodes > MAX_NODES["reference"]:
         return False
-    return cell.protocol == "push" or (
-        assume.EQUAL_SUBNETS.holds(cell) and len(cell.subnet_sizes) > 1
+    return conditions.protocol == "push" or (
+        assume.EQUAL_SUBNETS.holds(conditions) and len(conditions.subnet_sizes) > 1
     )
 
 
-def _predict_residue(cell: Conditions) -> float:
+def _predict_residue(conditions: Conditions) -> float:
     """Predicts the share of hosts that infect-and-die gossip misses. Link delays do not matter:
     they change the order of the infections, but not their number."""
-    needs = (
+    assumptions = (
         *_ONE_MULTICAST,
         assume.setting("protocol", "push"),
         assume.setting("retention", "infect_and_die"),
         *(assume.WITH_REPLACEMENT, assume.UNIFORM_LOSS, assume.WHOLE_MESSAGES),
         *(assume.NO_DUPLICATES, assume.SPARE_CAPACITY),
     )
-    if cell.nodes > MAX_NODES["residue"] or not assume.hold(needs, [cell]):
+    if conditions.nodes > MAX_NODES["residue"] or not assume.hold(assumptions, [conditions]):
         return math.nan
-    return infect_and_die_residue(cell.nodes, cell.options["fan_out"], cell.loss_ratio)
+    return infect_and_die_residue(
+        conditions.nodes, conditions.options["fan_out"], conditions.loss_ratio
+    )
 
 
 def _predict_load(cell: Cell, metric: str) -> float:
     conditions = cell.conditions
-    if (saturated := predicted_load(conditions)) is not None:
-        return _select_load(saturated, cell, metric)
+    if (saturated_prediction := predicted_load(conditions)) is not None:
+        return _select_load(saturated_prediction, cell, metric)
     if conditions.engine or conditions.run.linger_rounds or figures.stopped(cell.row):
         return math.nan
     if not assume.ONE_PACKET.holds(conditions):  # the reference counts messages, not packets
         return math.nan
     if (
-        not (_reaches_all(conditions) and _has_reference(conditions))
+        not (_reaches_all_in_time(conditions) and _has_reference_simulation(conditions))
         or conditions.options["retention"] != "forever"
     ):
         return math.nan
@@ -102,20 +120,20 @@ def _predict_load(cell: Cell, metric: str) -> float:
     if conditions.protocol == "push":
         # Any pair of hosts is as likely as another, however long the run takes. So each router has
         # its saturated load, times the share of the hosts that gossip in an average round.
-        gossiping = _reference_means.gossiping_hosts(
+        mean_gossiping_hosts = _reference_means.gossiping_hosts(
             conditions.nodes, {**conditions.settings, "subnets": 2}
         )
         saturated_load = _select_load(
             network_load(conditions.graph, UNIFORM, fan_out), cell, metric
         )
-        return saturated_load * gossiping / conditions.nodes
-    at_core = metric == figures.LOAD or cell.routers == conditions.graph.cores
+        return saturated_load * mean_gossiping_hosts / conditions.nodes
+    is_core_load = metric == figures.LOAD or cell.routers == conditions.graph.cores
     has_plain_core = (
         conditions.has_central_core
         and conditions.loses_only_at_receivers
         and conditions.nodes % subnets == 0
     )
-    if not (at_core and has_plain_core and assume.WITH_REPLACEMENT.holds(conditions)):
+    if not (is_core_load and has_plain_core and assume.WITH_REPLACEMENT.holds(conditions)):
         return math.nan
     arguments = (
         conditions.nodes,
@@ -134,11 +152,13 @@ def _select_load(load: ExpectedLoad, cell: Cell, metric: str) -> float:
         return load.core
     if cell.routers is None:
         return sum(load.routers.values())
-    inner = sum(each for ends, each in load.links.items() if cell.routers.issuperset(ends))
-    return sum(load.routers[name] for name in cell.routers) - inner
+    load_within_group = sum(
+        link_load for ends, link_load in load.links.items() if cell.routers.issuperset(ends)
+    )
+    return sum(load.routers[name] for name in cell.routers) - load_within_group
 
 
-_THEORIES: dict[str, Callable[[Conditions], float]] = {
+_PREDICTORS: dict[str, Callable[[Conditions], float]] = {
     "rounds_to_all": _predict_rounds_to_all,
     "residue": _predict_residue,
 }

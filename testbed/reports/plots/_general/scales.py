@@ -26,6 +26,8 @@ HEADROOM = 0.25
 
 @dataclass(frozen=True)
 class Scale:
+    """The range of the values on an axis, and how the axis shows them."""
+
     low: float
     high: float
     percent: bool = False
@@ -34,30 +36,33 @@ class Scale:
     """The value below which a logarithmic axis is linear, so that it can show 0 (symlog); 0 for
     other axes."""
     ticks: Sequence[float] = ()
-    """The values of a setting, which are the ticks if they have room."""
+    """The preferred ticks, such as the values of a setting. They are used if their labels fit."""
     headroom: float = MARGIN
+    """The space beyond `high`, as a share of the range."""
     divisor: float = 1.0
     """The number by which values are divided for the tick labels, such as 1000 from ms to s."""
 
-    def showing(self, value: float) -> Scale:
-        """Returns a logarithmic scale that includes both 0 and `value`, however small that is."""
+    def extend_to(self, value: float) -> Scale:
+        """Returns a logarithmic version of this scale that includes both 0 and `value`, even if
+        `value` is very small."""
         linear_below = _floor_to_power_of_ten(min(self.linear_below or self.low or value, value))
         return replace(self, low=0, high=max(self.high, value), log=True, linear_below=linear_below)
 
     def apply(self, axis: Axis, name: str, length: float) -> None:
-        """Sets up the axis "x" or "y", whose `length` is given in font sizes."""
+        """Sets the scale, limits and ticks of an axis. `name` is "x" or "y", and `length` is in
+        multiples of the font size."""
         set_scale = getattr(axis.axes, f"set_{name}scale")
         if self.linear_below:
             set_scale("symlog", linthresh=self.linear_below, linscale=0.5)
         elif self.log:
             set_scale("log")
-        forward = axis.get_transform()
-        low, high = forward.transform(np.array([self.low, self.high], float))
+        transform = axis.get_transform()
+        low, high = transform.transform(np.array([self.low, self.high], float))
         span = high - low or abs(high) or 1.0
-        ends = np.array([low - MARGIN * span, high + self.headroom * span])
-        axis.axes.set(**{f"{name}lim": tuple(forward.inverted().transform(ends))})
+        limits = np.array([low - MARGIN * span, high + self.headroom * span])
+        axis.axes.set(**{f"{name}lim": tuple(transform.inverted().transform(limits))})
         for ticks in self._list_tick_candidates(*axis.get_view_interval()):
-            gaps = np.diff(forward.transform(np.array(ticks, float))) * length / np.ptp(ends)
+            gaps = np.diff(transform.transform(np.array(ticks, float))) * length / np.ptp(limits)
             widths = np.array([0.64 * len(self._format_tick(tick)) + 0.5 for tick in ticks])
             if np.all(gaps >= ((widths[1:] + widths[:-1]) / 2 if name == "x" else 1.6)):
                 break
@@ -66,7 +71,7 @@ class Scale:
         axis.set_major_formatter(FuncFormatter(self._format_tick))
 
     def _format_tick(self, value: float, _: object = None) -> str:
-        return labels.number(100 * value if self.percent else value / self.divisor)
+        return labels.format_number(100 * value if self.percent else value / self.divisor)
 
     def _list_tick_candidates(self, low: float, high: float) -> list[list[float]]:
         """Returns possible lists of ticks between `low` and `high`, the densest first."""
@@ -76,46 +81,57 @@ class Scale:
             lowest = self.linear_below or self.low
             powers = range(math.floor(math.log10(lowest)), math.ceil(math.log10(self.high)) + 1)
             tick_lists = (
-                [[m * 10.0**p for p in powers for m in (1, 2, 5)]] if len(powers) < 5 else []
+                [[mantissa * 10.0**power for power in powers for mantissa in (1, 2, 5)]]
+                if len(powers) < 5
+                else []
             )
-            tick_lists += [[10.0**p for p in powers[::step]] for step in (1, 2, 3, 5)]
+            tick_lists += [[10.0**power for power in powers[::step]] for step in (1, 2, 3, 5)]
             tick_lists = [[0.0] * bool(self.linear_below) + ticks for ticks in tick_lists]
         else:
             are_integers = bool(self.ticks) and all(isinstance(tick, int) for tick in self.ticks)
             locators = [
-                MaxNLocator(n, steps=[1, 2, 5, 10], integer=are_integers) for n in (7, 5, 3, 2)
+                MaxNLocator(max_intervals, steps=[1, 2, 5, 10], integer=are_integers)
+                for max_intervals in (7, 5, 3, 2)
             ]
-            tick_lists = [[*each.tick_values(self.low, self.high)] for each in locators]
+            tick_lists = [[*locator.tick_values(self.low, self.high)] for locator in locators]
             high = min(high, max(self.high, 1.001)) if self.percent else high
-        inside = ([tick for tick in ticks if low <= tick <= high] for ticks in tick_lists)
-        return candidates + [ticks for ticks in inside if len(ticks) > 1] or [[self.low, self.high]]
+        visible_tick_lists = (
+            [tick for tick in ticks if low <= tick <= high] for ticks in tick_lists
+        )
+        return candidates + [ticks for ticks in visible_tick_lists if len(ticks) > 1] or [
+            [self.low, self.high]
+        ]
 
 
-def of_setting(values: Sequence[float], percent: bool, random: bool) -> Scale:
-    """Returns the scale for a setting's ascending values. It is logarithmic if that spreads them
-    more evenly."""
-    positive = [value for value in values if value > 0]
-    has_zero = len(positive) < len(values)
-    log = (
+def choose_setting_scale(values: Sequence[float], percent: bool, random: bool) -> Scale:
+    """Returns the scale for a setting's ascending values. It is logarithmic if they span a wide
+    range, and that spreads them more evenly. `random` says that they are plotted as a scatter, as
+    values drawn at random are."""
+    positive_values = [value for value in values if value > 0]
+    has_zero = len(positive_values) < len(values)
+    is_log = (
         values[0] >= 0
-        and len(positive) > 2
-        and positive[-1] >= (LOG_AXIS_RATIO if has_zero or percent or random else 4) * positive[0]
-        and _measure_unevenness(np.log(positive).tolist()) < _measure_unevenness(positive)
+        and len(positive_values) > 2
+        and positive_values[-1]
+        >= (LOG_AXIS_RATIO if has_zero or percent or random else 4) * positive_values[0]
+        and _measure_unevenness(np.log(positive_values).tolist())
+        < _measure_unevenness(positive_values)
     )
-    linear_below = _floor_to_power_of_ten(positive[0]) if log and has_zero else 0.0
+    linear_below = _floor_to_power_of_ten(positive_values[0]) if is_log and has_zero else 0.0
     ticks = () if random and not all(isinstance(value, int) for value in values) else values
-    return Scale(values[0], values[-1], percent, log, linear_below, ticks)
+    return Scale(values[0], values[-1], percent, is_log, linear_below, ticks)
 
 
 def _measure_unevenness(values: Sequence[float]) -> float:
+    """Returns how far ascending values are from being equally spaced; 0 if they are."""
     shares = (np.array(values) - values[0]) / (values[-1] - values[0])
     return float(np.abs(shares - np.linspace(0, 1, len(values))).sum())
 
 
-def of_metric(points: Sequence[Point], percent: bool) -> Scale:
-    """Returns the scale that all panels of a metric share. A linear one starts at 0, except for
-    shares near 100%. Very wide intervals may extend beyond it, because fitting them would flatten
-    all other points."""
+def choose_metric_scale(points: Sequence[Point], percent: bool) -> Scale:
+    """Returns the scale that all panels of a metric share. A linear scale starts at 0, except for
+    shares near 100%. A very wide confidence interval may extend beyond the scale, because making
+    room for it would squeeze all other points together."""
     means = [point.value for point in points if math.isfinite(point.value)]
     if not means and not any(math.isfinite(point.predicted) for point in points):
         return Scale(0, 1, ticks=[0])
@@ -123,18 +139,18 @@ def of_metric(points: Sequence[Point], percent: bool) -> Scale:
     lows = [*means, *(mean.low for mean in narrow_intervals if math.isfinite(mean.low))]
     highs = [*means, *(mean.high for mean in narrow_intervals if math.isfinite(mean.high))]
     highs += [min(point.mean.high, 2 * point.value) for point in points if point.is_rough]
-    predicted = [point.predicted for point in points if math.isfinite(point.predicted)]
-    high = max([*highs, *predicted], default=0.0) or 1.0
+    predictions = [point.predicted for point in points if math.isfinite(point.predicted)]
+    high = max([*highs, *predictions], default=0.0) or 1.0
     high = min(high, 1.0) if percent and max(means, default=0) <= 1 else high
     headroom = HEADROOM if any(point.unfinished for point in points) else MARGIN
-    positive = [mean for mean in means if mean > 0]
+    positive_means = [mean for mean in means if mean > 0]
     upper_ends = [point.mean.high for point in points if point.mean.high > 0]
     if (
         percent
-        and (smallest := min(positive or upper_ends, default=1)) < LOG_AXIS_SHARE
+        and (smallest := min(positive_means or upper_ends, default=1)) < LOG_AXIS_SHARE
         and min(means) >= 0
     ):
-        smallest = max(min([smallest, *predicted]), smallest / 10)
+        smallest = max(min([smallest, *predictions]), smallest / 10)
         return Scale(
             0,
             max([high, *upper_ends]),
@@ -143,16 +159,25 @@ def of_metric(points: Sequence[Point], percent: bool) -> Scale:
             _floor_to_power_of_ten(smallest),
             headroom=headroom,
         )
-    if positive and min(means) >= 0 and max(positive) > LOG_AXIS_RATIO * min(positive):
+    if (
+        positive_means
+        and min(means) >= 0
+        and max(positive_means) > LOG_AXIS_RATIO * min(positive_means)
+    ):
         if min(means) == 0:
             return Scale(
-                0, high, percent, True, _floor_to_power_of_ten(min(positive)), headroom=headroom
+                0,
+                high,
+                percent,
+                True,
+                _floor_to_power_of_ten(min(positive_means)),
+                headroom=headroom,
             )
-        low = max(min([*lows, *predicted]), min(positive) / 3)
+        low = max(min([*lows, *predictions]), min(positive_means) / 3)
         return Scale(low, high, percent, log=True, headroom=headroom)
     if percent and 0.8 < min(means, default=0) < 1:
         return Scale(
-            min([*lows, *predicted]),
+            min([*lows, *predictions]),
             max(high, 1.0),
             percent,
             headroom=headroom,

@@ -16,7 +16,7 @@ def test_all_arrival_times_are_shown_in_ms():
     assert len(percentiles) >= 3
     for name in (*percentiles, "seconds_to_half", "seconds_to_all", "seconds_to_arrival"):
         figure = figures.figure(name)
-        assert (labels.metric(name)[1], figure.factor) == ("ms", 1000)
+        assert (labels.describe_metric(name)[1], figure.factor) == ("ms", 1000)
         assert "ms" in figure.head.split()
 
 

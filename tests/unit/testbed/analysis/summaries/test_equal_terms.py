@@ -99,7 +99,9 @@ def test_a_partial_cost_says_so_everywhere(linger: int, words: str, tmp_path: Pa
     assert f"with a cost counted {words}." in result.headline
     assert f"messages a host {words}." in result.headline
     assert f"counted {words}" in text_tables.explained(text_tables.of_cells(result.summary))
-    assert labels.axis("traffic", _general.cells_of([result.tables]))[0] == f"traffic {words}"
+    assert (
+        labels.describe_axis("traffic", _general.cells_of([result.tables]))[0] == f"traffic {words}"
+    )
 
 
 def test_messages_sent_while_a_run_is_stopped_count_until_the_runs_ended(tmp_path: Path) -> None:
@@ -196,9 +198,9 @@ def test_rounds_that_we_chose_decide_no_comparison(tmp_path: Path) -> None:
     assert not found.rows[0].tested and " ms" not in found.headline
     assert warning in text_tables.not_compared(found)[0]
     cells = _general.cells_of([auto])
-    assert labels.axis("seconds_to_all", cells)[0].endswith("at unequal rounds")
-    assert warning in labels.conditions(
-        cells, layout.of(cells, _general.View(y=("seconds_to_all",)))
+    assert labels.describe_axis("seconds_to_all", cells)[0].endswith("at unequal rounds")
+    assert warning in labels.describe_conditions(
+        cells, layout.choose_layout(cells, _general.View(y=("seconds_to_all",)))
     )
 
 
@@ -223,7 +225,7 @@ def test_push_that_stops_does_not_load_the_core_more_than_endless_push(tmp_path:
     assert [(r.metric, r.difference) for r in loads if r.tested] == [(layout.CROSSINGS, 0)]
     cells = _general.cells_of([result.tables for result in results])
     assert layout._choose_headline_metrics([cell.row for cell in cells])[0][-1] == layout.CROSSINGS
-    assert [labels.window(figures.LOAD, own) for own in (cells[:1], cells[1:], cells)] == [
+    assert [labels.describe_period(figures.LOAD, own) for own in (cells[:1], cells[1:], cells)] == [
         "until the protocol stopped",
         "while the rumor spreads",
         "over unequal times: only some protocols stop",
@@ -279,7 +281,7 @@ def test_bytes_per_second_are_ranked_only_over_equal_windows(
     result = simulate(tmp_path, protocols=["push", rival], kind="stream", messages=3)
     rates = "sent_bytes_per_second", "core_bytes_per_second", "core_bytes_per_node"
     assert [row.tested for row in compared(result.tables, *rates).rows] == [is_fair] * 3
-    words = {labels.window(name, _general.cells_of([result.tables])) for name in rates}
+    words = {labels.describe_period(name, _general.cells_of([result.tables])) for name in rates}
     assert words == {"" if is_fair else "over unequal times: only some protocols stop"}
 
 

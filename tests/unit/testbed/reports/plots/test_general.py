@@ -25,7 +25,7 @@ from testbed.errors import UsageError
 from testbed.experiment.faults import Fault
 from testbed.reports.plots import _general, _numbers, _style, fan_out
 from testbed.reports.plots._general import Cell, View, labels, layout, points, predictions, scales
-from testbed.reports.plots._general.cells import comparable
+from testbed.reports.plots._general.cells import make_comparable
 from testbed.reports.plots._general.censoring import LowerBound
 from tests.unit.testbed.reports.plots import legibility
 
@@ -89,7 +89,7 @@ def test_every_cell_of_a_grid_is_drawn_and_all_text_can_be_read(cell: Cell, seed
             for x, y in (point for point in line.get_xydata() if axes.viewLim.contains(*point)):
                 mean, at, row = (x, None, rows[round(y)]) if axes.yaxis_inverted() else (y, x, "")
                 places[mean] = at, "".join(f"{axes.get_title()}{line.get_label()}{row}".split())
-    roles = layout.of(comparable(cells), View())
+    roles = layout.choose_layout(make_comparable(cells), View())
     for each in cells:
         at, words = places[each.row["traffic"]["mean"]]
         for name in (*roles.x[-1:], *roles.hue, *roles.shade, *roles.col):
@@ -98,7 +98,7 @@ def test_every_cell_of_a_grid_is_drawn_and_all_text_can_be_read(cell: Cell, seed
             if at is not None and name in roles.x:
                 assert at == value
             else:
-                assert labels.value_of(name, value, bare=True).replace(" ", "") in words
+                assert labels.format_setting(name, value, bare=True).replace(" ", "") in words
     assert len(places) == len(cells)
     assert legibility.faults(figure) == []
 
@@ -156,9 +156,9 @@ def test_stopped_runs_are_a_lower_bound_and_no_mean(result: testbed.Result) -> N
     ],
 )
 def test_a_prediction_needs_its_assumptions(cell: Cell, change: dict[str, Any]) -> None:
-    assert predictions.of(cell, TIME) > 0
+    assert predictions.predict_mean(cell, TIME) > 0
     changed = replace(cell, conditions=replace(cell.conditions, **change))
-    assert math.isnan(predictions.of(changed, TIME))
+    assert math.isnan(predictions.predict_mean(changed, TIME))
 
 
 def test_the_residue_of_infect_and_die_is_exact() -> None:
@@ -177,7 +177,7 @@ def test_the_residue_of_infect_and_die_is_exact() -> None:
     ],
 )
 def test_an_axis_is_logarithmic_if_its_values_are(values: Sequence[float], log: bool) -> None:
-    assert scales.of_setting(values, percent=False, random=False).log is log
+    assert scales.choose_setting_scale(values, percent=False, random=False).log is log
 
 
 @pytest.mark.long
@@ -260,13 +260,15 @@ def measuring(cell: Cell, metric: str, mean: float, half: float, **row: Any) -> 
 def test_an_interval_is_possible_and_no_miss_is_no_certainty(
     cell: Cell, metric: str, mean: float, half: float, interval: tuple[float, float]
 ) -> None:
-    row = points.table([points.of(measuring(cell, metric, mean, half), metric, None)], []).iloc[0]
+    row = points.make_table(
+        [points.make_point(measuring(cell, metric, mean, half), metric, None)], []
+    ).iloc[0]
     assert (row["low"], row["high"]) == pytest.approx(interval, nan_ok=True)
 
 
 def test_a_metric_with_negative_values_keeps_its_interval(cell: Cell) -> None:
     signed = replace(measuring(cell, "traffic", 1, 2), signed=frozenset(["traffic"]))
-    assert points.of(signed, "traffic", None).mean.low == -1
+    assert points.make_point(signed, "traffic", None).mean.low == -1
 
 
 @pytest.mark.parametrize("means", [(0, 0), (0.0047, 0.0016, 0)])
@@ -295,7 +297,9 @@ def test_counts_at_one_place_are_stacked_or_said_to_be_left_out(cell: Cell, line
 def test_the_load_of_the_network_stays_when_hosts_are_missed(result: testbed.Result) -> None:
     cells = _general.cells_of([result.tables])
     finished = [each for each in cells if not each.lower_bounds]
-    loads = [labels.metric(layout.default_metrics(c)[0][-1], c)[0] for c in (finished, cells)]
+    loads = [
+        labels.describe_metric(layout.default_metrics(c)[0][-1], c)[0] for c in (finished, cells)
+    ]
     assert loads[0] == "core load" and loads[1] in ("core load", "busiest link")
 
 
@@ -326,7 +330,7 @@ def test_a_long_time_is_in_seconds(cell: Cell) -> None:
 
 def test_a_plain_core_stands_at_a_loss_of_0(cell: Cell) -> None:
     lossy = replace(cell.conditions, parameters={"core": "loss_ratio=0.3"})
-    cells = comparable([cell, replace(cell, conditions=lossy)])
+    cells = make_comparable([cell, replace(cell, conditions=lossy)])
     assert [each.settings["core.loss_ratio"] for each in cells] == [0, 0.3]
 
 
@@ -338,7 +342,9 @@ def missing(cell: Cell, misses: int, **settings: Any) -> Cell:
 
 
 def test_one_more_miss_never_lowers_the_upper_bound(cell: Cell) -> None:
-    highs = [points.of(missing(cell, misses), "residue", None).mean.high for misses in range(131)]
+    highs = [
+        points.make_point(missing(cell, misses), "residue", None).mean.high for misses in range(131)
+    ]
     assert highs == sorted(highs)
 
 
