@@ -27,7 +27,11 @@ from topologies.graph import Graph
 
 
 class RunTableBuffer:
-    """Buffers the runs, networks and router counts of an experiment until the next checkpoint."""
+    """Buffers the runs, networks and router counts of an experiment until the next checkpoint.
+
+    A checkpoint holds the tables of some finished runs on the disk. An interrupted command resumes
+    from its checkpoints, and the run directory is made by joining them.
+    """
 
     def __init__(self, checkpoints: Checkpoints | None = None) -> None:
         """Finished runs are added to `checkpoints`. With None, temporary checkpoints are used,
@@ -35,6 +39,7 @@ class RunTableBuffer:
         self.checkpoints = Checkpoints() if checkpoints is None else checkpoints
         """The checkpoints, which hold the runs that have left this buffer."""
         self.replicates: list[Replicate] = []
+        """The record of each run since the last checkpoint."""
         self.timelines: list[dict[str, Any]] = []
         """For each batch of runs, the faults that were planned and the times at which they were
         injected."""
@@ -48,7 +53,9 @@ class RunTableBuffer:
         """The rows of the table `batches`: the packets that the core forwarded between two
         readings."""
         self._loads: list[loads.Measurement] = []
+        """The measured traffic of all routers and links."""
         self._checkpointed_boots = {entry["boot"] for entry in self.checkpoints.joined("boots")}
+        """The serial numbers of the networks that a checkpoint already describes."""
         self._last_checkpointed_batch = self.checkpoints.last("batch", -1)
 
     def tables(self) -> dict[str, pd.DataFrame]:

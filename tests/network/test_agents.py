@@ -68,7 +68,7 @@ class Harness:
         return {node: self.fleet.pids[node] for node in nodes}
 
     def tell(self, node: int, command: dict[str, Any]) -> None:
-        self.fleet.tell(command, [node], lambda: None)
+        self.fleet.send(command, [node], lambda: None)
 
     def start(self, **fields: Any) -> None:
         at_ns = time.monotonic_ns() + 100_000_000
@@ -84,7 +84,7 @@ class Harness:
         while not done():
             assert time.monotonic() < deadline, f"{self.reports[-5:]} {self.deaths}"
             poll = select.poll()
-            for source in self.fleet.sources():
+            for source in self.fleet.report_descriptors():
                 poll.register(source, select.POLLIN)
             poll.poll(20)
             self.reports += self.fleet.reports()
@@ -243,7 +243,7 @@ def test_a_zygote_whose_death_notices_nobody_read_ends_its_agents(tmp_path: Path
     with harness(tmp_path) as lab:
         pids = lab.spawn()
         lab.fleet.kill(0)
-        assert select.select(lab.fleet.sources(), [], [], DEADLINE_S)[0]
+        assert select.select(lab.fleet.report_descriptors(), [], [], DEADLINE_S)[0]
         lab.fleet.close()
         assert not any(alive(pid) for pid in pids.values())
         assert (lab.folder / "agents.log").read_text() == ""

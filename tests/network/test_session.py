@@ -302,7 +302,7 @@ def test_a_crew_that_dies_while_its_queue_is_full_is_reported_and_replaced(
             deaths.extend(session.deaths())
 
         while not deaths:
-            session.fleet.tell({"do": "clock", "ahead_s": 0.0}, [0], full)
+            session.fleet.send({"do": "clock", "ahead_s": 0.0}, [0], full)
         assert "h1" in deaths[0]
         assert "died (SIGKILL)" in deaths[0]
         session.await_ready(range(4))

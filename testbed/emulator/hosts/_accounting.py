@@ -1,7 +1,8 @@
-"""The accounting of a session's datagrams: each one was received, or dropped for a known reason.
+"""Checks that each datagram of a session was received, or dropped for a known reason.
 
-The kernel's counts agree with each other only while no datagram is under way. So the network is
-drained before they are read. `testbed.records.fidelity` judges the counts.
+Loss is *unplanned* if neither a link's loss ratio nor a fault explains it. The kernel's counts
+agree with each other only while no datagram is under way, so the network is drained before they are
+read. `testbed.records.fidelity` compares the counts.
 """
 
 from __future__ import annotations
@@ -33,6 +34,7 @@ DRAIN_S = 5.0
 """The timeout for the network to become idle after a run. The delays of links, and the time to
 empty their queues, are added to it."""
 DRAIN_STEP_S = 0.05
+"""The interval at which the counters are polled while the network drains."""
 
 BUFFER_OVERFLOW_HINT = (
     "; for large messages, give the hosts' links a rate_mbit, or allow larger buffers: "
@@ -59,16 +61,16 @@ class Accounting:
         shaping: Shaper,
         multicast: Multicast | None,
         loopback_counters: LoopbackCounters | None,
-        fault_drops: Callable[[], FaultDrops | None],
-        kills: dict[int, int],
-        running: Sized,
+        read_fault_drops: Callable[[], FaultDrops | None],
+        death_counts: dict[int, int],
+        active_runs: Sized,
         listen: Callable[[float], None],
         wait_until: Callable[[float], None],
     ) -> None:
-        """`kills` counts the deaths of each node's agent, and `running` holds the runs in progress;
-        the session updates both. `fault_drops` reads the counts of packets that faults have
-        dropped. `listen` and `wait_until` receive the agents' reports during waits, so that no
-        agent blocks."""
+        """`death_counts` has the number of deaths of each node's agent, and `active_runs` holds the
+        runs in progress; the session updates both. `read_fault_drops` returns the counts of packets
+        that faults have dropped. `listen` and `wait_until` receive the agents' reports during
+        waits, so that no agent blocks."""
         self._net = net
         self._graph = graph
         self._fleet = fleet
@@ -77,43 +79,46 @@ class Accounting:
         self._shaping = shaping
         self._multicast = multicast
         self._loopback_counters = loopback_counters
-        self._fault_drops = fault_drops
-        self._kills = kills
-        self._active_runs = running
+        self._read_fault_drops = read_fault_drops
+        self._death_counts = death_counts
+        self._active_runs = active_runs
         self._listen = listen
         self._wait_until = wait_until
         self._drain_error = self._drain_error_at_mark = ""
+        """Why the network once failed to become idle, or "". `_drain_error_at_mark` is its value at
+        the last `mark_losses`, which `discard_losses` restores."""
         self._has_large_messages = False
         self._counts_when_idle: tuple[int, int] | None = None
         """The datagram counts when the network last became idle; None if a run has begun since."""
 
-    def record_start(self, large: bool = False) -> None:
-        """Records that a run begins, so the network is no longer idle. `large` says that the run
-        has large messages, for which agents enlarge their socket buffers."""
+    def record_start(self, has_large_messages: bool = False) -> None:
+        """Records that a run begins, so the network is no longer idle. If the run has large
+        messages, agents enlarge their socket buffers."""
         self._counts_when_idle = None
-        if large:
+        if has_large_messages:
             self._has_large_messages = True
             self._unplanned_loss.overflow_remedy = BUFFER_OVERFLOW_HINT
 
     def mark_losses(self) -> None:
         """Starts a new period for counting unplanned packet loss, and records any such loss so far
         as an error."""
-        if self._fleet.rests:
+        if self._fleet.is_silent_between_runs:
             self.drain()
-            self._unplanned_loss.mark_losses(self.kernel_counts(), self._kills)
-        self._shaping.late_ms()
+            self._unplanned_loss.mark_losses(self.kernel_counts(), self._death_counts)
+        self._shaping.late_ms()  # reading the links' lateness resets it
         self._drain_error_at_mark = self._drain_error
 
     def lossless(self) -> bool:
         """Returns whether there was no unplanned loss since `mark_losses`. It first waits until no
         datagram is in flight."""
         self.drain()
-        return not self._unplanned_loss.found(self.kernel_counts(), self._kills)
+        return not self._unplanned_loss.found(self.kernel_counts(), self._death_counts)
 
     def discard_losses(self) -> None:
         """Ignores the unplanned loss since `mark_losses`, because the runs since then are
         discarded."""
-        if not self._fleet.rests:  # programs are never quiet, so there is no moment to count from
+        # Programs never stop sending, so there is no idle moment from which to count.
+        if not self._fleet.is_silent_between_runs:
             return
         self.drain()
         self._drain_error = self._drain_error_at_mark
@@ -123,9 +128,9 @@ class Accounting:
     def mark_links_up(self) -> None:
         """Records that no fault holds a link down any more, so that further loss on those links
         counts as unplanned."""
-        if self._unplanned_loss.unplugged and self._fleet.rests:
+        if self._unplanned_loss.unplugged and self._fleet.is_silent_between_runs:
             self.drain()
-            self._unplanned_loss.mark_losses(self.kernel_counts(), self._kills)
+            self._unplanned_loss.mark_losses(self.kernel_counts(), self._death_counts)
             self._unplanned_loss.unplugged.clear()
 
     def finish(self, trace: Path, end_agents: Callable[[], None]) -> tuple[list[str], int]:
@@ -134,13 +139,13 @@ class Accounting:
         if isinstance(self._counters, PortCounters):
             final_counts = self._read_while_paused()
             end_agents()
-            sent = sum(host.sent for host in final_counts.hosts.values())
+            datagrams_sent = sum(host.sent for host in final_counts.hosts.values())
             # Only the first fragment of a datagram has ports. So with fragments, the counts do not
             # match. Nor do they with broadcasts, whose copies nothing counts.
             has_broadcasts = _kernel_counts.has_broadcasts(self._net, self._graph)
             is_comparable = not (has_broadcasts or self._counters.fragments())
             imbalances = (
-                conservation.imbalances(self._graph, final_counts, kills=self._kills)
+                conservation.imbalances(self._graph, final_counts, kills=self._death_counts)
                 if is_comparable
                 else []
             )
@@ -148,12 +153,16 @@ class Accounting:
             self.drain()
             end_agents()
             final_counts = self.kernel_counts()
-            agents = agent_counts(trace, self._kills)
-            sent = sum(agent.sent for agent in agents.values())
-            imbalances = conservation.imbalances(self._graph, final_counts, agents)
-        self._unplanned_loss.mark_losses(final_counts, self._kills)
-        differences = first_with_count(each for each in imbalances if each.packets > 0)
-        differences += first_with_count(each for each in imbalances if each.packets < 0)
+            counts_by_agent = agent_counts(trace, self._death_counts)
+            datagrams_sent = sum(agent.sent for agent in counts_by_agent.values())
+            imbalances = conservation.imbalances(self._graph, final_counts, counts_by_agent)
+        self._unplanned_loss.mark_losses(final_counts, self._death_counts)
+        differences = first_with_count(
+            imbalance for imbalance in imbalances if imbalance.packets > 0
+        )
+        differences += first_with_count(
+            imbalance for imbalance in imbalances if imbalance.packets < 0
+        )
         # A known cause is reported in place of the differences that it produces.
         causes = first_with_count(self._shaping.complaints()) + first_with_count(
             self._counters.complaints()
@@ -161,16 +170,20 @@ class Accounting:
         causes += [self._drain_error] if self._drain_error else []
         if differences and not causes:
             likely_causes = self._explain_uncounted_losses()
-            first = imbalances[0]
-            mismatch = f"{first.place}: the counts differ by {abs(first.packets)} datagrams"
+            first_imbalance = imbalances[0]
+            mismatch = (
+                f"{first_imbalance.place}: the counts differ by "
+                f"{abs(first_imbalance.packets)} datagrams"
+            )
             causes = [
                 f"{mismatch}, probably because {reason}" for reason in likely_causes
             ] or differences
         loss_ratio_errors = achieved_loss.complaints(self._shaping.by_ratio(independent=True))
-        return causes + self._unplanned_loss.complaints + loss_ratio_errors, sent
+        return causes + self._unplanned_loss.complaints + loss_ratio_errors, datagrams_sent
 
     def _explain_uncounted_losses(self) -> list[str]:
-        """Lists the known reasons why this network loses datagrams where nothing counts them."""
+        """Returns the likely cause, if one is known, of losses that no drop counter has recorded.
+        The list has at most one entry."""
         if "corrupt_ratio" in self._shaping.inexact_fields():
             return [CORRUPTED_HEADERS_HINT]
         return _neighbours.problems(self._net)[:1]
@@ -186,7 +199,7 @@ class Accounting:
 
     def kernel_counts(self) -> KernelCounts:
         """Reads the present counts of the whole network."""
-        fault_drops = self._fault_drops()
+        fault_drops = self._read_fault_drops()
         loopback_counts = (
             None if self._loopback_counters is None else self._loopback_counters.read()
         )
@@ -198,9 +211,9 @@ class Accounting:
 
     def drain(self) -> None:
         """Waits until no link holds a packet and the datagram counts of all hosts stand still."""
-        backlog = self._has_large_messages and not self._active_runs
+        may_have_backlog = self._has_large_messages and not self._active_runs
         quiescence = QuiescenceWait(
-            DRAIN_S + self._shaping.longest_s, self._counts_when_idle, backlog=backlog
+            DRAIN_S + self._shaping.longest_s, self._counts_when_idle, backlog=may_have_backlog
         )
         self._listen(0)
         while quiescence.should_wait(
@@ -209,6 +222,6 @@ class Accounting:
             counts := _kernel_counts.datagrams(self._net, self._graph),
         ):
             self._wait_until(time.monotonic() + DRAIN_STEP_S)
-        if self._fleet.rests and not (self._active_runs or quiescence.error):
+        if self._fleet.is_silent_between_runs and not (self._active_runs or quiescence.error):
             self._counts_when_idle = counts
         self._drain_error = self._drain_error or quiescence.error

@@ -1,8 +1,9 @@
-"""The interface to the processes that run a session's agents.
+"""The interface to a *fleet*: the processes that run the agents of one session.
 
-Three kinds: `testbed.emulator.hosts._shared_processes` drives the agents of many hosts in one
-process a core, `testbed.emulator.hosts._process_per_host` gives each host a process of its own, and
-`testbed.emulator.hosts._programs` has programs in place of agents.
+There are four kinds, each in a module of this package. `_shared_processes` runs the agents of many
+hosts in each process. `_process_per_host` gives each host a process of its own. `_skipping_fleet`
+runs all agents in one process, in virtual time. `_programs` runs external programs in place of
+agents.
 """
 
 from __future__ import annotations
@@ -15,9 +16,9 @@ from typing import Any, NamedTuple, Protocol
 from agents.runtime.shared_trace import CHUNK_BYTES
 from testbed.errors import TestbedError
 
-BATCH = 200
-"""The maximum number of nodes in one spawn command. Each comes with a file descriptor, and a
-message carries at most 253 of those (SCM_MAX_FD)."""
+MAX_NODES_PER_SPAWN = 200
+"""The maximum number of nodes in one command to start agents. The command passes a file descriptor
+for each node's network namespace, and a message carries at most 253 descriptors (SCM_MAX_FD)."""
 
 
 class Death(NamedTuple):
@@ -26,9 +27,9 @@ class Death(NamedTuple):
     nodes: Sequence[int]
     status: int
     """The exit status, or the negated number of the signal that killed the process."""
-    process: bool = True
+    has_process_ended: bool = True
     """Whether the process that ran these agents has ended too."""
-    said: str = ""
+    description: str = ""
     """A description of the death, if more is known than the status."""
 
 
@@ -36,7 +37,7 @@ class Fleet(Protocol):
     """The interface between a session and its agents. Each process has a number, and runs the
     agents of one or more nodes."""
 
-    rests: bool
+    is_silent_between_runs: bool
     """Whether the nodes send nothing between runs. That is true of agents, but not of external
     programs."""
 
@@ -46,7 +47,7 @@ class Fleet(Protocol):
 
     @property
     def paused(self) -> Container[int]:
-        """Returns the processes that `signal` has paused."""
+        """Returns the numbers of the processes that are paused by SIGSTOP."""
 
     def process_of(self, node: int) -> int:
         """Returns the number of the process that runs a node's agent."""
@@ -54,7 +55,7 @@ class Fleet(Protocol):
     def nodes_of(self, process: int) -> Sequence[int]:
         """Returns the nodes whose agents a process runs."""
 
-    def sources(self) -> Sequence[int]:
+    def report_descriptors(self) -> Sequence[int]:
         """Returns the file descriptors that become readable when there are reports or deaths."""
 
     def spawn(self, nodes: Sequence[tuple[int, int]], nice: int = 0) -> object:
@@ -69,28 +70,31 @@ class Fleet(Protocol):
     def end(self, process: int) -> None:
         """Kills a process and all its agents."""
 
-    def tell(
-        self, command: dict[str, Any], nodes: Sequence[int] | None, full: Callable[[], None]
+    def send(
+        self,
+        command: dict[str, Any],
+        nodes: Sequence[int] | None,
+        on_full_socket: Callable[[], None],
     ) -> None:
         """Sends a command to some agents, or to all if `nodes` is None. While the socket to a
-        process is full, it calls `full` and tries again."""
+        process is full, calls `on_full_socket` and tries again."""
 
     def reports(self) -> Iterable[dict[str, Any]]:
-        """Returns the agents' reports since the last call. A process sends "stopped" once for all
-        its agents."""
+        """Returns the agents' reports since the last call. The report "stopped", which confirms the
+        end of a run, comes once from each process, not from each agent."""
 
     def deaths(self) -> list[Death]:
         """Returns the deaths of agents since the last call."""
 
     def lead_s(self, nodes: int, runs: int) -> float:
-        """Returns how many seconds ahead a start command must be sent, so that all agents can
-        create their protocol objects in time."""
+        """Returns how many seconds before their start the command for this many `runs` must be
+        sent, so that all agents can create their protocol objects in time."""
 
     def close(self) -> None:
         """Ends all agents."""
 
 
-def check_room(traces: Path) -> None:
+def check_trace_space(traces: Path) -> None:
     """Raises `TestbedError` if the file system has no space for the traces to grow, which would
     crash the agents."""
     disk = os.statvfs(traces)

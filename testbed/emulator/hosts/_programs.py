@@ -19,7 +19,7 @@ from testbed.experiment.programs import catalog
 class Programs(SharedProcesses):
     """The `testbed.emulator.hosts._fleet.Fleet` of one program on all hosts."""
 
-    rests = False
+    is_silent_between_runs = False
 
     def __init__(
         self,

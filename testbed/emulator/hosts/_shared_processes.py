@@ -19,7 +19,7 @@ from typing import Any
 from agents.address_table import AddressTable
 from agents.runtime import _launcher
 from testbed import machine
-from testbed.emulator.hosts._fleet import BATCH, Death
+from testbed.emulator.hosts._fleet import MAX_NODES_PER_SPAWN, Death
 from testbed.errors import TestbedError
 
 REPORT_BYTES = 1 << 18
@@ -45,13 +45,16 @@ class DriverProcess:
             )
         self.channel.setblocking(False)
 
-    def tell(
-        self, command: dict[str, Any], descriptors: Sequence[int], full: Callable[[], None]
+    def send(
+        self,
+        command: dict[str, Any],
+        descriptors: Sequence[int],
+        on_full_socket: Callable[[], None],
     ) -> None:
         """Sends a command. If the process has ended, the command is lost; `reports` notices that.
 
-        `full` is called while the process's queue is full. It may read the reports, find that the
-        process has ended, and close it.
+        `on_full_socket` is called while the process's queue is full. It may read the reports, find
+        that the process has ended, and close it.
         """
         data = json.dumps(command).encode()
         while self.channel.fileno() >= 0:
@@ -59,7 +62,7 @@ class DriverProcess:
                 socket.send_fds(self.channel, [data], list(descriptors))
                 return
             except BlockingIOError:
-                full()
+                on_full_socket()
             except ConnectionError:
                 return
 
@@ -92,7 +95,7 @@ class SharedProcesses:
     LEAD_PER_RUN_AND_NODE_S = 0.00015
     """The processor time to prepare one run at one node, with a margin."""
 
-    rests = True
+    is_silent_between_runs = True
     module = "agents.runtime.shared_process"
     apart = False
     """Whether each node has a process of its own."""
@@ -143,20 +146,20 @@ class SharedProcesses:
     def nodes_of(self, process: int) -> Sequence[int]:
         return range(process, self._nodes, len(self._drivers))
 
-    def sources(self) -> Sequence[int]:
+    def report_descriptors(self) -> Sequence[int]:
         return [driver.channel.fileno() for driver in self._drivers]
 
     def spawn(self, nodes: Sequence[tuple[int, int]], nice: int = 0) -> None:
         for index, driver in enumerate(self._drivers):
             assigned = [each for each in nodes if self._driver_of(each[0]) == index]
             driver.nodes |= {node for node, _ in assigned}
-            for first in range(0, len(assigned), BATCH):
-                batch = assigned[first : first + BATCH]
+            for first in range(0, len(assigned), MAX_NODES_PER_SPAWN):
+                batch = assigned[first : first + MAX_NODES_PER_SPAWN]
                 command = {"do": "spawn", "nodes": [node for node, _ in batch], "nice": nice}
-                driver.tell(command, [descriptor for _, descriptor in batch], sleep_briefly)
+                driver.send(command, [descriptor for _, descriptor in batch], sleep_briefly)
 
     def signal(self, nodes: Sequence[int], number: int) -> None:
-        self.tell({"do": "signal", "number": int(number)}, nodes, sleep_briefly)
+        self.send({"do": "signal", "number": int(number)}, nodes, sleep_briefly)
 
     def kill(self, node: int, number: int = SIGKILL) -> None:
         """Kills, pauses or continues one agent."""
@@ -165,13 +168,16 @@ class SharedProcesses:
     def end(self, process: int) -> None:
         self._drivers[process].process.kill()
 
-    def tell(
-        self, command: dict[str, Any], nodes: Sequence[int] | None, full: Callable[[], None]
+    def send(
+        self,
+        command: dict[str, Any],
+        nodes: Sequence[int] | None,
+        on_full_socket: Callable[[], None],
     ) -> None:
         for driver in self._drivers:
             assigned = None if nodes is None else [node for node in nodes if node in driver.nodes]
             if assigned != []:
-                driver.tell({**command, "nodes": assigned}, (), full)
+                driver.send({**command, "nodes": assigned}, (), on_full_socket)
 
     def reports(self) -> Iterator[dict[str, Any]]:
         for index, driver in enumerate(self._drivers):

@@ -53,7 +53,7 @@ class SkippingFleet(SharedProcesses):
 
     def _replace_driver(self, index: int) -> None:
         super()._replace_driver(index)
-        self.tell({"do": "inherit", "now_ns": self.now_ns}, None, sleep_briefly)
+        self.send({"do": "inherit", "now_ns": self.now_ns}, None, sleep_briefly)
 
 
 def _describe_standstill(events: int) -> VoidReason:

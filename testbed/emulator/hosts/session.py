@@ -63,7 +63,8 @@ class Session:
     """A context manager that builds a network and starts its agents, and removes both on exit."""
 
     skipping: SkippingFleet | None = None
-    """The process that runs all agents in virtual time (`clock = "skip"`); None in real time."""
+    """The fleet (one process) that runs all agents in virtual time, with `clock = "skip"`; None in
+    real time."""
 
     def __init__(
         self,
@@ -88,27 +89,32 @@ class Session:
 
         With `agents="process"`, each host has its own process. With "shared", `crews_per_core`
         processes per core run all agents. With `clock="skip"`, one process runs them in virtual
-        time, which the method `skip` advances.
+        time, which the method `skip` advances. `nice` is added to the agents' niceness.
 
         An external program needs a session to itself, and runs from the first run to the last. It
         gets `options` and `payload_bytes`. `congestion_control` is the TCP algorithm of its hosts;
-        if empty, the machine's. With `pipe`, it writes to a pipe instead of a terminal. `findings`
-        collects the problems that are detected in it.
+        if empty, the machine's default applies. With `pipe`, the program writes to a pipe instead
+        of a terminal. `findings` collects the problems that the testbed detects in the program.
 
-        `seed` seeds the loss and delay of links, unless the kernel draws them. `later` lists, by
-        port, the impairments that `impair` may set during the session. With `whole_paths`, a packet
-        may be delayed once for its whole path, see `shaping.apply`; programs and protocols that use
-        IP multicast ignore it.
+        `seed` seeds the random loss and delay of links, except where the kernel draws the random
+        numbers. `later` lists, by port, the impairments that `impair` may set during the session.
+        With `whole_paths`, a packet may be delayed once by the sum of the delays on its path,
+        instead of once per link; see `shaping.apply`. External programs and protocols that use IP
+        multicast ignore `whole_paths`.
         """
         self.graph = graph
         self.trace = trace
+        """The folder of the agents' trace files and logs."""
         self.net: Network
         self.counters: routers.Counters
+        """The routers' packet counters, for all runs together."""
         self.run_counters: RunCounters | None = None
         """The routers' packet counters for each run. None for an external program, whose packets
         carry no run number."""
         self.shaping: shaping.Shaper
+        """Applies the loss, delay and rate limits of the links."""
         self.multicast: Multicast | None = None
+        """The routing of IP multicast; None unless a protocol uses it."""
         self._host_names = [host.name for host in graph.hosts]
         self._addresses = [str(host.address) for host in graph.hosts]
         self._protocols = tuple(protocols)
@@ -123,19 +129,20 @@ class Session:
         )
         self._findings = findings
         self._later_impairments = places(graph, later or {})
-        self._uses_ip_multicast = any(catalog.load(each).protocol.GROUPS for each in protocols)
+        self._uses_ip_multicast = any(catalog.load(name).protocol.GROUPS for name in protocols)
         self.program = catalog.find(protocols[0]) if len(protocols) == 1 else None
         """The program that runs on the hosts instead of agents, if there is one."""
         self._whole_paths = whole_paths and not self._uses_ip_multicast and self.program is None
         self._loopback_counters: LoopbackCounters | None = None
-        self._stack = ExitStack()
+        self._exit_stack = ExitStack()
         self._new_infections: list[tuple[int, int]] = []
         self._overlay_files: dict[str, str] = {"": ""}
-        """The path of a file for each overlay's edge list, which may be too long to send in a
-        command."""
+        """Maps the edge list of each overlay network to a file that contains it. Commands name the
+        file, because the list may be too long to send."""
         self._fault_rules: FaultRules | None = None
         self.reckoning = UnplannedLoss(graph)
-        """Tracks the packet loss that the experiment did not ask for, such as socket overflows."""
+        """The record of unplanned packet loss: loss that the experiment did not ask for, such as
+        socket overflows."""
         self.ready: set[int] = set()
         """Nodes whose agents are ready for commands."""
 
@@ -147,8 +154,8 @@ class Session:
                 stack.enter_context(forward_ports(self.program, *host_details))
             # /run belongs to the lab, so nothing remains there after a SIGKILL.
             folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="testbed-", dir="/run"))
-            self._folder = Path(folder)
-            hosts = AddressTable.make(
+            self._control_folder = Path(folder)
+            address_table = AddressTable.make(
                 self._addresses,
                 [self.graph.groups(host.node) for host in self.graph.hosts],
             )
@@ -160,23 +167,24 @@ class Session:
             elif make_fleet is SharedProcesses:
                 make_fleet = partial(SharedProcesses, per_core=self._processes_per_core)
             self.fleet: Fleet = make_fleet(
-                hosts, control=Path(folder), trace=self.trace, protocols=self._protocols
+                address_table, control=Path(folder), trace=self.trace, protocols=self._protocols
             )
+            """The processes that run the agents."""
             stack.callback(self.fleet.close)
             if isinstance(self.fleet, SkippingFleet):
                 self.skipping = self.fleet
-            self._control = AgentControl(
+            self._agent_control = AgentControl(
                 self.fleet,
                 self._host_names,
                 self._namespaces,
                 self.trace,
                 self.reckoning,
-                ready=self.ready,
+                ready_nodes=self.ready,
                 on_infection=self._record_infection,
                 program=self.program,
                 findings=self._findings,
                 nice=self._nice,
-                skips=self.skipping is not None,
+                has_skipping_clock=self.skipping is not None,
             )
             self._accounting = Accounting(
                 self.net,
@@ -187,14 +195,16 @@ class Session:
                 shaping=self.shaping,
                 multicast=self.multicast,
                 loopback_counters=self._loopback_counters,
-                fault_drops=lambda: None if self._fault_rules is None else self._fault_rules.cut(),
-                kills=self._control.kills,
-                running=self._control.running,
-                listen=self._control.listen,
+                read_fault_drops=lambda: (
+                    None if self._fault_rules is None else self._fault_rules.cut()
+                ),
+                death_counts=self._agent_control.death_counts,
+                active_runs=self._agent_control.active_runs,
+                listen=self._agent_control.listen,
                 wait_until=self.wait_until,
             )
-            self._control.start_agents()
-            self._stack = stack.pop_all()
+            self._agent_control.start_agents()
+            self._exit_stack = stack.pop_all()
         return self
 
     def _prepare_network(self, stack: ExitStack) -> None:
@@ -204,9 +214,9 @@ class Session:
         net = self.net = stack.enter_context(Network(self.graph, ipv6=False, shaped=False))
         _neighbours.fill(net)
         if self.program is not None and self._congestion_control:
-            is_local = self.program.base_port is not None
+            uses_loopback = self.program.base_port is not None
             _congestion_control.choose(
-                net, self.graph, self._congestion_control, also_local=is_local
+                net, self.graph, self._congestion_control, also_local=uses_loopback
             )
         self._namespaces = [host.netns for host in net.hosts]
         if self._clock == "skip":
@@ -244,16 +254,17 @@ class Session:
         error: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
-        self._stack.close()
+        self._exit_stack.close()
 
     def start(self, orders: Sequence[Order], spare_s: float = 0.0) -> int:
-        """Starts runs on all agents at the same instant, and returns that instant on the agents'
-        clock. The agents get the time that they need to prepare, plus `spare_s`."""
-        # A process that starts again may take seconds.
-        if self.skipping or not self.fleet.rests:
-            self._control.await_restarts()
+        """Starts a run for each of the `orders` on all agents at the same instant, and returns that
+        instant on the agents' clock. The start is delayed by the time that the agents need to
+        prepare, plus `spare_s`."""
+        # Restarting an external program, or the process for virtual time, may take seconds.
+        if self.skipping or not self.fleet.is_silent_between_runs:
+            self._agent_control.await_restarts()
         for edges in {order.overlay for order in orders} - self._overlay_files.keys():
-            path = self._folder / f"{len(self._overlay_files)}.edges"
+            path = self._control_folder / f"{len(self._overlay_files)}.edges"
             path.write_text(edges, encoding="utf-8")
             self._overlay_files[edges] = str(path)
         lead_s = self.fleet.lead_s(self.graph.nodes, len(orders)) + spare_s
@@ -263,44 +274,44 @@ class Session:
             for order in orders
         ]
         self._accounting.record_start(any(order.payload_bytes > MAX_SMALL for order in orders))
-        self._control.start_runs(runs, at_ns)
+        self._agent_control.start_runs(runs, at_ns)
         return at_ns
 
     def stop(self, runs: Sequence[int]) -> None:
         """Ends runs on all agents. Agents drop datagrams that arrive later, with the reason
         `other_run`."""
-        self._control.stop_runs(runs)
+        self._agent_control.stop_runs(runs)
 
     def infections(self, timeout_s: float) -> list[tuple[int, int]]:
         """Returns a pair (run, node) for each node that a multicast has reached since the last
         call. Waits up to `timeout_s` for a report."""
-        self._control.listen(timeout_s)
-        infected, self._new_infections = self._new_infections, []
-        return infected
+        self._agent_control.listen(timeout_s)
+        infections, self._new_infections = self._new_infections, []
+        return infections
 
     def settlements(self, timeout_s: float) -> list[tuple[int, int]]:
         """Returns a pair (run, node) for each node that has finished a stream since the last call:
         it has delivered every multicast, or declared it lost. Waits up to `timeout_s` for a
         report."""
-        return self._control.settlements(timeout_s)
+        return self._agent_control.settlements(timeout_s)
 
     def activity(self, run: int) -> Activity:
         """Returns which nodes of a run are still sending, and the time of the last message. Agents
         report this only for runs with `Order.until_quiet`."""
-        return self._control.activity[run]
+        return self._agent_control.activity[run]
 
     def deaths(self) -> list[str]:
-        """Returns a message for each agent that crashed, or failed in a current run, since the last
-        call. Crashed agents have already been restarted. `finish` reports the errors of earlier
-        runs."""
-        deaths = self._control.deaths()
+        """Returns a message for each agent that has crashed, or reported an error in a run in
+        progress, since the last call. Crashed agents have already been restarted. Errors in runs
+        that have ended are left for `finish` to report."""
+        deaths = self._agent_control.deaths()
         shaper_error = self.shaping.dead()
         return [*deaths, shaper_error] if shaper_error else deaths
 
     @property
     def zygote(self) -> Any:
-        """Returns `fleet`, the agents' processes, under its older name. Its method `kill(node,
-        number)` sends a signal to an agent."""
+        """Returns the agents' processes. This is an older name for the attribute `fleet`, kept for
+        existing code, which calls `zygote.kill(node, number)` to send a signal to an agent."""
         return self.fleet
 
     @property
@@ -308,45 +319,45 @@ class Session:
         """Returns the routers' firewall rules that inject faults. They are created on first use."""
         if self._fault_rules is None:
             self._fault_rules = FaultRules(self.net, self.graph)
-            self._stack.callback(self._fault_rules.close)
+            self._exit_stack.callback(self._fault_rules.close)
         return self._fault_rules
 
     def kill(self, nodes: Sequence[int]) -> None:
         """Kills agents with SIGKILL, as a planned fault. This voids no run, and the agents stay
         down until `revive`."""
-        self._control.kill(nodes)
+        self._agent_control.kill(nodes)
 
     def revive(self, nodes: Sequence[int]) -> None:
         """Restarts agents that `kill` has ended. They join the runs in progress."""
-        self._control.revive(nodes)
+        self._agent_control.revive(nodes)
 
     def set_clocks(self, ahead_s: Mapping[int, float]) -> None:
-        """Sets the clock offset that the protocol sees, in seconds by node. The offset also applies
-        to later runs, and after a restart."""
-        self._control.set_clocks(ahead_s)
+        """Sets how many seconds the clock of each given node is ahead, as its protocol sees it. The
+        offset also applies to later runs, and after a restart."""
+        self._agent_control.set_clocks(ahead_s)
 
     def set_dropping(self, nodes: Sequence[int], on: bool) -> None:
         """Makes these nodes drop the payloads that they would send, or ends that if `on` is false.
         The setting also applies to later runs, and after a restart."""
-        self._control.set_dropping(nodes, on)
+        self._agent_control.set_dropping(nodes, on)
 
     def leave(self, nodes: Sequence[int]) -> None:
         """Makes these nodes announce that they leave the group. Call `kill` afterwards to end their
         agents."""
-        self._control.send({"do": "leave"}, nodes)
+        self._agent_control.send({"do": "leave"}, nodes)
 
     def flip(self, nodes: Sequence[int], bit: int) -> None:
         """Flips one bit in the protocol state of these nodes, to emulate memory corruption."""
-        self._control.send({"do": "flip", "bit": bit}, nodes)
+        self._agent_control.send({"do": "flip", "bit": bit}, nodes)
 
     def await_ready(self, nodes: Sequence[int]) -> None:
         """Waits until restarted agents are ready."""
-        self._control.await_ready(nodes)
+        self._agent_control.await_ready(nodes)
 
     def wait_until(self, monotonic_s: float) -> None:
         """Waits until a time on the monotonic clock, and receives reports meanwhile."""
         while (left_s := monotonic_s - time.monotonic()) > 0:
-            self._control.listen(min(left_s, PACE_S))
+            self._agent_control.listen(min(left_s, PACE_S))
 
     @property
     def skipped_ns(self) -> int:
@@ -363,9 +374,10 @@ class Session:
         self.skip_to(Skip(until_ns, goal="infected" if awaited else "", awaited=[*awaited]))
 
     def skip_to(self, skip: Skip, meanwhile: Callable[[], None] = lambda: None) -> None:
-        """Advances virtual time until the deadline or the goal in `skip` is reached. During a long
-        wait, `meanwhile` is called whenever reports arrive."""
-        self._control.skip(skip, meanwhile)
+        """Advances virtual time until the deadline in `skip`, or until its goal is reached, such as
+        the infection of some nodes. During a long wait, `meanwhile` is called whenever reports
+        arrive."""
+        self._agent_control.skip(skip, meanwhile)
 
     def await_commands(self) -> None:
         """Waits until the agents have executed all commands sent so far. This needs `clock =
@@ -390,7 +402,7 @@ class Session:
     def wait_until_idle(self) -> None:
         """Waits until no datagram is under way. If the wait times out, `finish` reports an
         error."""
-        if self.fleet.rests:
+        if self.fleet.is_silent_between_runs:
             self._accounting.drain()
 
     def impair(self, changes: Mapping[str, Impairment]) -> None:
@@ -412,8 +424,8 @@ class Session:
 
     @contextmanager
     def trial(self) -> Iterator[None]:
-        """Encloses calibration runs, which test how much load the machine can take. Packets that
-        they lose void no other run.
+        """A context manager for calibration runs, which test how much load the machine can take.
+        Packets that are lost in these runs void no other run.
 
         Afterwards, `shaping.late_ms` gives the lateness of the links during these runs alone.
         """
@@ -446,20 +458,21 @@ class Session:
         return (self.trace / "agents.log").read_bytes()
 
     def finish(self) -> SessionReport:
-        """Waits until no datagram is under way, ends the agents, and compares their counts with the
-        kernel's."""
-        errors, sent = self._accounting.finish(self.trace, self._control.end_agents)
-        losses = self.graph.loss_classes()
+        """Waits until no datagram is under way, ends the agents, and compares their packet counts
+        with the kernel's. Returns a report with the errors found, the network's entry for the
+        manifest, and the runs that agents' failures have voided."""
+        errors, datagrams_sent = self._accounting.finish(self.trace, self._agent_control.end_agents)
+        loss_by_class = self.graph.loss_classes()
         return SessionReport(
             errors,
             {
                 **self.shaping.facts(),
-                "composed_loss": {f"{a}->{b}": loss for (a, b), loss in losses.items()},
-                "datagrams": sent,
+                "composed_loss": {f"{a}->{b}": loss for (a, b), loss in loss_by_class.items()},
+                "datagrams": datagrams_sent,
                 **(self._describe_skipping_clock() if self.skipping else {}),
-                "killed_agents": self._control.kills,
+                "killed_agents": self._agent_control.death_counts,
             },
-            self._control.void_runs(),
+            self._agent_control.void_runs(),
         )
 
     def _describe_skipping_clock(self) -> dict[str, Any]:

@@ -36,92 +36,112 @@ class Dissemination:
         self._end_detector = EndDetector(session, cell, round_s, self.fault_injector)
         self._session = session
         self._batch = batch
-        self._nodes = cell.nodes
+        """The runs to carry out, with the timeline of their faults."""
+        self._node_count = cell.nodes
         self._progress = progress
         self._round_ns = round_s * 1e9
         self._horizons = {run: Horizon(cell, round_s) for run in batch.runs}
         self._linger_ns = int(cell.run.linger_rounds * round_s * 1e9)
+        """How long a run goes on after the last correct node has the multicast."""
         self._concurrency, self._spacing_s = len(batch.replicates), spacing_s(cell)
         if user_concurrency := fixed_concurrency(cell):
             self._concurrency = min(user_concurrency, self._concurrency)
             self._spacing_s = round_s / self._concurrency
         self._runs_interfere = runs_interfere(cell)
-        self._waiting = deque(batch.replicates)
-        self._active: dict[int, Replicate] = {}
-        self._infected: dict[int, set[int]] = {}
+        """Whether a run can leave state on the links, such as a queue, that affects the next
+        run."""
+        self._waiting_runs = deque(batch.replicates)
+        self._active_runs: dict[int, Replicate] = {}
+        self._infected_nodes: dict[int, set[int]] = {}
         """By run, the nodes that have the multicast."""
-        self._ever_infected: dict[int, set[int]] = {}
+        self._ever_infected_nodes: dict[int, set[int]] = {}
         """By run, the nodes that ever had the multicast, even if they lost it in a restart."""
         self._forgets_on_restart = _protocol_traits.forgets(cell)
+        """Whether a node loses its multicasts when it restarts."""
         self._completed_at_ns: dict[int, int] = {}
+        """By run, the time since which all correct nodes have had the multicast."""
 
-    def run(self, start: Callable[[list[Replicate]], None], on_end: Callable[[int], None]) -> None:
+    def run(
+        self, start_on_agents: Callable[[list[Replicate]], None], on_end: Callable[[int], None]
+    ) -> None:
         """Runs the batch to its end. Its faults last until the caller ends the `fault_injector`.
 
-        `start` starts runs and records their start time. `on_end` gets the number of runs
+        If no fault occurs after the start, the runs start one by one. Otherwise they start
+        together, so that each fault hits all of them at the same point.
+
+        `start_on_agents` starts runs and records their start time. `on_end` gets the number of runs
         that have just ended.
         """
         self.fault_injector.begin()
         if self._batch.timeline.settled:
             # One new multicast at a time keeps the load even.
-            next_start = time.monotonic()
-            while self._waiting or self._active:
-                if len(self._active) < self._concurrency and time.monotonic() >= next_start:
-                    self._start_runs(start, 1)
-                    next_start = time.monotonic() + self._spacing_s
+            next_start_s = time.monotonic()
+            while self._waiting_runs or self._active_runs:
+                if len(self._active_runs) < self._concurrency and time.monotonic() >= next_start_s:
+                    self._start_runs(start_on_agents, 1)
+                    next_start_s = time.monotonic() + self._spacing_s
                 self._poll_agents(self._spacing_s)
                 on_end(self._stop_finished_runs())
         else:
-            self._start_runs(start, len(self._waiting))
-            while self._active:
+            self._start_runs(start_on_agents, len(self._waiting_runs))
+            while self._active_runs:
                 self._poll_agents(self.fault_injector.next_s - self.fault_injector.seconds())
                 self.fault_injector.advance()
                 self._forget_restarted_nodes()
                 on_end(self._stop_finished_runs())
 
-    def _start_runs(self, start: Callable[[list[Replicate]], None], count: int) -> None:
-        started = [self._waiting.popleft() for _ in range(min(count, len(self._waiting)))]
-        if started:
+    def _start_runs(self, start_on_agents: Callable[[list[Replicate]], None], count: int) -> None:
+        new_runs = [
+            self._waiting_runs.popleft() for _ in range(min(count, len(self._waiting_runs)))
+        ]
+        if new_runs:
             # The previous run must leave no state on the links.
-            if self._runs_interfere and not self._active:
+            if self._runs_interfere and not self._active_runs:
                 self._session.wait_until_idle()
                 self._session.shaping.redraw_states()
-            start(started)
+            start_on_agents(new_runs)
             self.fault_injector.start_ns = self._batch.replicates[0].start_ns
-        for replicate in started:
-            self._active[replicate.order.run] = replicate
-            self._infected[replicate.order.run] = set()
-            self._ever_infected[replicate.order.run] = set()
+        for replicate in new_runs:
+            self._active_runs[replicate.order.run] = replicate
+            self._infected_nodes[replicate.order.run] = set()
+            self._ever_infected_nodes[replicate.order.run] = set()
 
     def _poll_agents(self, timeout_s: float) -> None:
+        """Records the infections that agents report within `timeout_s`, and updates the progress
+        display. The death of an agent voids all active runs."""
         for run, node in self._session.infections(max(0.0, min(timeout_s, POLL_TIMEOUT_S))):
-            if run in self._active:
-                self._infected[run].add(node)
-                self._ever_infected[run].add(node)
-                fraction = len(self._ever_infected[run]) / self._nodes
-                self.fault_injector.playback.reached(fraction, self.fault_injector.seconds())
-                rounds = (self._session.now_ns() - self._active[run].start_ns) / self._round_ns
-                self._progress.reached(run, len(self._infected[run]), self._nodes, rounds)
+            if run in self._active_runs:
+                self._infected_nodes[run].add(node)
+                self._ever_infected_nodes[run].add(node)
+                infected_share = len(self._ever_infected_nodes[run]) / self._node_count
+                self.fault_injector.playback.reached(infected_share, self.fault_injector.seconds())
+                rounds = (self._session.now_ns() - self._active_runs[run].start_ns) / self._round_ns
+                self._progress.reached(
+                    run, len(self._infected_nodes[run]), self._node_count, rounds
+                )
         if self._progress.wants_core():
             _, counts = self._session.sample_core()
             self._progress.crossed(sum(count.packets for count in counts))
         for death in self._session.deaths():
-            for replicate in self._active.values():
+            for replicate in self._active_runs.values():
                 replicate.reasons.append(death)
 
     def _forget_restarted_nodes(self) -> None:
-        for nodes in self._infected.values() if self._forgets_on_restart else ():
+        """Counts restarted nodes as uninfected again, if the protocol loses its state in a
+        restart."""
+        for nodes in self._infected_nodes.values() if self._forgets_on_restart else ():
             nodes -= self.fault_injector.restarted
         self.fault_injector.restarted.clear()
 
     def _stop_finished_runs(self) -> int:
         """Ends the runs that are over; returns their number."""
         now_ns = self._session.now_ns()
-        ended = []
-        for run, replicate in self._active.items():
+        ended_runs = []
+        for run, replicate in self._active_runs.items():
             correct_nodes = self.fault_injector.state.correct(self._batch.source(replicate))
             is_complete = (
-                not self.fault_injector.playback.returning and correct_nodes <= self._infected[run]
+                not self.fault_injector.playback.returning
+                and correct_nodes <= self._infected_nodes[run]
             )
             if is_complete:
                 # Sources report their multicast while they prepare, before the run starts.
@@ -135,7 +155,7 @@ class Dissemination:
             else:
                 is_check_due = elapsed_ns > horizon.next_ns
                 is_past_horizon = is_check_due and not horizon.check(
-                    len(self._infected[run]),
+                    len(self._infected_nodes[run]),
                     self.fault_injector.state,
                     self._end_detector.is_still_active(replicate, horizon, now_ns),
                 )
@@ -143,12 +163,16 @@ class Dissemination:
                 is_complete and self._end_detector.is_still_active(replicate, horizon, now_ns)
             )
             if is_over or replicate.reasons:
-                replicate.faulty = frozenset(range(self._nodes)) - correct_nodes
+                replicate.faulty = frozenset(range(self._node_count)) - correct_nodes
                 self._end_detector.record_end(replicate, now_ns)
-                ended.append(run)
-        if ended:
-            self._session.stop(ended)
-            for run in ended:
-                del self._active[run], self._infected[run], self._ever_infected[run]
+                ended_runs.append(run)
+        if ended_runs:
+            self._session.stop(ended_runs)
+            for run in ended_runs:
+                del (
+                    self._active_runs[run],
+                    self._infected_nodes[run],
+                    self._ever_infected_nodes[run],
+                )
                 self._completed_at_ns.pop(run, None)
-        return len(ended)
+        return len(ended_runs)

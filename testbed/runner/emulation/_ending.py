@@ -1,7 +1,8 @@
 """Decides when a run on hosts ends: after the last delivery, once its protocol has stopped sending.
 
 Each agent reports whether it still has something to send, and the time of its latest message. A run
-is *quiet* if no agent has, and any message in flight has had time to arrive.
+is *quiet* if no agent has anything left to send, and every message in flight has had time to
+arrive.
 """
 
 from __future__ import annotations
@@ -25,10 +26,16 @@ class EndDetector:
     ) -> None:
         self._session, self._fault_injector = session, fault_injector
         self._has_queues = has_rates(session.graph)
-        delays_change = any(fault.profile or fault.reroute_s is not None for fault in cell.faults)
-        delay_s = max(crossing_time_s(cell), session.shaping.longest_s if delays_change else 0)
-        # An agent that is later than this share voids the run.
-        self._required_silence_ns = (delay_s + MAX_LATE_SHARE * round_s) * 1e9 + 2 * SPACING_NS
+        can_delays_change = any(
+            fault.profile or fault.reroute_s is not None for fault in cell.faults
+        )
+        max_delay_s = max(
+            crossing_time_s(cell), session.shaping.longest_s if can_delays_change else 0
+        )
+        # The last message may be delayed by the network, by a late agent (at most `MAX_LATE_SHARE`
+        # of a round, or the run is void), and by the interval between an agent's reports.
+        self._required_silence_ns = (max_delay_s + MAX_LATE_SHARE * round_s) * 1e9 + 2 * SPACING_NS
+        """How long no agent may report any activity before a run counts as quiet."""
         self._last_queued_ns = 0
         """The last time at which a packet was seen in the queue of a link."""
 
@@ -43,14 +50,19 @@ class EndDetector:
         """Records the end of a run. Call it before the agents get the command to stop."""
         replicate.stop_ns = now_ns
         if replicate.order.until_quiet and self._is_quiet(replicate, now_ns):
-            last_ns = self._session.activity(replicate.order.run).last_message_ns
-            replicate.note_quiet(last_ns)
+            last_message_ns = self._session.activity(replicate.order.run).last_message_ns
+            replicate.note_quiet(last_message_ns)
 
     def _is_quiet(self, replicate: Replicate, now_ns: int) -> bool:
-        activity, state = self._session.activity(replicate.order.run), self._fault_injector.state
-        if activity.busy - state.failed or state.holds_messages(self._fault_injector.playback):
+        activity, fault_state = (
+            self._session.activity(replicate.order.run),
+            self._fault_injector.state,
+        )
+        if activity.busy - fault_state.failed or fault_state.holds_messages(
+            self._fault_injector.playback
+        ):
             return False
         if self._has_queues and self._session.shaping.held():
             self._last_queued_ns = now_ns
-        since_ns = max(activity.reported_ns, self._last_queued_ns, replicate.start_ns)
-        return now_ns > since_ns + self._required_silence_ns
+        silent_since_ns = max(activity.reported_ns, self._last_queued_ns, replicate.start_ns)
+        return now_ns > silent_since_ns + self._required_silence_ns

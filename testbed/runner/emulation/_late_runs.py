@@ -1,5 +1,6 @@
 """The rules that decide which late runs are repeated, for experiments and interactive networks.
 
+A run is *late* if its agents or links fell too far behind their schedule; that makes it void.
 Whether a run is repeated depends on its lateness, never on its result.
 """
 
@@ -15,22 +16,25 @@ PART_S = 5.0
 moment, only one part is repeated."""
 
 
-def needs_repeat(runs: pd.DataFrame, attempt: int, *, together: bool = False) -> bool:
-    """Returns whether too many runs are void, all because of lateness, and an attempt is left.
+def needs_repeat(runs: pd.DataFrame, attempt: int, *, counted_together: bool = False) -> bool:
+    """Returns whether a cell must be repeated: too many of its `runs` are void, all because of
+    lateness, and an attempt is left.
 
-    `attempt` counts from 0. With `together`, the runs share one packet count, so one void run is
-    too many.
+    `attempt` counts from 0. `counted_together` says that the routers kept one packet count for all
+    runs. One void run then spoils the count of the others, and is already too many.
     """
-    return attempt + 1 < ATTEMPTS and health.cell_void_for_lateness(runs, together=together)
+    return attempt + 1 < ATTEMPTS and health.cell_void_for_lateness(runs, together=counted_together)
 
 
 def select_disturbed(runs: pd.DataFrame, events: pd.DataFrame) -> set[int]:
-    """Returns the runs that may have overlapped with a busy period of the machine.
+    """Returns the numbers of the runs to repeat: those that may have overlapped with a period in
+    which the machine was busy.
 
-    Late timers show when those periods were. If they do not explain every void run, all runs are
-    returned. Repeating only the late runs would bias the sample towards short runs.
+    The late timers in `events` show when those periods were. If a void run lies outside all of
+    them, all runs are returned. Repeating only the late runs would bias the sample, because a long
+    run is more likely to meet a busy period than a short one.
     """
     void_runs = set(runs.loc[runs["voided"], "run"])
-    longest_ns = float((runs["stop_ns"] - runs["start_ns"]).max())
-    overlapping_runs = health.disturbed(runs, events[events["run"].isin(void_runs)], longest_ns)
+    longest_run_ns = float((runs["stop_ns"] - runs["start_ns"]).max())
+    overlapping_runs = health.disturbed(runs, events[events["run"].isin(void_runs)], longest_run_ns)
     return overlapping_runs if void_runs <= overlapping_runs else set(runs["run"])

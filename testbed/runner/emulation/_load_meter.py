@@ -35,7 +35,8 @@ class Snapshot:
 
     @property
     def time_ns(self) -> int:
-        """Returns the time when the first router was read. The core comes first."""
+        """Returns the time of the earliest reading. That is a core router's, because the core is
+        read first."""
         return min(self.times_ns.values())
 
 
@@ -46,18 +47,22 @@ class LoadMeter:
         self._session = session
         self._tables = tables
 
-    def read(self, *, everywhere: bool = True) -> Snapshot:
-        """Reads the counters of the core routers, and with `everywhere` those of all routers. In a
-        network without a core, the root router is read, so that the snapshot has a time."""
+    def read(self, *, all_routers: bool = True) -> Snapshot:
+        """Reads the counters of all routers, or only those of the core if `all_routers` is false.
+        In a network without a core, the root router takes the core's place, so that every snapshot
+        has a time."""
         session, graph, snapshot = self._session, self._session.graph, Snapshot()
-        others = [router.name for router in graph.routers] if everywhere else []
-        for router in dict.fromkeys([*sorted(graph.cores or [graph.core.name]), *others]):
+        other_routers = [router.name for router in graph.routers] if all_routers else []
+        for router in dict.fromkeys([*sorted(graph.cores or [graph.core.name]), *other_routers]):
             if session.run_counters is None:
-                time_ns, by_run = time.monotonic_ns(), {_ANY_RUN: session.counters.read(router)}
+                time_ns, counts_by_run = (
+                    time.monotonic_ns(),
+                    {_ANY_RUN: session.counters.read(router)},
+                )
             else:
-                time_ns, by_run = session.run_counters.read(router)
+                time_ns, counts_by_run = session.run_counters.read(router)
             snapshot.times_ns[router] = session.now_ns() if session.skipping else time_ns
-            for run, counts in by_run.items():
+            for run, counts in counts_by_run.items():
                 snapshot.counts.setdefault(run, []).extend(counts)
         return snapshot
 
@@ -89,19 +94,20 @@ class LoadMeter:
     def add_totals(
         self, runs: Sequence[Replicate], before: Snapshot, after: Snapshot, duration_ns: int = 0
     ) -> None:
-        """Records the packets of some runs between two readings. `duration_ns` is the time over
-        which rates are computed; with 0, it is the duration of each run."""
+        """Records the packets that these runs sent between the readings `before` and `after`.
+        Packet rates are computed over `duration_ns`, or over each run's own duration if that is
+        0."""
         # With `clock = "skip"`, no time may have passed.
-        length_ns = max(1, after.time_ns - before.time_ns)
-        for key, group in self._group_runs(runs):
-            window_ns = duration_ns or sum(each.window_ns for each in group) // len(group)
+        between_readings_ns = max(1, after.time_ns - before.time_ns)
+        for counter_key, group in self._group_runs(runs):
+            window_ns = duration_ns or sum(run.window_ns for run in group) // len(group)
             samples = [
-                (0, self._select_core_counts(before, key)),
-                (length_ns, self._select_core_counts(after, key)),
+                (0, self._select_core_counts(before, counter_key)),
+                (between_readings_ns, self._select_core_counts(after, counter_key)),
             ]
             self._tables.add_batch(group, samples, window_ns)
             self._tables.add_load(
-                group, self._subtract_readings(before, after, key, group[0].cell), window_ns
+                group, self._subtract_readings(before, after, counter_key, group[0].cell), window_ns
             )
         self._clear_counters(runs)
 
@@ -114,10 +120,11 @@ class LoadMeter:
         """Records the packets of saturated runs between successive snapshots. `full_snapshots` are
         the indexes of the snapshots that cover all routers, and not only the core."""
         routers = [router.name for router in self._session.graph.routers]
-        for key, group in self._group_runs(runs):
+        for counter_key, group in self._group_runs(runs):
             start_ns = group[0].start_ns
             samples = [
-                (each.time_ns - start_ns, self._select_core_counts(each, key)) for each in snapshots
+                (snapshot.time_ns - start_ns, self._select_core_counts(snapshot, counter_key))
+                for snapshot in snapshots
             ]
             self._tables.add_batch(group, samples)
             for first, last in pairwise(full_snapshots):
@@ -125,26 +132,28 @@ class LoadMeter:
                 lengths_ns = np.array(
                     [after.times_ns[router] - before.times_ns[router] for router in routers]
                 )
-                amounts = self._subtract_readings(before, after, key, group[0].cell)
+                amounts = self._subtract_readings(before, after, counter_key, group[0].cell)
                 self._tables.add_load(group, amounts, lengths_ns, last - 1)
         self._clear_counters(runs)
 
     def _group_runs(self, runs: Sequence[Replicate]) -> Iterator[tuple[int, Sequence[Replicate]]]:
-        """Yields the runs that are counted together, with their key in a snapshot."""
+        """Yields each group of runs that share a packet count, after its key in `Snapshot.counts`.
+        With agents, each run is a group; an external program's runs form one group."""
         if self._session.run_counters is None:
             yield _ANY_RUN, runs
         else:
-            yield from ((each.order.run, [each]) for each in runs)
+            yield from ((run.order.run, [run]) for run in runs)
 
-    def _select_core_counts(self, snapshot: Snapshot, key: int) -> list[Count]:
-        return leaving_core(self._session.graph, snapshot.counts.get(key, ()))
+    def _select_core_counts(self, snapshot: Snapshot, counter_key: int) -> list[Count]:
+        return leaving_core(self._session.graph, snapshot.counts.get(counter_key, ()))
 
     def _subtract_readings(
-        self, before: Snapshot, after: Snapshot, key: int, cell: Cell
+        self, before: Snapshot, after: Snapshot, counter_key: int, cell: Cell
     ) -> loads.Amounts:
+        """Returns the packets and bytes that were counted between two readings."""
         graph, data_types = self._session.graph, loads.data_types(cell)
         old, new = (
-            loads.amounts_of(graph, reading.counts.get(key, ()), data_types)
+            loads.amounts_of(graph, reading.counts.get(counter_key, ()), data_types)
             for reading in (before, after)
         )
         return new - old
@@ -154,5 +163,5 @@ class LoadMeter:
         count them."""
         if self._session.run_counters is not None:
             errors = self._session.run_counters.clear()
-            for each in runs:
-                each.reasons += errors[:1]
+            for run in runs:
+                run.reasons += errors[:1]

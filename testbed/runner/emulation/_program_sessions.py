@@ -78,7 +78,7 @@ class ProgramSessions:
         try:
             self._run_with_pipe_fallback(program, boot, cells, logs)
         except SessionError as error:
-            if isinstance(error, BrokenProgram) and not self._tables.network.checkpointed:
+            if isinstance(error, BrokenProgram) and not self._tables.network.checkpointed_tables:
                 self._broken[setup] = str(error)
                 self._forget_session()
             if self._has_runs(boot) or self._is_only_result(cells[0].protocol_source):
@@ -138,7 +138,9 @@ class ProgramSessions:
             try:
                 self._run_session(boot, cells, logs)
             except SessionError:
-                has_pipe_helped = self._tables.network.checkpointed or not self.findings.is_retry
+                has_pipe_helped = (
+                    self._tables.network.checkpointed_tables or not self.findings.is_retry
+                )
                 if has_pipe_helped:
                     raise
                 self.piped.remove(source)
@@ -150,7 +152,7 @@ class ProgramSessions:
         """Whether a session has failed only because no line matched, on a terminal that the
         description does not ask for."""
         has_failed_restart = self._tables.replicates and not isinstance(error, BrokenProgram)
-        has_worked = has_failed_restart or self._tables.network.checkpointed
+        has_worked = has_failed_restart or self._tables.network.checkpointed_tables
         has_default_terminal = program.terminal is None and not program.speaks
         is_untried = has_default_terminal and source not in self.piped
         return self.findings.is_unmatched and is_untried and not has_worked
@@ -158,7 +160,7 @@ class ProgramSessions:
     def _has_runs(self, boot: int) -> bool:
         """Whether any run has taken place on a network."""
         is_pending = any(each.boot == boot for each in self._tables.replicates)
-        return is_pending or bool(self._tables.network.checkpointed)
+        return is_pending or bool(self._tables.network.checkpointed_tables)
 
     def _is_only_result(self, source: str) -> bool:
         """Whether the experiment has no other protocol than a program, and no finished cell."""

@@ -1,8 +1,8 @@
-"""Repeats the runs of a cell that are void only because the machine was busy.
+"""Runs each cell, and repeats the runs that are void only because the machine was busy.
 
 `_late_runs` selects these runs. With `clock = "skip"` (virtual time on real hosts), no run is late.
-Such a cell is repeated, with the same seeds, only if a datagram arrived after the testbed had
-counted it as lost and advanced the clock.
+But the testbed may count a slow datagram as lost, and advance the clock before it arrives. Only
+then is such a cell repeated, with the same seeds.
 """
 
 from __future__ import annotations
@@ -29,12 +29,12 @@ from testbed.runner.emulation.duration import planned_s, playing_s
 from testbed.runner.emulation.load_control import ATTEMPTS, LoadController
 
 PART_ROUNDS = 5
-"""A saturated cell is measured in parts of `PART_S` seconds, or of about this many rounds if that
-is longer."""
+"""A saturated cell is measured in parts. A part lasts about `PART_S` seconds or about this many
+rounds, whichever is longer."""
 
 SHORT_S = 30.0
-"""A cell of an external program is not repeated if it takes longer than this. The next attempt
-would probably be late as well."""
+"""The longest duration of an external program's cell that is still repeated when it is late. A
+longer cell would probably be late in the next attempt as well."""
 
 
 class Retries:
@@ -61,17 +61,20 @@ class Retries:
         self._boot = boot
 
     def run_cell(self, cell: Cell) -> None:
-        """Runs a cell. If its runs are void only because of lateness, repeats them at a lower load.
-        The load of an external program cannot be lowered, so its streams are repeated only if they
-        are short."""
+        """Runs a cell, and repeats runs that are void only because they were late.
+
+        For multicasts without faults, and for a protocol's streams with a fixed round length, it
+        may be enough to repeat some of the runs. Other cells are repeated whole, or part by part if
+        they are saturated.
+        """
         if _skipping.skips(cell):
             self._run_with_skipping_clock(cell)
             return
         if cell.run.kind == "dissemination" and not cell.faults:
-            self._run_dissemination(cell)
+            self._run_fault_free_multicasts(cell)
             return
         if cell.run.kind == "stream" and cell.run.round_s and self._session.program is None:
-            self._run_streams(cell, cell.run.round_s)
+            self._run_fixed_round_streams(cell, cell.run.round_s)
             return
         for part in self._split_saturated_cell(cell):
             self._run_until_on_time(part)
@@ -85,7 +88,7 @@ class Retries:
             first_index = len(self._tables.replicates)
             session.mark_losses()
             session.skipping.failure = ""
-            self._workloads.run_cell(cell)
+            self._workloads.run_whole_cell(cell)
             session.wait_until_idle()  # lets any delayed datagram arrive
             replicates = self._tables.replicates[first_index:]
             has_delayed_datagram = session.skip_failure == OVERTAKEN
@@ -98,14 +101,15 @@ class Retries:
             session.discard_losses()
         self._progress.judged(len(runs), int(runs["voided"].sum()))
 
-    def count_idle(self, cell: Cell, idle_s: float) -> None:
-        """Measures the background traffic of an external program, once for all attempts."""
-        self._workloads.count_idle(cell, idle_s)
+    def measure_idle_traffic(self, cell: Cell, idle_s: float) -> None:
+        """Measures the traffic that an external program sends without multicasts, for at least
+        `idle_s` seconds. The measurement is not repeated with late runs."""
+        self._workloads.measure_idle_traffic(cell, idle_s)
 
     def _split_saturated_cell(self, cell: Cell) -> Iterator[Cell]:
         """Yields a saturated cell in parts with fewer rounds, so that lateness spoils only one
-        part. The length of each part follows the load that is allowed when it begins. Other cells
-        are yielded whole."""
+        part. Each part is sized just before it runs, from the load controller's current rate and
+        round length. Other cells are yielded whole."""
         if cell.run.kind != "saturated":
             yield cell
             return
@@ -124,35 +128,36 @@ class Retries:
             rounds_left -= rounds
 
     def _run_until_on_time(self, cell: Cell) -> None:
-        """Runs a cell until its runs are on time, at most `ATTEMPTS` times."""
-        is_too_long = self._session.program is not None and playing_s(cell) > SHORT_S
+        """Runs a whole cell until its runs are on time, at most `ATTEMPTS` times. An external
+        program's cell runs only once if it takes longer than `SHORT_S`."""
+        is_too_long_to_repeat = self._session.program is not None and playing_s(cell) > SHORT_S
         for attempt in count():
             first_index = len(self._tables.replicates)
             self._session.mark_losses()
             limited_cell, cpu_before_s = self._load_controller.set(cell), self._session.worked_s()
-            self._workloads.run_cell(limited_cell)
+            self._workloads.run_whole_cell(limited_cell)
             runs, _ = self._void_late_runs(self._tables.replicates[first_index:])
             if self._session.program is None:
                 self._load_controller.learn_from(runs)
                 self._load_controller.leave_room(
                     limited_cell, runs, self._session.worked_s() - cpu_before_s
                 )
-            if is_too_long or not needs_repeat(runs, attempt):
+            if is_too_long_to_repeat or not needs_repeat(runs, attempt):
                 break
             self._discard_for_repeat(cell, set(runs["run"]), len(runs))
             self._session.discard_losses()
         self._progress.judged(len(runs), int(runs["voided"].sum()))
 
-    def _run_streams(self, cell: Cell, round_s: float) -> None:
+    def _run_fixed_round_streams(self, cell: Cell, round_s: float) -> None:
         """Runs the streams of a cell that has a fixed round length. If too many runs were late,
-        repeats only the batches with late runs: the load cannot be lowered, so the others would
-        gain nothing."""
+        repeats only the batches with late runs. The load of such a cell cannot be lowered, so
+        repeating the other batches would gain nothing."""
         pending_batches, kept_runs = [*self._workloads.make_batches(cell, round_s)], pd.DataFrame()
         for attempt in count():
             self._session.mark_losses()
             self._workloads.run_streams(self._load_controller.set(cell), pending_batches)
             new_runs, _ = self._void_late_runs(
-                [each for batch in pending_batches for each in batch.replicates]
+                [replicate for batch in pending_batches for replicate in batch.replicates]
             )
             all_runs = pd.concat([kept_runs, new_runs], ignore_index=True)
             self._load_controller.learn_from(new_runs)
@@ -172,12 +177,13 @@ class Retries:
             ]
         self._progress.judged(len(all_runs), int(all_runs["voided"].sum()))
 
-    def _run_dissemination(self, cell: Cell) -> None:
-        """Runs the multicasts of a cell without faults. If too many were late, repeats those that
-        overlapped with a busy period of the machine.
+    def _run_fault_free_multicasts(self, cell: Cell) -> None:
+        """Runs the multicasts of a cell without faults. If too many were late, repeats the runs
+        that overlapped with a busy period of the machine.
 
-        If those are the majority, the whole cell is repeated at a lower load. An external program
-        sets its own sending rate, so it is given fewer concurrent multicasts instead.
+        If these runs are the majority, or if datagrams were lost without a cause, the whole cell is
+        repeated at a lower load. An external program sets its own sending rate, so its runs are
+        repeated with fewer concurrent multicasts instead.
         """
         has_agents = self._session.program is None
         limited_cell, batch, kept_runs = cell, None, pd.DataFrame()
@@ -197,7 +203,7 @@ class Retries:
                 self._load_controller.leave_room(
                     limited_cell, new_runs, self._session.worked_s() - cpu_before_s
                 )
-            if not needs_repeat(all_runs, attempt, together=not has_agents):
+            if not needs_repeat(all_runs, attempt, counted_together=not has_agents):
                 break
             runs_to_repeat = (
                 select_disturbed(new_runs, events)
@@ -240,6 +246,6 @@ class Retries:
         runs = pd.DataFrame([replicate.row() for replicate in replicates])
         events = events[events["run"].isin(runs["run"])]
         events_to_check = without_expected_lateness(
-            events, runs, self._tables.pending.fault_windows, self._tables.pending.unplugged
+            events, runs, self._tables.pending.fault_windows, self._tables.pending.unplugged_nodes
         )
         return health.void_runs(runs, events_to_check), events

@@ -21,14 +21,17 @@ from testbed.runner._run_tables import RunTableBuffer
 
 @dataclass
 class PendingResults:
-    """The results of the runs since the last checkpoint. Each checkpoint starts a new record."""
+    """The results of the runs since the last checkpoint. After each checkpoint, a new instance
+    replaces this one."""
 
     events: list[pd.DataFrame] = field(default_factory=list)
+    """The rounds, sends, receipts and deliveries from the agents' traces."""
     torn_records: int = 0
     """The number of trace records that an agent wrote only in part."""
     fault_windows: dict[int, list[Window]] = field(default_factory=dict)
-    """By run, the intervals in which a fault explains late timers."""
-    unplugged: dict[int, frozenset[int]] = field(default_factory=dict)
+    """By run, the time intervals in which a fault delayed agents. Late timers in them do not void
+    the run."""
+    unplugged_nodes: dict[int, frozenset[int]] = field(default_factory=dict)
     """By run, the nodes whose links a fault has taken down."""
     repeated_cells: int = 0
     """How often a cell was repeated because its runs were late."""
@@ -36,17 +39,20 @@ class PendingResults:
     """The number of late runs that were discarded and repeated."""
     capture_warnings: list[str] = field(default_factory=list)
     """Warnings about captures in which packets are missing."""
-    complaints: list[str] = field(default_factory=list)
-    """The error messages from the final packet accounting of each finished network."""
+    accounting_errors: list[str] = field(default_factory=list)
+    """The errors from the final check of each finished network, which compares the packets that
+    were sent, received and dropped."""
     pressure_before: Pressure = field(default_factory=Pressure.now)
-    """The kernel's totals of processor contention before the first of these runs."""
+    """The kernel's pressure stall information (how long tasks have waited for a processor) before
+    the first of these runs."""
 
 
 @dataclass
 class NetworkResults:
-    """The state of the results of the running network. Each network starts a new record."""
+    """The state that lasts across the checkpoints of one network. Each network gets a new
+    instance."""
 
-    checkpointed: list[dict[str, pd.DataFrame]] = field(default_factory=list)
+    checkpointed_tables: list[dict[str, pd.DataFrame]] = field(default_factory=list)
     """The tables `runs` and `batches` of each checkpoint of this network."""
     has_reports: bool = False
     """Whether any host has reported a delivery. It is also true for a program that only detects
@@ -56,41 +62,46 @@ class NetworkResults:
 
 
 class EmulationTables(RunTableBuffer):
-    """Buffers the runs on hosts and their trace events until the next checkpoint."""
+    """Buffers the runs on hosts and their trace events until the next checkpoint.
+
+    The base class holds what the simulator also produces: `replicates`, the routers' counts, and
+    the `checkpoints` on the disk. This class adds what only hosts produce.
+    """
 
     def __init__(self, checkpoints: Checkpoints | None = None) -> None:
         super().__init__(checkpoints)
         self.pending = PendingResults()
         self.network = NetworkResults()
         self.run_numbers = itertools.count(self.checkpoints.last("run", 0) + 1)
+        """Yields the next unused run number."""
         self.discarded_runs: Counter[int] = Counter()
-        """The number of late runs that were repeated, by cell. The counters that an external
-        program keeps itself include these runs."""
+        """The number of late runs that were discarded and repeated, by cell. The manifest needs it,
+        because an external program's own statistics still include those runs."""
 
     def read_events(self, trace: Path, boot: int) -> pd.DataFrame:
-        """Reads the events that agents have written since the last call. Stores and returns
-        them."""
-        rows = [each.row() for each in self.replicates if each.boot == boot]
-        earlier = (tables["runs"] for tables in self.network.checkpointed)
-        runs = pd.concat([*earlier, pd.DataFrame(rows)])
-        events, torn = collector.read_events(trace, runs, self.network.trace_offsets)
+        """Reads, buffers and returns the events that agents have written since the last call.
+        `trace` is the folder of their trace files, and `boot` is the number of their network."""
+        buffered_rows = [replicate.row() for replicate in self.replicates if replicate.boot == boot]
+        checkpointed_runs = (tables["runs"] for tables in self.network.checkpointed_tables)
+        runs = pd.concat([*checkpointed_runs, pd.DataFrame(buffered_rows)])
+        events, torn_records = collector.read_events(trace, runs, self.network.trace_offsets)
         self.network.has_reports |= has_reports(events)
         self.void_unsent_deliveries(events)
         self.pending.events.append(events)
-        self.pending.torn_records += torn
+        self.pending.torn_records += torn_records
         return events
 
-    def forget(self, runs: set[int]) -> None:
+    def _remove_runs(self, runs: set[int]) -> None:
         """Removes these runs and their events from the buffer."""
         self.drop(runs)
         for index, events in enumerate(self.pending.events):
-            is_forgotten = events["run"].isin(runs)
-            if is_forgotten.any():
-                self.pending.events[index] = events[~is_forgotten]
+            is_removed = events["run"].isin(runs)
+            if is_removed.any():
+                self.pending.events[index] = events[~is_removed]
 
     def discard(self, cell: Cell, runs: set[int]) -> None:
         """Removes late runs of a cell from the buffer, and counts them as repeated."""
-        self.forget(runs)
+        self._remove_runs(runs)
         self.pending.repeated_cells += 1
         self.pending.repeated_runs += len(runs)
         self.discarded_runs[cell.index] += len(runs)
@@ -98,6 +109,6 @@ class EmulationTables(RunTableBuffer):
 
 def has_reports(events: pd.DataFrame) -> bool:
     """Returns whether any host has reported a delivery, or the program only detects failures."""
-    delivering = events["run"][events["event"] == "deliver"]
-    is_reported = not delivering.isin(notes.named(events, UNREPORTED)["run"]).all()
+    runs_with_deliveries = events["run"][events["event"] == "deliver"]
+    is_reported = not runs_with_deliveries.isin(notes.named(events, UNREPORTED)["run"]).all()
     return is_reported or not notes.named(events, ONLY_DETECTS).empty

@@ -1,10 +1,12 @@
 """The three workloads of a cell on emulated hosts: dissemination, saturation and streams.
 
 In a *dissemination*, a number of multicasts spread at the same time, until each has reached every
-node or its horizon. In a *saturated* cell, every node spreads several multicasts, and the core
-router's counters are read in each period. In a *stream*, sources send many multicasts, and the
-counters are read before and after. All other routers are read with the core, but less often in a
-saturated cell.
+node or its horizon. In a *saturated* cell, every node gossips several multicasts in each round. In
+a *stream*, sources send many multicasts.
+
+The packet counters of all routers are read before and after a group of disseminations or streams.
+In a saturated cell they are read while the runs go on: those of the core usually in each round, and
+those of the other routers less often.
 """
 
 from __future__ import annotations
@@ -39,7 +41,8 @@ from testbed.runner.emulation.duration import planned_s
 from testbed.runner.emulation.load_control import LoadController
 
 EVE_S = 0.05
-"""After a warm-up, the core's counters are read this long before the first multicast."""
+"""The margin between a reading of the routers' counters and a stream's first multicast. The reading
+is made after the protocol's warm-up, so that the warm-up's packets are not counted."""
 
 PROGRAM_GROUPS = 5
 """The number of groups in which an external program's multicasts are measured, per cell. More
@@ -79,7 +82,7 @@ class Workloads:
         self._meter = LoadMeter(session, tables)
         self._idle_traffic: IdleTraffic | None = None
 
-    def count_idle(self, cell: Cell, idle_s: float) -> None:
+    def measure_idle_traffic(self, cell: Cell, idle_s: float) -> None:
         """Measures the background traffic of an external program before its first multicast."""
         program, meter = self._session.program, self._meter
         assert program is not None
@@ -93,9 +96,12 @@ class Workloads:
         """Makes the batches of a cell. Their runs get the next free numbers."""
         return batches(self._seed, self._tables.run_numbers, self._boot, cell, round_s)
 
-    def run_cell(self, cell: Cell) -> None:
-        """Runs a cell once, with the workload of its kind. To repeat only some of a cell's runs,
-        `Retries` calls `run_multicasts` or `run_streams` instead."""
+    def run_whole_cell(self, cell: Cell) -> None:
+        """Runs all runs of a cell once, with the workload of its kind.
+
+        `Retries` calls this for cells that it can only repeat as a whole. For the others, such as
+        multicasts without faults in real time, it calls `run_multicasts` or `run_streams` directly.
+        """
         if cell.run.kind == "saturated":
             self._run_saturated(cell)
         elif skips(cell):
@@ -103,18 +109,18 @@ class Workloads:
         elif cell.run.kind == "stream":
             self.run_streams(cell, [*self.make_batches(cell, self._load_controller.round_of(cell))])
         else:
-            self._run_dissemination(cell)
+            self._run_multicast_batches(cell)
 
     def _run_with_skipping_clock(self, cell: Cell) -> None:
-        """Runs the multicasts or streams of a cell one after the other, with `clock = "skip"`.
-        Faults are injected anew for each run, as in the simulator, unless all of them begin before
-        the start."""
+        """Runs the multicasts or streams of a cell one after the other, in virtual time (`clock =
+        "skip"`). Faults are injected anew for each run. Only if all faults take effect before the
+        start, and there is no warm-up, do several runs share one injection."""
         round_s, counters = cell.run.planned_round_s, self._session.run_counters
         assert counters is not None
-        max_runs = counters.fitting_runs(len(catalog.load(cell.protocol_source).messages))
+        max_countable_runs = counters.fitting_runs(len(catalog.load(cell.protocol_source).messages))
         for batch in self.make_batches(cell, round_s):
             can_share_faults = batch.timeline.settled and not batch.replicates[0].order.warm_up_s
-            group_size = max(1, max_runs) if can_share_faults else 1
+            group_size = max(1, max_countable_runs) if can_share_faults else 1
             for first in range(0, len(batch.replicates), group_size):
                 self._run_skipping_group(
                     replace(batch, replicates=batch.replicates[first : first + group_size])
@@ -124,25 +130,25 @@ class Workloads:
         """Runs a group of runs with `clock = "skip"`. They share one injection of faults, and one
         pair of counter readings."""
         cell, round_s = batch.replicates[0].cell, batch.replicates[0].order.round_s
-        faults = FaultInjector(self._session, cell.faults, batch.timeline, round_s)
-        before = self._meter.read()
-        faults.begin()
+        fault_injector = FaultInjector(self._session, cell.faults, batch.timeline, round_s)
+        first_reading = self._meter.read()
+        fault_injector.begin()
         for replicate in batch.replicates:
             self._start_runs([replicate])
-            faults.start_ns = replicate.start_ns
-            run = SkippingRun(self._session, batch, replicate, faults, self._progress)
+            fault_injector.start_ns = replicate.start_ns
+            run = SkippingRun(self._session, batch, replicate, fault_injector, self._progress)
             if replicate.order.warm_up_s:
                 run.warm_up()
-                before = self._meter.read()
+                first_reading = self._meter.read()
             run.follow()
             self._progress.advance(planned_s(self._experiment, cell) / cell.run.repeats)
-        faults.start_ns = batch.replicates[0].start_ns
-        faults.end()
-        self._record_faults(cell, batch, faults)
-        self._meter.add_totals(batch.replicates, before, self._meter.read())
+        fault_injector.start_ns = batch.replicates[0].start_ns
+        fault_injector.end()
+        self._record_faults(cell, batch, fault_injector)
+        self._meter.add_totals(batch.replicates, first_reading, self._meter.read())
 
-    def _run_dissemination(self, cell: Cell) -> None:
-        """Keeps `concurrent` multicasts under way until all repeats are done."""
+    def _run_multicast_batches(self, cell: Cell) -> None:
+        """Runs all multicasts of a cell, batch by batch."""
         round_s = self._load_controller.round_of(cell)
         for batch in self.make_batches(cell, round_s):
             self.run_multicasts(cell, batch, round_s)
@@ -162,11 +168,13 @@ class Workloads:
             group_size = max(counters.fitting_runs(message_types), concurrency(cell, round_s))
         for first in range(0, len(batch.replicates), group_size):
             group = replace(batch, replicates=batch.replicates[first : first + group_size])
-            self._run_dissemination_group(cell, group, round_s)
+            self._run_multicast_group(cell, group, round_s)
 
-    def _run_dissemination_group(self, cell: Cell, batch: Batch, round_s: float) -> None:
+    def _run_multicast_group(self, cell: Cell, batch: Batch, round_s: float) -> None:
+        """Runs multicasts between two readings of the routers' counters, and records their packets
+        and faults."""
         planned_run_s = planned_s(self._experiment, cell) / cell.run.repeats
-        before = self._meter.read()
+        first_reading = self._meter.read()
         dissemination = Dissemination(self._session, batch, cell, round_s, self._progress)
         dissemination.run(
             self._start_runs, lambda count: self._progress.advance(planned_run_s * count)
@@ -176,7 +184,7 @@ class Workloads:
         self._record_faults(cell, batch, dissemination.fault_injector)
         self._void_if_links_late(batch.replicates)
         self._session.wait_until_idle()
-        self._meter.add_totals(batch.replicates, before, final_reading or self._meter.read())
+        self._meter.add_totals(batch.replicates, first_reading, final_reading or self._meter.read())
 
     def _run_program_batch(
         self, cell: Cell, batch: Batch, round_s: float, idle_traffic: IdleTraffic
@@ -186,47 +194,53 @@ class Workloads:
         Each group injects the faults and undoes them, which is slow. So a batch with faults is one
         group, unless `[expect]` has a bound on the mean load, which needs several measurements.
         """
-        has_bound = any(bound.of_mean for bound in self._experiment.expect)
-        groups_per_cell = loads.MEASUREMENTS if has_bound else 1 if cell.faults else PROGRAM_GROUPS
-        runs = len(batch.replicates)
-        groups = min(runs, math.ceil(groups_per_cell * runs / cell.run.repeats))
-        for first, last in pairwise(runs * index // groups for index in range(groups + 1)):
+        has_bound_on_mean = any(bound.of_mean for bound in self._experiment.expect)
+        groups_per_cell = (
+            loads.MEASUREMENTS if has_bound_on_mean else 1 if cell.faults else PROGRAM_GROUPS
+        )
+        run_count = len(batch.replicates)
+        group_count = min(run_count, math.ceil(groups_per_cell * run_count / cell.run.repeats))
+        for first, last in pairwise(
+            run_count * index // group_count for index in range(group_count + 1)
+        ):
             group = replace(batch, replicates=batch.replicates[first:last])
             self._measure_program_group(cell, group, round_s, idle_traffic)
 
     def _measure_program_group(
-        self, cell: Cell, batch: Batch, round_s: float, idle: IdleTraffic
+        self, cell: Cell, batch: Batch, round_s: float, idle_traffic: IdleTraffic
     ) -> None:
         """Runs a group of an external program's multicasts, and counts its packets until the
-        traffic is back at the idle rate. Faults last until then."""
+        traffic is back at the idle rate. Faults are undone only after that."""
         planned_run_s = planned_s(self._experiment, cell) / cell.run.repeats
         group = batch.replicates
         dissemination = Dissemination(self._session, batch, cell, round_s, self._progress)
         readings = [self._meter.read()]
 
-        def on_end(count: int) -> None:
-            self._progress.advance(planned_run_s * count)
+        def on_end(ended_runs: int) -> None:
+            self._progress.advance(planned_run_s * ended_runs)
             # Rates are measured up to here. Waiting for a missed host would lower them.
-            if count and group[-1].start_ns and len(readings) == 1:
+            if ended_runs and group[-1].start_ns and len(readings) == 1:
                 readings.append(self._meter.read())
 
         dissemination.run(self._start_runs, on_end)
-        runs_done = sum(each.cell.index == cell.index for each in self._tables.replicates)
-        after, is_idle = idle.wait(  # also after void runs, or the next count gets their packets
-            readings[0],
-            self._meter.read(),
-            group[-1].start_ns + Horizon(cell, round_s).end_ns,
-            is_last=runs_done >= cell.run.repeats,
-            is_calm=not (cell.faults or any(cell.losses())),
+        runs_done = sum(replicate.cell.index == cell.index for replicate in self._tables.replicates)
+        final_reading, is_idle = (
+            idle_traffic.wait(  # also after void runs, or the next count gets their packets
+                readings[0],
+                self._meter.read(),
+                group[-1].start_ns + Horizon(cell, round_s).end_ns,
+                is_last=runs_done >= cell.run.repeats,
+                is_calm=not (cell.faults or any(cell.losses())),
+            )
         )
         deaths = self._session.deaths()
-        for each in group:
-            each.until_idle, each.quiet_ns = True, each.stop_ns if is_idle else -1
-            each.reasons += deaths
+        for replicate in group:
+            replicate.until_idle, replicate.quiet_ns = True, replicate.stop_ns if is_idle else -1
+            replicate.reasons += deaths
         dissemination.fault_injector.end()
         self._record_faults(cell, batch, dissemination.fault_injector)
         self._void_if_links_late(group)
-        self._meter.add_program(cell, [*readings, after], group)
+        self._meter.add_program(cell, [*readings, final_reading], group)
 
     def _read_if_rate_limited(self, cell: Cell) -> Snapshot | None:
         """Reads the counters of the runs that have just ended, if links have rate limits. A later
@@ -242,6 +256,7 @@ class Workloads:
         routers count the packets."""
         round_s = cell.run.planned_round_s if skips(cell) else self._load_controller.round_of(cell)
         concurrent_runs = min(concurrency(cell, round_s), cell.run.rounds)
+        # Each period is one round, in which all concurrent runs are measured.
         periods = -(-cell.run.rounds // concurrent_runs)
         replicates = list(self._make_replicates(cell, concurrent_runs, round_s))
         batch = of_saturation(cell, replicates)
@@ -264,7 +279,7 @@ class Workloads:
             offset_ns = round((cell.run.warmup_rounds + period) * round_s * 1e9)
             self._advance_clock(replicates, replicates[0].start_ns + offset_ns)
             if period in core_periods:
-                snapshots.append(self._meter.read(everywhere=period in all_router_periods))
+                snapshots.append(self._meter.read(all_routers=period in all_router_periods))
             self._show_core_load()
             if period:
                 self._progress.advance(planned_s(self._experiment, cell) / periods)
@@ -282,8 +297,9 @@ class Workloads:
         )
 
     def _advance_clock(self, replicates: Sequence[Replicate], until_ns: int) -> None:
-        """Waits until the agents' clock reaches `until_ns`. With `clock = "skip"`, a failure voids
-        and ends all runs, because it might repeat at the same instant for ever."""
+        """Waits until the agents' clock reaches `until_ns`. With `clock = "skip"`, the failure of
+        an agent voids and ends all runs. Otherwise the agent might fail again at the same virtual
+        instant, and the clock would never advance."""
         session = self._session
         if session.skipping is None:
             session.wait_until(until_ns / 1e9)
@@ -299,35 +315,37 @@ class Workloads:
                 return
 
     def _show_core_load(self) -> None:
+        """Passes the core's packet count to the progress display, if the display asks for it."""
         if self._progress.wants_core():
             _, counts = self._session.sample_core()
             self._progress.crossed(sum(count.packets for count in counts))
 
     def run_streams(self, cell: Cell, planned_batches: Sequence[Batch]) -> None:
-        """Runs streams, `concurrent` of them at a time. Before and after them no datagram is under
-        way.
+        """Runs batches of streams, one batch after the other, and counts the packets of each.
 
-        Streams that start together share one timeline of faults. Datagrams that are sent while the
-        protocol warms up do not count.
+        The streams of a batch start together and share one timeline of faults. The network is
+        drained before and after them. Datagrams that are sent while the protocol warms up are not
+        counted.
 
-        An external program that sends no multicasts is restarted on all hosts after each stream,
-        because a failure detector need not readmit the hosts that it has declared dead.
+        An external program that sends no multicasts, such as a failure detector, is restarted on
+        all hosts after each batch, because it may never readmit the hosts that it has declared
+        dead.
         """
         round_s = self._load_controller.round_of(cell)
         program = self._session.program
-        restarts_group = program is not None and not cell.run.messages
+        restarts_all_hosts = program is not None and not cell.run.messages
         for batch in planned_batches:
             group = batch.replicates
             # A program's rounds are not in step with the faults, but its multicasts are.
             fault_time_scale_s = max(round_s, cell.run.interval_s) if program else round_s
-            if program and restarts_group:
+            if program and restarts_all_hosts:
                 fault_time_scale_s = max(round_s, SECOND)
                 self._session.wait_until(time.monotonic() + program.settle_s)
             fault_injector = FaultInjector(
                 self._session, cell.faults, batch.timeline, round_s, fault_time_scale_s
             )
             self._session.wait_until_idle()
-            before = self._meter.read()
+            first_reading = self._meter.read()
             fault_injector.begin()
             self._session.shaping.redraw_states()
             self._start_runs(group)
@@ -335,19 +353,19 @@ class Workloads:
             if group[0].order.warm_up_s:
                 reading_s = READ_TIME_PER_LINK_S * len(self._session.graph.links)
                 self._session.wait_until(fault_injector.start_ns / 1e9 - EVE_S - reading_s)
-                before = self._meter.read()
+                first_reading = self._meter.read()
             self._wait_for_streams(group, round_s, fault_injector)
-            final_reading = self._read_if_rate_limited(cell)
-            if final_reading is None and (program or not cell.run.messages):
+            early_reading = self._read_if_rate_limited(cell)
+            if early_reading is None and (program or not cell.run.messages):
                 # The restart of dead hosts is no part of the run.
-                final_reading = self._meter.read()
-            fault_injector.end(restart_all=restarts_group)
+                early_reading = self._meter.read()
+            fault_injector.end(restart_all=restarts_all_hosts)
             self._record_faults(cell, batch, fault_injector)
             self._session.wait_until_idle()
             self._void_if_links_late(group)
-            after = final_reading or self._meter.read()
-            duration_ns = after.time_ns - group[0].start_ns if program else 0
-            self._meter.add_totals(group, before, after, duration_ns)
+            last_reading = early_reading or self._meter.read()
+            duration_ns = last_reading.time_ns - group[0].start_ns if program else 0
+            self._meter.add_totals(group, first_reading, last_reading, duration_ns)
             self._progress.advance(
                 planned_s(self._experiment, cell) * len(group) / cell.run.repeats
             )
@@ -355,57 +373,73 @@ class Workloads:
     def _wait_for_streams(
         self, group: Sequence[Replicate], round_s: float, fault_injector: FaultInjector
     ) -> None:
-        """Carries out the faults of streams, waits until the streams are over, and ends them."""
-        run = group[0].cell.run
-        linger_ns = int(run.linger_rounds * round_s * 1e9)
-        active = {replicate.order.run: replicate for replicate in group}
-        horizons = {number: Horizon(each.cell, round_s) for number, each in active.items()}
-        until_ns = {n: each.start_ns + horizons[n].next_ns for n, each in active.items()}
-        complete: set[int] = set()
+        """Injects the faults of running streams, waits until each stream is over, and stops it.
+
+        A node has *settled* when it has delivered every multicast of the stream, or declared it
+        lost. A stream is complete when every node has settled or failed for good.
+        """
+        settings = group[0].cell.run
+        linger_ns = int(settings.linger_rounds * round_s * 1e9)
+        active_runs = {replicate.order.run: replicate for replicate in group}
+        horizons = {number: Horizon(stream.cell, round_s) for number, stream in active_runs.items()}
+        next_check_ns = {
+            number: stream.start_ns + horizons[number].next_ns
+            for number, stream in active_runs.items()
+        }
+        complete_runs: set[int] = set()
         end_detector = EndDetector(self._session, group[0].cell, round_s, fault_injector)
-        while active:
-            timeout_s = (min(until_ns[number] for number in active) - time.monotonic_ns()) / 1e9
+        while active_runs:
+            timeout_s = (
+                min(next_check_ns[number] for number in active_runs) - time.monotonic_ns()
+            ) / 1e9
             timeout_s = min(timeout_s, fault_injector.next_s - fault_injector.seconds())
-            settled = self._session.settlements(timeout_s=min(max(timeout_s, 0.001), 0.5))
+            settlements = self._session.settlements(timeout_s=min(max(timeout_s, 0.001), 0.5))
             fault_injector.advance()
             self._show_core_load()
             deaths = self._session.deaths()
             now_ns = time.monotonic_ns()
-            for number, node in settled:
-                if number in active:
-                    active[number].settled.add(node)
-                    rounds = (now_ns - active[number].start_ns) / (round_s * 1e9)
-                    settled_count = len(active[number].settled)
-                    self._progress.reached(number, settled_count, active[number].cell.nodes, rounds)
+            for number, node in settlements:
+                if number in active_runs:
+                    active_runs[number].settled.add(node)
+                    rounds = (now_ns - active_runs[number].start_ns) / (round_s * 1e9)
+                    settled_count = len(active_runs[number].settled)
+                    self._progress.reached(
+                        number, settled_count, active_runs[number].cell.nodes, rounds
+                    )
             # Streams do not wait for nodes that will not come back.
             failed_nodes = (
                 frozenset() if fault_injector.playback.returning else fault_injector.faulty
             )
-            for number, replicate in list(active.items()):
-                horizon, finished_nodes = horizons[number], len(replicate.settled | failed_nodes)
-                if number in complete:
+            for number, replicate in list(active_runs.items()):
+                horizon, finished_count = horizons[number], len(replicate.settled | failed_nodes)
+                if number in complete_runs:
                     pass
-                elif finished_nodes == replicate.cell.nodes:
-                    complete.add(number)
-                    until_ns[number] = min(replicate.start_ns + horizon.end_ns, now_ns + linger_ns)
-                elif now_ns >= until_ns[number] and horizon.check(
-                    finished_nodes,
+                elif finished_count == replicate.cell.nodes:
+                    complete_runs.add(number)
+                    next_check_ns[number] = min(
+                        replicate.start_ns + horizon.end_ns, now_ns + linger_ns
+                    )
+                elif now_ns >= next_check_ns[number] and horizon.check(
+                    finished_count,
                     fault_injector.state,
                     end_detector.is_still_active(replicate, horizon, now_ns),
                 ):
-                    until_ns[number] = replicate.start_ns + horizon.next_ns
-                is_due = number in complete and now_ns >= until_ns[number]
-                if is_due and end_detector.is_still_active(replicate, horizon, now_ns):
-                    until_ns[number] = now_ns + int(POLL_TIMEOUT_S * 1e9)
+                    next_check_ns[number] = replicate.start_ns + horizon.next_ns
+                has_lingered = number in complete_runs and now_ns >= next_check_ns[number]
+                if has_lingered and end_detector.is_still_active(replicate, horizon, now_ns):
+                    next_check_ns[number] = now_ns + int(POLL_TIMEOUT_S * 1e9)
                 replicate.reasons += deaths
-                if replicate.reasons or now_ns >= until_ns[number]:
+                if replicate.reasons or now_ns >= next_check_ns[number]:
                     end_detector.record_end(replicate, now_ns)
                     self._session.stop([number])
                     replicate.faulty = fault_injector.faulty
-                    del active[number]
+                    del active_runs[number]
 
     def _make_replicates(self, cell: Cell, count: int, round_s: float) -> Iterator[Replicate]:
-        earlier_runs = sum(each.cell.index == cell.index for each in self._tables.replicates)
+        """Makes the records of `count` further runs of a cell."""
+        earlier_runs = sum(
+            replicate.cell.index == cell.index for replicate in self._tables.replicates
+        )
         return replicates(
             self._seed,
             self._tables.run_numbers,
@@ -417,17 +451,19 @@ class Workloads:
         )
 
     def _start_runs(self, replicates: Sequence[Replicate]) -> None:
+        """Starts runs on all agents, and adds their records to the tables."""
         start_ns = self._session.start([replicate.order for replicate in replicates])
         for replicate in replicates:
             replicate.start_ns = start_ns + replicate.order.first_ns
         self._tables.replicates += replicates
 
     def _record_faults(self, cell: Cell, batch: Batch, fault_injector: FaultInjector) -> None:
-        """Records the faults that were injected, and the intervals in which they explain late
-        timers. If a fault was injected too late, voids all runs of the batch."""
+        """Records the faults that were injected, and the time intervals in which they delayed
+        agents: late timers in those intervals void no run. If a fault was injected too late, voids
+        all runs of the batch."""
         if cell.faults:
             self._tables.pending.fault_windows |= dict.fromkeys(batch.runs, fault_injector.windows)
-            self._tables.pending.unplugged |= dict.fromkeys(
+            self._tables.pending.unplugged_nodes |= dict.fromkeys(
                 batch.runs, frozenset(fault_injector.unplugged)
             )
             self._tables.timelines.append({**batch.facts(), "played": fault_injector.played})
@@ -435,7 +471,9 @@ class Workloads:
                 replicate.reasons.append(fault_injector.late)
 
     def _void_if_links_late(self, replicates: Sequence[Replicate]) -> None:
-        """Voids runs whose packets left the links too late. Call this before other runs start."""
+        """Voids these runs if the emulated links released packets too long after their configured
+        delay. The lateness covers all packets since the last call, so call this before other runs
+        start."""
         late_s = self._session.shaping.late_ms() / 1e3
         if self._session.program is None:
             self._load_controller.note_links(late_s / replicates[0].order.round_s)

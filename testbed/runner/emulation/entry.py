@@ -34,19 +34,19 @@ def emulate(
     pcap: bool = False,
     resume: bool = False,
 ) -> Path:
-    """Runs every cell. Returns the complete run directory, which is below `folder`.
+    """Runs every cell on hosts. Returns the complete run directory, which is below `folder`.
 
-    `nice` is added to the niceness of the agents; it is for tests that starve them.
-    `pace` carries over the load that the machine sustained in earlier experiments. `pcap` saves the
-    packets that reach the core router of each network. With `resume`, networks whose runs an
-    interrupted command has finished are not built again. Raises `UsageError` for a program that is
-    not installed.
+    `nice` is added to the niceness of the agents, so that tests can starve them of processor time.
+    `pace` is the load controller of earlier experiments, which already knows the sending rate that
+    this machine can sustain; with None, a new one is made. `pcap` saves the packets that reach the
+    core router of each network. With `resume`, the cells that an interrupted command has finished
+    are not run again. Raises `UsageError` for a program that is not installed.
     """
     experiment = _drop_tcp_protocols(experiment)
     _engines.check_engine(experiment.cells, "hosts")
     _skipping.check(experiment.cells, pcap=pcap)
-    for source in dict.fromkeys(cell.protocol_source for cell in experiment.cells):
-        if program := programs.find(source):
+    for protocol_source in dict.fromkeys(cell.protocol_source for cell in experiment.cells):
+        if program := programs.find(protocol_source):
             check_commands(program)
     run_directory.remove_abandoned(folder)
     plan = _finish.plan_manifest(experiment, seed, "emulated", pcap=pcap)
@@ -54,16 +54,16 @@ def emulate(
         _finish.save_sources(checkpoints, experiment)
         if pcap:
             atomic_files.make(checkpoints.files)
-        captures = checkpoints.files if pcap else None
-        Emulation(experiment, seed, progress, nice, pace, captures, checkpoints).run()
+        capture_folder = checkpoints.files if pcap else None
+        Emulation(experiment, seed, progress, nice, pace, capture_folder, checkpoints).run()
         return _finish.write_run_directory(checkpoints, folder)
 
 
 def _drop_tcp_protocols(experiment: Experiment) -> Experiment:
     """Removes the protocols with `transport = tcp`, which only the simulator can run, and warns
     about them. Raises `UsageError` if no protocol is left."""
-    over_tcp = (cell for cell in experiment.cells if cell.run.transport == "tcp")
-    names = {cell.protocol for cell in over_tcp if not programs.find(cell.protocol_source)}
+    tcp_cells = (cell for cell in experiment.cells if cell.run.transport == "tcp")
+    names = {cell.protocol for cell in tcp_cells if not programs.find(cell.protocol_source)}
     reason = (
         f"protocol {', '.join(sorted(names))}: agents on hosts send only datagrams, so "
         f"transport = tcp needs {_spelling.subcommand('simulate')}"
@@ -77,7 +77,7 @@ def emulate_in_lab(
     """Calls `emulate` in a new lab, so that it does not disturb other runs on the machine."""
     read_end, write_end = os.pipe()
 
-    def main() -> int:
+    def emulate_and_send_result() -> int:
         try:
             path = emulate(experiment, seed=seed, folder=folder, progress=progress, resume=resume)
         except TestbedError as error:
@@ -86,15 +86,15 @@ def emulate_in_lab(
         os.write(write_end, pickle.dumps(path))
         return 0
 
-    status = lab.run(main)
+    status = lab.run(emulate_and_send_result)
     os.close(write_end)
     with open(read_end, "rb") as pipe:
-        pickled = pipe.read()
-    if status in (129, 130, 143):
+        pickled_result = pipe.read()
+    if status in (129, 130, 143):  # ended by SIGHUP, SIGINT or SIGTERM
         raise KeyboardInterrupt
-    if not pickled:
+    if not pickled_result:
         raise TestbedError(f"{experiment.name}: its lab ended with status {status}")
-    path_or_error = pickle.loads(pickled)
+    path_or_error = pickle.loads(pickled_result)
     if isinstance(path_or_error, Path):
         return path_or_error
     raise path_or_error

@@ -5,10 +5,10 @@ the runs of a cell were late, the cell is repeated at a lower load. If they were
 next cell gets a higher load. Only `concurrent = "auto"` and `round_s = "auto"` are adapted.
 
 Agents can be late for two reasons. If they have too much work, the controller lowers the rate of
-datagrams. If another program takes the processor for a while, it lengthens the rounds until such a
-pause is a small share of a round. Longer rounds cost little time, because more multicasts spread at
-once. A single pause says little about the next minute, so only the repetition of its cell is
-slower.
+datagrams. If another program takes the processor for a while (a *pause*), the controller lengthens
+the rounds until such a pause is a small share of a round. Longer rounds cost little time, because
+more multicasts spread at once. A single pause may not recur, so the earlier rate and round length
+are restored if the repeated cell is safely on time.
 
 If other programs use the machine, the next network gets two agent processes per core instead of
 one. The kernel divides a core evenly among the processes that want it. So beside one other program,
@@ -46,8 +46,9 @@ SHORTEST_S = 0.1
 and more runs would be late, because other programs can delay agents by milliseconds."""
 
 ROOMY_S = 0.3
-"""The maximum round length that is chosen as a precaution, after runs that were nearly late. Such
-rounds cost the next cell a second or two; repeating a late cell would cost ten times as much."""
+"""The maximum round length that is chosen as a precaution, after runs that were nearly late. Rounds
+of this length make the next cell a second or two slower; repeating a late cell would cost ten times
+as much."""
 
 LONGEST_S = 2.0
 """The maximum round length that is chosen after late runs. A run of 256 nodes takes some 10
@@ -58,12 +59,16 @@ FASTER, SLOWER = 1.5, 0.6
 after a late one."""
 
 LONGER = 1.25
-"""The safety factor on the round length after late runs. It multiplies the shortest round for which
-the measured lateness would have been within the limit."""
+"""The safety factor on the round length after late runs. The controller computes the shortest round
+in which the measured delay would not have voided a run, and multiplies it by this factor."""
 
-BELOW, AGAIN = 0.8, 1.05
-"""After late runs, the sending rate is capped at `BELOW` times the rate that failed. Each cell that
-is on time raises the cap: the first by the factor `AGAIN` (5%), the second by 10%, and so on."""
+BELOW = 0.8
+"""After late runs, the sending rate is capped at this share of the rate at which they were late."""
+
+AGAIN = 1.05
+"""The factor by which the cap on the sending rate rises again when a cell is well on time. The
+increase grows with the number of cells since the last late one: 5% for the first, 10% for the
+second, and so on."""
 
 _MIN_CELLS_BETWEEN_PAUSES = 3
 """A pause of the machine is treated as an isolated event if at least this many cells before it were
@@ -71,21 +76,25 @@ on time. Each repetition, and each part of a saturated cell, counts as a cell.""
 
 CALM = 2
 """The safety factor on the round length with `round_s = "auto"`. A round lasts at least this many
-times as long as all nodes need to send its datagrams, at the cell's sending rate or at `START`,
-whichever is lower. Large groups need the margin: an agent may be late by a tenth of a round, and a
-process with 500 agents needs 30 ms just to begin a run at all of them."""
+times as long as all nodes need to send one round's datagrams.
+
+Large groups need the margin. An agent may be late by only a tenth of a round, but a process with
+500 agents needs 30 ms just to begin a run at all of them.
+"""
 
 EARLY_SHARE = MAX_LATE_SHARE / 3
-"""If the lateness of a cell's runs is below this share of a round, the next cell may get a higher
-load."""
+"""A cell is *well on time* if the lateness of its runs is below this share of a round. The next
+cell may then get a higher load."""
 
 ROOMY_SHARE = MAX_LATE_SHARE / 5
-"""The target for lateness, as a share of a round. Rounds grow, up to `ROOMY_S`, until the last
-measured lateness is within it. It is low because lateness may triple from one cell to the next."""
+"""The lateness that the controller aims for, as a share of a round. Rounds grow, up to `ROOMY_S`,
+until the last measured delay would be at most this share. The share is low because lateness may
+triple from one cell to the next."""
 
 FULL = 0.9
-"""The maximum processor utilisation (0..1) that the controller plans for. A lower one would waste
-time, because busy agents sleep less often, and so need less time per datagram."""
+"""The maximum processor utilisation (0..1) that the controller plans for. A lower value would make
+experiments slower. Busy agents also work more efficiently: they sleep less often, and so need less
+processor time per datagram."""
 
 
 class LoadController:
@@ -93,13 +102,13 @@ class LoadController:
 
     def __init__(self) -> None:
         self.datagrams_per_s: float = START
-        """The rate at which all agents together may send, before it is divided by
-        `datagram_cost`."""
+        """The rate at which all agents together may send if `datagram_cost` is 1. A cell gets this
+        rate divided by `datagram_cost`."""
         self.datagram_cost = 1
         """The factor by which the emulation of loss and delay raises the processor time per
         datagram. It is 1 if the kernel does that work without a helper process."""
         self.most: float = inf
-        """The cap on `datagrams_per_s`, which is set after late runs."""
+        """The maximum of `datagrams_per_s`. It is infinite until runs are late."""
         self.round_s: float = SHORTEST_S
         """The shortest round that agents can keep up with at present."""
         self.crews_per_core = 1
@@ -107,9 +116,12 @@ class LoadController:
         self._cells_on_time = _MIN_CELLS_BETWEEN_PAUSES
         """The number of cells since the last late one."""
         self._limits_before_pause: tuple[float, float, float] | None = None
-        """The values of `datagrams_per_s`, `most` and `round_s` to restore if the pause of the
-        machine in the last cell does not recur."""
+        """The values of `datagrams_per_s`, `most` and `round_s` before the last cell, if an
+        isolated pause of the machine made that cell late. They are restored if the pause does not
+        recur."""
         self._links_late_share = 0.0
+        """The largest lateness of the emulated links since the last call of `learn_from`, as a
+        share of a round."""
         self._last_run_kind: str | None = None
         self._is_round_auto = True
         """Whether the current cell has `round_s = "auto"`."""
@@ -132,18 +144,21 @@ class LoadController:
         if cell.run.round_s is not None:
             return cell.run.round_s
         datagrams_per_round = cell.nodes * int(cell.options.get("fan_out", 1))
-        round_s = max(
-            self.round_s, CALM * datagrams_per_round / min(cell.run.datagrams_per_s, START)
-        )
+        # A rate above that of the first cell (`START`) does not shorten the rounds.
+        assumed_rate = min(cell.run.datagrams_per_s, START)
+        # The time for sending one round's datagrams, times a safety factor (`CALM`).
+        sending_with_margin_s = CALM * datagrams_per_round / assumed_rate
+        round_s = max(self.round_s, sending_with_margin_s)
         if cell.run.kind != "saturated" or fixed_concurrency(cell):
             return round_s
-        # With room for 2.9 multicasts at once, only 2 would run. So the round grows to hold 3.
+        # A round holds a whole number of multicasts. If it has time for 2.9, it grows to hold 3.
         multicast_s = datagrams_per_round / cell.run.datagrams_per_s
         return ceil(round(round_s / multicast_s, 6)) * multicast_s + 1e-9  # against rounding down
 
     def note_links(self, late_share: float) -> None:
-        """Records how late the emulated links released their packets, as a share of a round, for
-        the next call of `learn_from`. Links can be late even while all agents are on time."""
+        """Records how late the emulated links released their packets, as a share of a round. The
+        next call of `learn_from` takes this into account, because links can be late even while all
+        agents are on time."""
         self._links_late_share = max(self._links_late_share, late_share)
 
     def learn_from(self, runs: pd.DataFrame) -> None:
@@ -159,9 +174,10 @@ class LoadController:
     def leave_room(self, cell: Cell, runs: pd.DataFrame, worked_s: float) -> None:
         """Lowers the sending rate so that the next cell leaves some processor time unused.
 
-        `cell` has the limited sending rate at which it ran, see `LoadController.set`. `worked_s` is
-        the processor time per core that its `runs` used. Lateness would give no early warning,
-        because it stays low until the processors are nearly saturated.
+        `cell` is the cell that has just run, with the sending rate that this controller gave it.
+        `worked_s` is the processor time per core that its `runs` used. The rate is based on
+        processor time because lateness gives no early warning: it stays low until the processors
+        are nearly saturated.
         """
         if fixed_concurrency(cell) or cell.faults or cell.run.kind == "stream":
             return  # `datagrams_per_s` did not set their load
@@ -169,9 +185,11 @@ class LoadController:
         if cell.run.kind == "dissemination":  # few nodes send at its start and at its end
             sending_s = max(len(runs) * spacing_s(cell), sending_s / 2)
         if worked_s > 0:
+            # The rate at which the processors would reach the planned utilisation (`FULL`).
             sustainable_rate = (
                 cell.run.datagrams_per_s * self.datagram_cost * FULL * sending_s / worked_s
             )
+            # Any machine is taken to sustain a light load (`LIGHT`).
             self.datagrams_per_s = min(self.datagrams_per_s, max(sustainable_rate, LIGHT))
 
     def learn(self, late_share: float, round_s: float, timers: float | None = None) -> None:
@@ -181,7 +199,8 @@ class LoadController:
         timers before it reads datagrams, so late timers mean a pause of the machine, not too much
         work.
         """
-        if late_share >= EARLY_SHARE:
+        is_well_on_time = late_share < EARLY_SHARE
+        if late_share >= EARLY_SHARE:  # other programs may be competing for the processors
             self.crews_per_core = 2
         saved_limits, self._limits_before_pause = self._limits_before_pause, None
         if late_share >= MAX_LATE_SHARE:
@@ -190,28 +209,35 @@ class LoadController:
         self._cells_on_time += 1
         if saved_limits and late_share < MAX_LATE_SHARE / 2:
             self.datagrams_per_s, self.most, self.round_s = saved_limits
-        elif late_share < EARLY_SHARE:
-            self.most *= 1 + (AGAIN - 1) * self._cells_on_time
+        elif is_well_on_time:
+            cap_increase_per_cell = AGAIN - 1
+            self.most *= 1 + cap_increase_per_cell * self._cells_on_time
             self.datagrams_per_s = min(FASTER * self.datagrams_per_s, self.most)
             self.round_s = max(SHORTEST_S, self.round_s / FASTER)
-        self.round_s = max(self.round_s, min(late_share * round_s / ROOMY_SHARE, ROOMY_S))
+        # The round in which the same delay would be only the share that the controller aims for.
+        precautionary_round_s = min(late_share * round_s / ROOMY_SHARE, ROOMY_S)
+        self.round_s = max(self.round_s, precautionary_round_s)
 
     def _slow_down(self, late_share: float, round_s: float, timer_late_share: float | None) -> None:
         """Lengthens the rounds after late runs, and lowers the rate unless it is low already."""
-        longest_s = LONGEST_S
+        max_round_s = LONGEST_S
         if (
             timer_late_share is not None
             and timer_late_share >= MAX_LATE_SHARE
             and self._cells_on_time >= _MIN_CELLS_BETWEEN_PAUSES
         ):
             self._limits_before_pause = self.datagrams_per_s, self.most, self.round_s
-            longest_s = max(self.round_s, ROOMY_S)
+            max_round_s = max(self.round_s, ROOMY_S)
         self._cells_on_time = 0
-        keeps_rate = self.datagrams_per_s <= LIGHT and self._is_round_auto and round_s < LONGEST_S
+        is_load_light = self.datagrams_per_s <= LIGHT
+        keeps_rate = is_load_light and self._is_round_auto and round_s < LONGEST_S
         if not keeps_rate:
+            # Cap later rates at a share (`BELOW`) of the rate at which these runs were late.
             self.most = BELOW * self.datagrams_per_s
             self.datagrams_per_s *= SLOWER
         pause_s = (
             late_share if keeps_rate or timer_late_share is None else timer_late_share
         ) * round_s
-        self.round_s = min(max(self.round_s, LONGER * pause_s / MAX_LATE_SHARE), longest_s)
+        # The shortest round that tolerates this pause, times a safety factor (`LONGER`).
+        tolerant_round_s = LONGER * pause_s / MAX_LATE_SHARE
+        self.round_s = min(max(self.round_s, tolerant_round_s), max_round_s)

@@ -1,7 +1,7 @@
 """The loop over the networks of an experiment: builds each one, runs its cells, stores the results.
 
-Cells with the same network share one session, so each network is built only once. `boot` is the
-number of a network that was built, as in the column of the tables.
+A `Session` is a running network with its agents. Cells with the same network share one session, so
+each network is built only once. `boot` is the serial number of a network, as in the result tables.
 """
 
 from __future__ import annotations
@@ -46,11 +46,17 @@ IDLE_S = 5.0
 multicast."""
 
 WRITTEN = ("runs", "batches")
-"""The tables with a column `voided`. They are rewritten if a network fails its final check."""
+"""The names of the tables that have a column `voided`. If a network fails its final check of packet
+counts, its runs become void, so these tables are written again."""
 
 
 class Emulation(EmulationTables):
-    """Runs the cells of one experiment on hosts, and collects the results."""
+    """Runs the cells of one experiment on hosts, and collects the results.
+
+    Its buffers are inherited. `RunTableBuffer` has the runs (`replicates`), the routers' counts and
+    the `checkpoints` on the disk. `EmulationTables` adds the other results since the last
+    checkpoint (`pending`), and the state of the running network (`network`).
+    """
 
     def __init__(
         self,
@@ -62,30 +68,38 @@ class Emulation(EmulationTables):
         captures: Path | None = None,
         parts: Checkpoints | None = None,
     ) -> None:
-        """`nice` is added to the agents' niceness, and `pace` adapts the load to the machine.
-        `captures` is the folder for pcap files, or None. `parts` are the checkpoints to write to;
-        cells that they already hold are not run again."""
+        """`nice` is added to the agents' niceness. `pace` is the load controller, which adapts the
+        sending rate to the machine. `captures` is the folder for pcap files, or None. `parts` are
+        the checkpoints to write to; cells that they already hold are not run again."""
         super().__init__(parts)
         self.captures = captures
+        """The folder for pcap files; None if no packets are captured."""
         self.experiment = experiment
         self.seed = seed
         self.progress = progress
         self.nice = nice
         self.pace = pace or LoadController()
-        self._programs = ProgramSessions(self, self._run_session, experiment, seed, progress)
+        """The load controller, which chooses the sending rate and the round length."""
+        self._program_sessions = ProgramSessions(
+            self, self._run_session, experiment, seed, progress
+        )
         sources = {cell.protocol_source for cell in experiment.cells}
-        self._code_hashes = {each: provenance.files_hash(programs.files(each)) for each in sources}
+        self._code_hashes = {
+            source: provenance.files_hash(programs.files(source)) for source in sources
+        }
 
     def run(self) -> None:
         """Runs every cell that no checkpoint has yet, network by network."""
         finished_cells = set(self.checkpoints.joined("cells"))
         sorted_cells = sorted(self.experiment.cells, key=_session_key)
-        networks = [list(group) for _, group in itertools.groupby(sorted_cells, key=_session_key)]
+        cells_by_network = [
+            list(group) for _, group in itertools.groupby(sorted_cells, key=_session_key)
+        ]
         # A network that was interrupted halfway is built again under a new number.
         unused_boots = itertools.count(
-            max(len(networks), *(boot + 1 for boot in self._checkpointed_boots), 0)
+            max(len(cells_by_network), *(boot + 1 for boot in self._checkpointed_boots), 0)
         )
-        for boot, cells in enumerate(networks):
+        for boot, cells in enumerate(cells_by_network):
             remaining_cells = [cell for cell in cells if cell.index not in finished_cells]
             self.progress.advance(
                 sum(expected_s(cell) for cell in cells if cell.index in finished_cells)
@@ -97,7 +111,7 @@ class Emulation(EmulationTables):
                     boot if remaining_cells == cells else next(unused_boots), remaining_cells
                 )
                 finished_cells = set(self.checkpoints.joined("cells"))
-                self._append_tables(
+                self._checkpoint_pending_runs(
                     [cell for cell in remaining_cells if cell.index not in finished_cells]
                 )
 
@@ -111,24 +125,29 @@ class Emulation(EmulationTables):
                 )
 
     def _checkpoint_cell(self, session: Session, boot: int, cell: Cell) -> None:
-        """Saves the runs of a finished cell while its network keeps running. Unplanned packet loss
-        so far voids them now, in case the command ends before the network's final check."""
+        """Saves the runs of a finished cell while its network keeps running.
+
+        If the network has lost packets that the experiment did not ask it to lose, the runs are
+        voided now. The network's final check would void them too, but the command may be
+        interrupted before that.
+        """
         session.mark_losses()
         for replicate in self.replicates:
             replicate.reasons += session.reckoning.complaints[:1]
         self.read_events(session.trace, boot)
         self.add_network(boot, cell.graph())
-        self.network.checkpointed.append(self._append_tables([cell]))
+        self.network.checkpointed_tables.append(self._checkpoint_pending_runs([cell]))
 
-    def _append_tables(self, cells: Sequence[Cell]) -> dict[str, pd.DataFrame]:
-        """Writes the pending runs as a checkpoint in which `cells` are finished. Returns its tables
-        `runs` and `batches`."""
+    def _checkpoint_pending_runs(self, cells: Sequence[Cell]) -> dict[str, pd.DataFrame]:
+        """Writes the buffered runs as a checkpoint, which marks `cells` as finished. Returns the
+        checkpoint's tables `runs` and `batches`."""
         pending = self.pending
         runs = pd.DataFrame([replicate.row() for replicate in self.replicates])
         events = pd.concat(pending.events, ignore_index=True)
         pending.events.clear()  # ten million events take half a gigabyte
         runs = health.void_runs(
-            runs, without_expected_lateness(events, runs, pending.fault_windows, pending.unplugged)
+            runs,
+            without_expected_lateness(events, runs, pending.fault_windows, pending.unplugged_nodes),
         )
         if "twins" in self.experiment.claims:
             from testbed.runner.emulation._replays import with_replays  # imports the simulator
@@ -140,7 +159,7 @@ class Emulation(EmulationTables):
             "repeated_runs": pending.repeated_runs,
             "captures": pending.capture_warnings,
             "program_warnings": [
-                *self._programs.findings.notes(),
+                *self._program_sessions.findings.notes(),
                 *_endless_load.find_warnings(self.replicates, events),
             ],
             "in_real_time": [],  # earlier versions listed the cells that had failed to skip
@@ -158,7 +177,7 @@ class Emulation(EmulationTables):
             _message_types.renumber_types(self.experiment, tables),
             next_run - 1,
             cells,
-            complaints=pending.complaints,
+            complaints=pending.accounting_errors,
             notes=[notes],
         )
         self.run_numbers = itertools.count(next_run)
@@ -166,23 +185,27 @@ class Emulation(EmulationTables):
         return {name: tables[name] for name in WRITTEN}
 
     def _could_use_skipping_clock(self) -> bool:
-        """Returns whether to suggest `clock = "skip"` as a remedy for late runs. Packet captures
-        and the claim `twins` need real time."""
+        """Returns whether to suggest `clock = "skip"` (virtual time) as a remedy for late runs. It
+        is no remedy with packet captures or the claim `twins`, which both need real time."""
         if self.captures is not None or "twins" in self.experiment.claims:
             return False
-        return not any(_skipping.skips(c) or _skipping.obstacle(c) for c in self.experiment.cells)
+        return not any(
+            _skipping.skips(cell) or _skipping.obstacle(cell) for cell in self.experiment.cells
+        )
 
     def _run_network(self, boot: int, cells: Sequence[Cell]) -> None:
         """Runs the cells that share the network with the number `boot`, and stores its logs."""
         logs: Logs = {}
-        self._programs.begin_network(cells)
+        self._program_sessions.begin_network(cells)
         try:
             if program := programs.find(cells[0].protocol_source):
-                self._programs.run(program, boot, cells, logs, setup=_session_key(cells[0])[1:])
+                self._program_sessions.run(
+                    program, boot, cells, logs, setup=_session_key(cells[0])[1:]
+                )
             else:
                 self._run_session(boot, cells, logs)
         except SessionError as error:
-            self._programs.save_logs(logs, error)
+            self._program_sessions.save_logs(logs, error)
             raise
         for name, text in logs.items():
             self.checkpoints.add_file(
@@ -212,19 +235,19 @@ class Emulation(EmulationTables):
                 payload_bytes=cells[0].run.payload_bytes,
                 congestion_control=cells[0].run.congestion_control,
                 clock=cells[0].run.clock,
-                whole_paths=self.captures is None and not _needs_router_times(graph, cells),
-                pipe=cells[0].protocol_source in self._programs.piped,
-                findings=self._programs.findings,
+                whole_paths=self.captures is None and not _needs_delay_per_link(graph, cells),
+                pipe=cells[0].protocol_source in self._program_sessions.piped,
+                findings=self._program_sessions.findings,
             ) as session:
                 self.progress.advance(sum(map(start_s, cells)))
                 self.pace.datagram_cost = session.shaping.datagram_cost
                 retries = self._make_retries(session, boot)
                 with self._capture_core(session, boot, cells[0]):
                     if session.program is not None and cells[0].run.messages:
-                        retries.count_idle(cells[0], IDLE_S)
-                    for previous, cell in zip([None, *cells], cells, strict=False):
-                        if previous:
-                            self._checkpoint_cell(session, boot, previous)
+                        retries.measure_idle_traffic(cells[0], IDLE_S)
+                    for previous_cell, cell in zip([None, *cells], cells, strict=False):
+                        if previous_cell:
+                            self._checkpoint_cell(session, boot, previous_cell)
                         self.progress.note(f"{cell.protocol}, {cell.nodes} nodes")
                         retries.run_cell(cell)
                 report = session.finish()
@@ -232,13 +255,14 @@ class Emulation(EmulationTables):
             if session.program is None and (output := session.printed()):
                 logs[captured_output.NAME] = output[: captured_output.MOST]
         if session.program is not None:
-            self._programs.complete_report(session.program, boot, cells, logs, report)
+            self._program_sessions.complete_report(session.program, boot, cells, logs, report)
         self.add_network(boot, graph, **report.facts)
-        name = f"{graph.name} of {graph.nodes}"
-        self.pending.complaints += [f"{name}: {text}" for text in report.complaints]
+        network_name = f"{graph.name} of {graph.nodes}"
+        self.pending.accounting_errors += [f"{network_name}: {text}" for text in report.complaints]
         self._void_reported_runs(boot, report)
 
     def _make_retries(self, session: Session, boot: int) -> Retries:
+        """Returns the object that runs cells in this session and repeats late runs."""
         common_arguments = session, self, self.pace, self.progress
         workloads = Workloads(
             *common_arguments, experiment=self.experiment, seed=self.seed, boot=boot
@@ -276,22 +300,25 @@ class Emulation(EmulationTables):
                 replicate.reasons += report.complaints[:1]
                 if replicate.order.run in report.spoilt:
                     replicate.reasons.append(report.spoilt[replicate.order.run])
-        checkpointed = self.network.checkpointed
-        if checkpointed and (report.complaints or report.spoilt):
-            written = {
-                name: pd.concat([tables[name] for tables in checkpointed]) for name in WRITTEN
+        checkpointed_tables = self.network.checkpointed_tables
+        if checkpointed_tables and (report.complaints or report.spoilt):
+            joined_tables = {
+                name: pd.concat([tables[name] for tables in checkpointed_tables])
+                for name in WRITTEN
             }
-            runs = health.add_void_reasons(written["runs"], report.complaints[:1], report.spoilt)
-            batches = mark_void_batches(written["batches"], runs)
-            self.checkpoints.replace(len(checkpointed), {"runs": runs, "batches": batches})
+            runs = health.add_void_reasons(
+                joined_tables["runs"], report.complaints[:1], report.spoilt
+            )
+            batches = mark_void_batches(joined_tables["batches"], runs)
+            self.checkpoints.replace(len(checkpointed_tables), {"runs": runs, "batches": batches})
 
 
 @contextmanager
 def _trace_folder(logs: Logs) -> Iterator[Path]:
     """Yields a temporary folder for the traces of a session. On exit, even after an error, the
     hosts' log files in it are copied into `logs`."""
-    # /run is the lab's own memory. Writing to a disk would take an agent more time than everything
-    # else. The traces need not survive a SIGKILL, because they would only have half a run.
+    # /run is the lab's own memory. Writing to a disk would be the slowest part of an agent's work.
+    # The traces need not survive a SIGKILL, because an unfinished cell is run again anyway.
     with tempfile.TemporaryDirectory(prefix="trace-", dir="/run") as name:
         try:
             yield Path(name)
@@ -310,11 +337,13 @@ def _session_key(cell: Cell) -> tuple[int, tuple[str, str, float], tuple[str, st
     return cell.nodes, network, program_key, cell.run.clock
 
 
-def _needs_router_times(graph: Graph, cells: Sequence[Cell]) -> bool:
-    """Returns whether packets must be delayed link by link, and not once for their whole path. That
-    is so if a fault may drop them at a router, or if routers count each round's packets behind a
-    rate limit."""
+def _needs_delay_per_link(graph: Graph, cells: Sequence[Cell]) -> bool:
+    """Returns whether packets must be delayed link by link, and not once for their whole path.
+
+    The time at which a packet passes a router matters in two cases: if a fault of the network may
+    drop it there, and if a saturated cell counts each round's packets on links with a rate limit.
+    """
     if any(fault.record.of_network for cell in cells for fault in cell.faults):
         return True
-    saturated = any(cell.run.kind == "saturated" for cell in cells)
-    return saturated and has_rates(graph)
+    has_saturated_cell = any(cell.run.kind == "saturated" for cell in cells)
+    return has_saturated_cell and has_rates(graph)

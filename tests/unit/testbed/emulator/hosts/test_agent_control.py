@@ -17,7 +17,7 @@ def deaf(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AgentControl:
     monkeypatch.setattr(_agent_control, "READY_S", -1.0)
     monkeypatch.setattr(AgentControl, "listen", lambda self, timeout_s: None)
     return AgentControl(
-        None, ["h1", "h2", "h3", "h4"], [], tmp_path, None, ready=set(), on_infection=print
+        None, ["h1", "h2", "h3", "h4"], [], tmp_path, None, ready_nodes=set(), on_infection=print
     )
 
 

@@ -59,7 +59,7 @@ def test_a_step_that_came_late_voids_every_run_of_its_batch(late: str) -> None:
     faulty = cast(Cell, SimpleNamespace(faults=["a kill"]))
     workloads(mine)._record_faults(faulty, batch, cast(FaultInjector, player))
     assert [each.reasons for each in batch.replicates] == [[late] if late else []] * 2
-    assert mine.pending.unplugged == {1: {3}, 2: {3}}
+    assert mine.pending.unplugged_nodes == {1: {3}, 2: {3}}
 
 
 def test_an_agent_that_stood_still_voids_the_runs_that_it_spoilt_and_no_other() -> None:
