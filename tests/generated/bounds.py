@@ -52,6 +52,11 @@ def keepers(screen: Screen, cells: Sequence[Cell]) -> list[Cell]:
     return [cell for cell in cells if {word for c, word in verdicts if c is cell} == {"holds"}]
 
 
+def breakers(screen: Screen, cells: Sequence[Cell]) -> list[Cell]:
+    rows = (row for row in screen.verdicts if HEAD in row and row["verdict"] == "refuted")
+    return [*dict.fromkeys(_cell_of(row, cells) for row in rows)]
+
+
 def _cell_of(row: dict[str, str], cells: Sequence[Cell]) -> Cell:
     told = row[HEAD].removesuffix(")").partition(" (")[2]
     mine = [c for c in cells if all(tables.has(c, each) for each in told.split(", ") if each)]

@@ -123,6 +123,7 @@ class _Reader:
         require(all(each in self._screen.below for each in remarks), "a remark is not printed")
         reader = Headline(self.cells, names, self._goes_on)
         reader.keepers = bounds.keepers(self._screen, self.cells)
+        reader.breakers = bounds.breakers(self._screen, self.cells)
         reader.check(self._sentences[self.bounded :], remarks)
 
     def status(self) -> None:

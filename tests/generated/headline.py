@@ -127,7 +127,8 @@ class Headline:
         """The kinds of faults that sentences have named."""
         self.said: list[str] = []
         self.keepers: Sequence[Cell] = ()
-        """The cells that keep the experiment's bounds."""
+        self.breakers: Sequence[Cell] = ()
+        """The cells that keep the experiment's bounds, and those that break one."""
 
     @staticmethod
     def _sends(cell: Cell) -> bool:
@@ -211,7 +212,8 @@ class Headline:
         failed = [cell for cell in self.sending if not is_whole(cell, self.topic)]
         if failed and not any(cell.faults for cell in self.cells):
             require(
-                self.explained and self.said[0] in ("_result", "_some_short"),
+                self.explained
+                and self.said[self.said[0] == "_broke"] in ("_result", "_some_short"),
                 "missed hosts are not first",
             )
             require(len(failed) == 1 or "_short_too" in self.said, "more cells missed hosts")
@@ -348,8 +350,8 @@ class Headline:
         """A multicast that died out reaches no further host if it gets more time."""
         died, count, which, rounds, idle, stalled, cut_off = groups
         which = which or stalled
-        if topic == "noticed":
-            return require(not any(groups), "missed deliveries do not explain missing reports")
+        if topic in ("noticed", "misled"):
+            return require(not any(groups), "missed deliveries explain no other failure")
         self.explained.append(cell)
         short = [run for run in cell.runs if run.sent and run.hosts["missed"]]
         stopped = int([*numbers_in(which), len(cell.runs)][0]) if which else 0
@@ -362,33 +364,47 @@ class Headline:
         require(stopped + dead == len(short), f"{len(short)} runs missed hosts")
         return tables.check_stopped(stopped, number(rounds or "0"), cell.runs, self.goes_on)
 
+    @property
+    def _worst(self) -> Cell:
+        return next(cell for cell in self.about if not is_whole(cell, self.topic))
+
+    def _listed(self, values: str, names: str) -> list[Cell]:
+        """The cells of `runs with 4, 6 hosts`, or of `push and tree`."""
+        if names:
+            found = re.findall(rf"({NAME})({SETTINGS})(?:, | and |$)", names)
+            return [self._cell(*each) for each in found]
+        listed = re.search(rf"(?<= ){NUMBER}%?(?:, {NUMBER}%?)*(?= hosts| [a-z ]*loss|$)", values)
+        items = listed[0].split(", ") if listed else [""]
+        phrases = (values.replace(listed[0], each) if listed else values for each in items)
+        return [cell for each in phrases for cell in self._with(self.scope, each)]
+
+    def _broke(self, count: str, values: str, names: str) -> None:
+        self.scope = list(self.cells)
+        if count:
+            require(int(count) == len(self.breakers), f"{len(self.breakers)} cells did")
+        else:
+            require({*self._listed(values, names)} == {*self.breakers}, "other cells did")
+
+    def _no_receiver(self, count: str, total: str) -> None:
+        left = [mean_of(c, "hosts_reached") + mean_of(c, "hosts_missed") for c in self.sending]
+        found = sum(each <= 1 + 1e-9 for each in left)
+        require((int(count), int(total)) == (found, len(self.cells)), f"{left} hosts were left")
+
     def _coverage(self, cell: Cell) -> float:
         return 100 * abs((self.topic in FAILURES) - mean_of(cell, self.topic))
 
     def _short_too(self, count: str, values: str, names: str, shares: str) -> None:
         share = self._coverage
         failed = [c for c in self.sending if not is_whole(c, self.topic) and c not in self.about]
-        if names:
-            cells = [
-                self._cell(*each)
-                for each in re.findall(rf"({NAME})({SETTINGS})(?:, | and |$)", names)
-            ]
-        elif values:
-            listed = re.search(
-                rf"(?<= ){NUMBER}%?(?:, {NUMBER}%?)*(?= hosts| [a-z ]*loss|$)", values
-            )
-            items = listed[0].split(", ") if listed else [""]
-            phrases = (values.replace(listed[0], each) if listed else values for each in items)
-            cells = [cell for each in phrases for cell in self._with(self.scope, each)]
+        if names or values:
+            cells = self._listed(values, names)
         else:
             cells = failed
             if any(cell.faults for cell in self.cells) and int(count) < len(cells):
                 return  # faults may have left a cell without figures
             require(int(count) == len(cells), f"they are {len(cells)}")
         require(cells and set(cells) <= set(failed), "one of them missed nothing")
-        require(
-            min(map(share, cells)) >= share(self.about[0]) - 1e-9, "the first was not the worst"
-        )
+        require(min(map(share, cells)) >= share(self._worst) - 1e-9, "the first was not the worst")
         check_range(shares, [*map(share, cells)], "the coverage", 100)
 
     def _some_short(self, count: str, total: str, shares: str) -> None:
@@ -549,7 +565,7 @@ class Headline:
     def _unclear(self) -> None:
         sign = -1 if self.topic in FAILURES else 1
         best = max(self.sending, key=lambda cell: sign * mean_of(cell, self.topic))
-        check_unclear([cell.values(self.topic) for cell in (self.about[0], best)])
+        check_unclear([cell.values(self.topic) for cell in (self._worst, best)])
 
     def _missed_pattern(self, count: str, name: str, began: str, words: str) -> None:
         cell = self._cell(name) if name else self.cells[0]
@@ -622,7 +638,9 @@ class Headline:
         f"({comparisons.RANKING})": _ranking,
         rf"({NAME}) ((?:({DID}) (?:{NUMBER} times|about) as fast|{comparisons.CLAUSE})) "
         rf"(?:as|than) ({NAME})((?: \(\d|, ).+|; .+|)": _pair,
-        "the difference in coverage may be chance": _unclear,
+        "the other cells? may have done better by chance": _unclear,
+        r"faults left no receiver in (\d+) of (\d+) cells": _no_receiver,
+        r"(?:(\d+) of \d+ cells|runs (.+)|(.+)) broke (?:a bound|the bound on .+)": _broke,
         rf"(\d+) of (\d+) cells fell short \(coverage ({SHARES})\)": _some_short,
         "each figure is from one run": _single_runs,
         rf"(.+) ran with ({RANGE}) hosts(?:, (.+))?": _what_ran,
@@ -633,7 +651,7 @@ class Headline:
         rf"({NAME}) sent no payload, and with timing = (restart|immediate), "
         "a host runs no round before it has one": _no_payload,
         rf"of the ({NUMBER}) hosts,( on average)? (.+) at the end": _hosts_left,
-        "the experiment has the faults? (.+)": _faults,
+        "the experiment (?:also )?has the faults? (.+)": _faults,
         rf"{RUNS} (?:ended before|(met only some occurrences of)) "
         "the faults? (.+?)(?: took effect)?": _before_fault,
         rf"the faults? (.+) did not occur in {RUNS}": _without_fault,

@@ -16,6 +16,7 @@ from testbed.analysis.stats import estimates
 from testbed.analysis.summaries import (
     _cheapest,
     _comparisons,
+    _equal_terms,
     _kinds,
     _measures,
     _remarks,
@@ -27,6 +28,7 @@ from testbed.analysis.summaries import (
 from testbed.analysis.summaries._axes import Cell, Grid, along, group
 from testbed.analysis.summaries._fitting import (
     BOUNDS,
+    COLUMNS,
     FAILURE,
     FAULTS,
     FINDING,
@@ -40,7 +42,7 @@ from testbed.analysis.summaries._fitting import (
 )
 from testbed.analysis.summaries._measures import CHANCE, CLEAR, Measure
 from testbed.analysis.summaries.figures import Mean, Row, healthy
-from testbed.analysis.verdicts.verdict import BOUND, Verdict
+from testbed.analysis.verdicts.verdict import BOUND, REFUTED, Verdict
 
 _FEW_RUNS = 5
 """With fewer runs, even a large difference is seldom clear."""
@@ -73,10 +75,10 @@ def _write(writer: Writer, kind: str) -> list[Sentence]:
     says of which `kind` it is."""
     if kind:
         del writer.measures[1:]
-    findings = [*writer.failures(), *writer.cheapest(), *writer.findings(), *writer.idle()]
+    findings = [*writer.failures(), *writer.cheapest(), *writer.findings()]
     if kind == _kinds.SATURATED:
         findings = [replace(each, conditions=_commas(kind, each.conditions)) for each in findings]
-    return writer.complete(findings)
+    return [*writer.broken_bounds(), *writer.complete(findings)]
 
 
 class Writer:
@@ -92,7 +94,7 @@ class Writer:
 
     def complete(self, findings: Sequence[Sentence]) -> list[Sentence]:
         """The findings with their remarks. If none of them fits, it says what ran."""
-        if not any(each.can_fit for each in findings if each.rank != FAULTS):
+        if not any(each.can_fit for each in findings):
             protocols = [*dict.fromkeys(row["protocol"] for row in self.rows)]
             sizes = figures.span([row["nodes"] for row in self.rows])
             count = f"{len(protocols)} protocols" if len(protocols) > 1 else "the protocol"
@@ -102,7 +104,9 @@ class Writer:
             findings = [Sentence(FINDING, wordings)]
         answered = [*{id(row): row for each in findings for row in each.rows}.values()]
         explained = [each.rows[0] for each in findings if each.rank == FAILURE]
-        has_cause = self.shown.topic is not figures.MEMBERS
+        has_cause = _results.is_about_deliveries(self.shown)
+        causes = _remarks.of_lost_multicasts(self.rows, self.swept)
+        is_cause = any(row.get(field) for row in explained for field in _remarks.LOST_MULTICASTS)
         of_faults = _remarks.of_faults(self.rows, self.shown, self.swept)
         others = _remarks.of_runs(
             self.rows, answered, explained * has_cause, self.shown, self.swept
@@ -119,9 +123,27 @@ class Writer:
             of_faults.append("each figure is from one run")
         return [
             *findings,
+            *self._cells_without_figures(),
+            *(Sentence(FAULTS, [text], is_remark=True) for text in causes if is_cause),
             *(Sentence(FAULTS, [text], is_remark=True) for text in of_faults),
             *(Sentence(REMARK, [text], is_remark=True) for text in others),
+            *(Sentence(REMARK, [text], is_remark=True) for text in causes if not is_cause),
         ]
+
+    def _cells_without_figures(self) -> Iterator[Sentence]:
+        """Cells without a load or a receiver are in no finding, and must not seem to be fine."""
+        topic, judged = self.shown.topic, [*filter(figures.has_result, self.rows)]
+        if not (topic and self.cells):
+            return
+        if topic.best is None:
+            loaded = {cell.row["protocol"] for cell in self.cells}
+            idle = [*dict.fromkeys(r["protocol"] for r in judged if r["protocol"] not in loaded)]
+            if idle:
+                text = f"{wording.listed(idle, 'protocols')} {_results.describe_no_load(topic)}"
+                yield Sentence(FAULTS, [text], is_remark=True)
+        elif count := len(judged) - sum(map(figures.has_receiver, judged)):
+            texts = [f"faults left no receiver in {count} of {len(self.rows)} cells"]
+            yield Sentence(MORE_FAILURES, texts, is_remark=True)
 
     # Missed hosts
 
@@ -133,7 +155,9 @@ class Writer:
         summary = f"{len(self.failed)} of {len(self.rows)} cells fell short"
         summary += self._describe_coverage(self.failed)
         sequel = self._other_failures(others) if others else None
-        yield replace(self._result(worst, FAILURE), is_remark=True, summary=summary, sequel=sequel)
+        yield replace(
+            self._result(worst, FAILURE, self.shown), is_remark=True, summary=summary, sequel=sequel
+        )
         if sequel:
             yield sequel
         if _results.waits_for_first_round(worst.row):
@@ -144,9 +168,8 @@ class Writer:
         yield from map(self._missed_pattern, with_pattern[:1])
         best = max(self.cells, key=lambda cell: self.shown.share(cell.row))
         if not with_pattern and _coverage_may_be_chance(worst.row, best.row, self.shown):
-            rank = FAULTS if len(self.cells) == 2 else REMARK
-            doubt = "the difference in coverage may be chance"
-            yield Sentence(rank, [doubt], is_remark=True, follows_failure=True)
+            doubt = f"the other cell{'s' * (len(self.cells) > 2)} may have done better by chance"
+            yield Sentence(MORE_FAILURES, [doubt], is_remark=True, follows_failure=True)
 
     def _other_failures(self, cells: Sequence[Cell]) -> Sentence:
         subjects = [*self._list(cells), f"{len(cells)} more cell{'s' * (len(cells) > 1)}"]
@@ -173,7 +196,8 @@ class Writer:
     def _list(self, cells: Sequence[Cell]) -> Iterator[str]:
         """`runs with fan_out = 2, 3, 4`, or `push and tree`, if that says which cells they are."""
         axes = self.grid.axes
-        if len(axes) == 1 and self.grid.variant_count == 1 and len(cells) <= 2 * wording.NAMED:
+        is_series = len(axes) == 1 and self.grid.variant_count == 1 and not self.grid.paired
+        if is_series and len(cells) <= 2 * wording.NAMED:
             ordered = sorted(cells, key=lambda cell: cell.position(axes[0]))
             yield f"runs {along(axes[0], ordered, ', ')}"
         elif len(cells) <= wording.NAMED:
@@ -182,6 +206,24 @@ class Writer:
             yield wording.listed([*map(_join, names, conditions)])
 
     # Bounds
+
+    def broken_bounds(self) -> Iterator[Sentence]:
+        """Names the cells that broke a bound, if others did not. Otherwise the next sentence's cell
+        would seem to have broken it."""
+        metrics = {
+            cell: [each["metric"] for each in cell.row["bounds"] if each["verdict"] == REFUTED]
+            for cell in self.grid.cells
+            if cell.row.get("bounds")
+        }
+        cells = [cell for cell in metrics if metrics[cell]]
+        worst = min(self.failed, key=lambda cell: self.shown.share(cell.row), default=None)
+        if 0 < len(cells) < len(metrics) and worst not in cells:
+            broken = wording.listed(
+                [*dict.fromkeys(m for cell in cells for m in metrics[cell])], "metrics"
+            )
+            texts = [f"{each} broke the bound on {broken}" for each in self._list(cells)]
+            others = f"{len(cells)} of {len(metrics)} cells broke a bound"
+            yield Sentence(BOUNDS, [*(each for each in texts if len(each) < COLUMNS)] or [others])
 
     def cheapest(self) -> Iterator[Sentence]:
         """The cheapest cell that keeps the bounds. Only cells with the same size, loss and faults
@@ -225,15 +267,6 @@ class Writer:
         ranks = dict.fromkeys(main[2:], FURTHER_FINDING) | dict.fromkeys(main[1:2], SECOND_FINDING)
         return [replace(each, rank=ranks.get(each, each.rank)) for each in found]
 
-    def idle(self) -> Iterator[Sentence]:
-        """The protocols that have no load at all, and are therefore in no other sentence."""
-        topic, loaded = self.shown.topic, {cell.row["protocol"] for cell in self.cells}
-        if topic and topic.best is None and loaded:
-            judged = dict.fromkeys(row["protocol"] for row in self.rows if figures.has_result(row))
-            if names := [name for name in judged if name not in loaded]:
-                text = f"{wording.listed(names, 'protocols')} {_results.describe_no_load(topic)}"
-                yield Sentence(FAULTS, [text], is_remark=True)
-
     def _plain_results(self, preferred: Sequence[Cell] = ()) -> list[Sentence]:
         """The results of one or two cells that did not fail, unless faults would distort them."""
         cells = [cell for cell in self.cells if cell not in self.failed]
@@ -241,11 +274,14 @@ class Writer:
         rows = [cell.row for cell in (*cells, *self.failed[:2])]
         if len(cells) > 2 or _measures.faults_distort(rows, self.shown):
             return []
-        return [self._result(cell, FINDING) for cell in cells]
+        shown = self.shown.narrowed([cell.row for cell in cells])
+        if shown.cost and _equal_terms.mixes_costs(shown.cost.metric, (c.row for c in cells)):
+            shown = replace(shown, cost=None)  # a partial cost would seem the cheaper one
+        return [self._result(cell, FINDING, shown) for cell in cells]
 
-    def _result(self, cell: Cell, rank: int) -> Sentence:
+    def _result(self, cell: Cell, rank: int, shown: figures.Figures) -> Sentence:
         (name,) = self.grid.names([cell])
-        wordings = [f"{name} {text}" for text in _results.describe(cell.row, self.shown, self.rows)]
+        wordings = [f"{name} {text}" for text in _results.describe(cell.row, shown, self.rows)]
         return self._sentence(rank, wordings, [cell])
 
     def _trends(self, axis: str) -> Iterator[Sentence]:
@@ -379,7 +415,7 @@ class Writer:
         kind = "protocols" if len(protocols) >= total else "variants"
         among = f"among {f'{len(cells)} of ' * (len(cells) < total)}the {total} {kind}"
         rows, conditions = [*rivals.values()], _commas(self._conditions(cells), among)
-        if wordings and _comparisons.is_tie(measure, rows):
+        if _comparisons.is_tie(measure, rows) and len({*map(measure.value, rows)}) > 1:
             wordings = _add_doubt(wordings, measure, rows)
         if wordings:
             yield Sentence(rank, wordings, conditions, rows, may_continue=True)
@@ -398,6 +434,8 @@ class Writer:
     # Which cells a sentence is about
 
     def _sentence(self, rank: int, wordings: Sequence[str], cells: Sequence[Cell]) -> Sentence:
+        if self.grid.paired:  # a paired setting without its size would seem to be the cause
+            return Sentence(rank, wordings, self._conditions(cells), [cell.row for cell in cells])
         size = f" {cells[0].row['nodes']:,} hosts"
         conditions = self._conditions(cells, but=["nodes"] * all(size in text for text in wordings))
         wordings = [text for text in wordings if not (size in text and size in conditions)]

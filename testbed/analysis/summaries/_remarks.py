@@ -5,7 +5,7 @@ Those for which the headline has no room stand below the table.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import compress
 
 from testbed.analysis.queries import _added_load
@@ -22,11 +22,14 @@ _LATE = {
     "absent": "{faults} did not occur in {runs}",
     "partly": "{runs} met only some occurrences of {faults}",
 }
+LOST_MULTICASTS = {
+    "runs_with_failed_source": "a source was {dead} at the end of {runs}",
+    "runs_with_forgotten": "restarted hosts had forgotten the multicast at the end of {runs}",
+}
+"""As `_ENDINGS`, for those that may be why hosts were missed."""
 _ENDINGS = {
     "runs_within_fault": "{runs} ended during a temporary fault",
-    "runs_with_failed_source": "a source was {dead} at the end of {runs}",
     "runs_with_restarted_receiver": "a restart may have erased counted deliveries in {runs}",
-    "runs_with_forgotten": "restarted hosts had forgotten the multicast at the end of {runs}",
     "runs_with_second_delivery": "the time to all includes a delivery after a restart in {runs}",
     "runs_partly_sent": "only a part of the stream was sent in {runs}",
     "runs_without_multicast": "no multicast was sent in {runs}",
@@ -40,7 +43,8 @@ def of_faults(rows: Sequence[Row], shown: Figures, swept: Sequence[str]) -> list
     nodes = max((row["nodes"] for row in struck), default=0)
     largest = [row for row in rows if figures.has_result(row) and row["nodes"] == nodes]
     hosts = [*_hosts(largest, shown)]
-    return [*_faults(rows, varied.labels(rows, swept), shown, evident=bool(hosts)), *hosts]
+    evident = bool(hosts) and not any(figures.hosts("cut_off", row) for row in largest)
+    return [*_faults(rows, varied.labels(rows, swept), shown, evident=evident), *hosts]
 
 
 def of_runs(
@@ -71,6 +75,18 @@ def of_runs(
     return remarks
 
 
+def of_lost_multicasts(rows: Sequence[Row], swept: Sequence[str]) -> list[str]:
+    return [*_count_runs(LOST_MULTICASTS, rows, varied.labels(rows, swept))]
+
+
+def _count_runs(
+    sentences: Mapping[str, str], rows: Sequence[Row], names: Sequence[str]
+) -> Iterator[str]:
+    for field, sentence in sentences.items():
+        if any(counts := [row.get(field, 0) for row in rows]):
+            yield sentence.format(runs=_runs(rows, names, counts), dead=_dead(rows))
+
+
 def _hosts(rows: Sequence[Row], shown: Figures) -> Iterator[str]:
     """How many hosts were dead or cut off at the end, and then also how many were missed."""
     several = any(row.get("sources", "one") not in ("one", "1") for row in rows)
@@ -94,7 +110,7 @@ def _dead(rows: Sequence[Row]) -> str:
 def _faults(
     rows: Sequence[Row], names: Sequence[str], shown: Figures, *, evident: bool
 ) -> Iterator[str]:
-    """Names each fault once. A single fault may be `evident` from the count of hosts."""
+    """Names each fault once. A single fault may be `evident` from the count of dead hosts."""
     late: dict[tuple[str, str], list[str]] = {}
     counts = [_measures.late_faults(row, shown) for row in rows]
     for when, kind in sorted({key for each in counts for key in each}):
@@ -102,10 +118,10 @@ def _faults(
         late.setdefault((_LATE[when], runs), []).append(kind)
     kinds = dict.fromkeys(kind for row in rows for kind in row.get("fault_kinds", ()))
     timely = [kind for kind in kinds if not any(kind in faults for faults in late.values())]
-    if not all(KINDS[kind].lifts for kind in timely) and not (evident and len(kinds) == 1):
-        yield f"the experiment has {_named(timely)}"
     for (sentence, runs), faults in late.items():
         yield sentence.format(runs=runs, faults=_named(faults))
+    if not all(KINDS[kind].lifts for kind in timely) and not (evident and len(kinds) == 1):
+        yield f"the experiment {'also ' * bool(late)}has {_named(timely)}"
 
 
 def _named(faults: Sequence[str]) -> str:
@@ -126,9 +142,7 @@ def _stopped(rows: Sequence[Row], names: Sequence[str], explained: Sequence[Row]
 
 def _endings(rows: Sequence[Row], names: Sequence[str], shown: Figures) -> Iterator[str]:
     """The runs that do not show what was asked."""
-    for field, sentence in _ENDINGS.items():
-        if any(counts := [row.get(field, 0) for row in rows]):
-            yield sentence.format(runs=_runs(rows, names, counts), dead=_dead(rows))
+    yield from _count_runs(_ENDINGS, rows, names)
     if any(row.get("has_endless_churn") and row["runs_with_second_delivery"] for row in rows):
         yield "the churn has no for_rounds, so this time and the costs grow with horizon_rounds"
     due = [row.get("runs_with_reports_due", 0) for row in rows]

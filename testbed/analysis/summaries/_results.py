@@ -54,9 +54,8 @@ def describe(row: Row, shown: Figures, among: Sequence[Row]) -> list[str]:
     if row.get("only_detects"):
         parts = [*_detections(row), *_pauses(row), _mistakes(row), *_bandwidth(row)]
         return [wording.listed(parts[:count]) for count in range(len(parts), 0, -1)]
-    shown = shown.narrowed([row])
     if has_failed(row, shown):
-        if shown.topic is figures.MEMBERS:  # missed deliveries do not explain missing reports
+        if not is_about_deliveries(shown):
             return [achievement(row, shown)]
         halves = [
             (achievement(row, shown, brief=brief), cause_of_misses(row, among, brief=brief))
@@ -66,6 +65,11 @@ def describe(row: Row, shown: Figures, among: Sequence[Row]) -> list[str]:
     brief, full = (achievement(row, shown) + _time(row, shown, interval=i) for i in (False, True))
     cost = _cost(row, shown)
     return [*dict.fromkeys([full + cost, brief + cost, brief])]
+
+
+def is_about_deliveries(shown: Figures) -> bool:
+    """Missed deliveries explain neither missing failure reports nor wrong data."""
+    return shown.topic not in (figures.MEMBERS, figures.FLIPS)
 
 
 def cause_of_misses(row: Row, among: Sequence[Row], *, brief: bool) -> str:

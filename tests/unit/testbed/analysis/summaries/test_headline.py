@@ -304,7 +304,7 @@ def test_equal_rivals_are_about_as_fast_and_an_acronym_keeps_its_case() -> None:
 def test_noise_in_delivery_ratios_is_named(other: list[float], is_noise: bool) -> None:
     ratios = {"push": [0.85, 0.9, 1], "pull": other}
     rows = [row(n, 3) | {"delivery_ratio": cell_summary.describe(x)} for n, x in ratios.items()]
-    assert headline.of(rows).endswith("The difference in coverage may be chance.") == is_noise
+    assert ("The other cell may have done better by chance." in headline.of(rows)) == is_noise
 
 
 def test_noise_within_one_of_several_series_names_its_protocol() -> None:
@@ -413,6 +413,24 @@ def test_a_fault_that_came_too_late_has_no_trend() -> None:
 def test_hosts_that_were_cut_off_do_not_seem_to_be_missed() -> None:
     rows = [row("push", residue=0.25, hosts_missed=1, hosts_dead=1, hosts_cut_off=3)]
     assert headline.of(rows).startswith("Push reached 3 of 8 hosts (1 dead, 3 cut off)")
+
+
+def test_the_cell_that_missed_hosts_is_not_taken_for_the_one_that_broke_a_bound() -> None:
+    def bounds(verdict: str) -> dict:
+        return {"bounds": [{"bound": "b", "metric": "traffic", "hosts": 1, "verdict": verdict}]}
+
+    rows = [row("pull", residue=0.5) | bounds("inconclusive"), row("push") | bounds("refuted")]
+    assert headline.of(rows).startswith("Push broke the bound on traffic. Pull reached 4 of 8")
+
+
+def test_cells_without_a_receiver_are_counted_beside_one_that_missed_hosts() -> None:
+    rows = [row("pull", residue=0.125), row("push", hosts_cut_off=7)]
+    assert "Faults left no receiver in 1 of 2 cells." in headline.of(rows)
+
+
+def test_a_dead_source_is_named_beside_missed_hosts() -> None:
+    rows = [row("push", residue=0.5, hosts_missed=3, hosts_dead=2) | {"runs_with_failed_source": 5}]
+    assert "(2 dead). A source was dead at the end of 5 of 5 runs." in headline.of(rows)
 
 
 def test_hosts_that_were_cut_off_explain_a_stream_that_fell_short() -> None:
