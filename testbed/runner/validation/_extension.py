@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import math
 import warnings
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
@@ -25,8 +26,12 @@ from testbed.runner.simulation._costs import check_size
 FACTOR, REPEATS = 4, 12
 """From one size to the next, and the fewest runs of each."""
 
-QUICK_NODES, MAX_NODES = 1024, 8192
-"""No larger group is added to a quick validation, or to any. Push takes 0.1 s a run with 1,024."""
+QUICK_NODES = 1024
+"""The smallest group that a quick validation adds. With 768 hosts and 20% loss, a term N/200 lifts
+the time by only about the 15% that the fit of log N allows. Push takes 0.1 s a run with 1,024."""
+
+MAX_NODES = 8192
+"""No larger group is added."""
 
 FLOOD_MESSAGES, FLOOD_SHARE = 40, 1 / 8
 """A protocol floods if a host sends more than so many messages, and more than this share of N.
@@ -34,12 +39,12 @@ Gossip sends about ln N. A flood of 4,096 hosts would take several minutes a run
 
 
 def sizes_to_add(sizes: Sequence[int], variant: str) -> list[int]:
-    """One size near `QUICK_NODES` for a quick validation, in which a term N/200 shows. For the
-    others, as many as can rule out N^(1/4)."""
+    """For a quick validation, one size of at least `QUICK_NODES`, in which a term N/200 shows. For
+    the others, as many as can rule out N^(1/4)."""
     if len(sizes) < LEAST_SIZES or max(sizes) < LEAST_SPAN * min(sizes):
         return []
     if variant == "quick":
-        doublings = (QUICK_NODES // max(sizes)).bit_length() - 1
+        doublings = math.ceil(math.log2(QUICK_NODES / max(sizes)))
         return [max(sizes) * 2**doublings] if doublings > 0 else []
     series = [max(sizes)]
     while series[-1] < _larger_sizes.DECISIVE_SPAN * min(sizes):
