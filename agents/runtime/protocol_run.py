@@ -48,10 +48,16 @@ from agents.wire import MessageTypes, Packet, Reason, encode
 TICK, SEND, RECEIVE = Event.tick, Event.send, Event.receive
 DUPLICATE, DELIVER, DROP = Event.duplicate, Event.deliver, Event.drop
 
-# The run's own timers: for the next round, for the protocol's first actions, for the next
-# multicast, and for the end of a message's `check_ms`. They are numbers, so that they cannot clash
-# with the protocol's timers, whose names are strings.
-ROUND, OPENING, MULTICAST, CHECK = 0, 1, 2, 3
+# The names of the run's own timers are numbers, so that they cannot clash with the protocol's
+# timers, whose names are strings.
+ROUND = 0
+"""The timer for the next round."""
+OPENING = 1
+"""The timer that carries out the protocol's first actions at the start of the run."""
+MULTICAST = 2
+"""The timer for the node's next multicast."""
+CHECK = 3
+"""The timer that fires when a received message has waited for `check_ms`."""
 
 EVERYBODYS = MessageId(0, 0)
 """The id of the multicast that all nodes hold at the start of a run with `sources = "all"`."""
@@ -115,9 +121,10 @@ class RunSpec(NamedTuple):
     settle: bool = False
     """Whether the node reports "settled" when it has delivered or declared lost every multicast."""
     again: int = 0
-    """How often the node has been restarted in this run."""
+    """The number of times that the node has been restarted in this run; 0 at its first start."""
     payloads: str = ""
-    """Texts to multicast instead of zeros, see `agents.streams.payload`."""
+    """The texts that each source multicasts in turn, separated by semicolons. If this is empty,
+    each payload is `payload_bytes` zero bytes. See `agents.streams.payload`."""
     checked: bool = True
     """Whether deliveries are checked against the payloads that were multicast. False if the node
     does not know what the other nodes multicast."""
@@ -141,7 +148,8 @@ class RunSpec(NamedTuple):
 
 
 class ProtocolRun:
-    """Drives one protocol object. Times are monotonic nanoseconds."""
+    """Runs one node's protocol object for one run: calls its handlers, and carries out the actions
+    that they return. Times that end in `_ns` are on the driver's clock."""
 
     def __init__(
         self,

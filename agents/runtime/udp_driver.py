@@ -1,6 +1,6 @@
 """The UDP driver: the event loop of one node, which does the I/O for all runs at that node.
 
-Begin at `UdpDriver.step`. A run is one trial of a protocol, such as the spread of one rumor. The
+Begin at `UdpDriver.step`. A run is the spread of one multicast, or of a stream of them. The
 driver passes each datagram and each due round to its run (`protocol_run.py`), which calls the
 protocol's `on_message` or `on_round`, sends what that returns, and records it in the node's trace.
 

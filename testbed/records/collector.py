@@ -136,8 +136,8 @@ def read_events(
 
     `read` holds the number of bytes already read from each file, and is updated.
 
-    Times count from the start of the run. A record that belongs to no run, such as a datagram of
-    another program, has run 0 and the time of the monotonic clock.
+    Times count from the start of the run. Records that belong to none of the `runs` are left out,
+    except for drops, errors and exits. These get run 0, and keep the time of the agents' clock.
     """
     start_ns, torn_count = runs.set_index("run")["start_ns"], 0
     # Piece by piece, because ten million records and their table take 1 GB together.

@@ -30,11 +30,11 @@ def redraw(
     view: View | None = None,
     formats: Sequence[str] = (),
     size: str = "",
-    begun: Begun = nullcontext,
+    start_task: Begun = nullcontext,
 ) -> dict[str, Path]:
     """Draws plots into the folder `plots/` of a run or sweep. Returns the file of each plot, in the
     first of the `formats`: by default PNG and SVG. `size` is "column" or "page" for a paper.
-    `begun` may render one format on another processor.
+    `start_task` may render one format on another processor.
 
     If none is `chosen` and `view` has no roles, it draws all plots for which there is data. They
     also show the runs of the `further` directories. Raises `UsageError` for an unknown plot or one
@@ -60,7 +60,7 @@ def redraw(
                 of=of,
                 view=view,
                 formats=formats or FORMATS,
-                begun=begun,
+                start_task=start_task,
             )
     except ResultsError as error:
         raise error.keeping("the run itself is complete") from error

@@ -95,7 +95,7 @@ def plot(
         view=view,
         formats=formats,
         size=size or "",
-        begun=background.in_background,
+        start_task=background.in_background,
     )
     files = {name: str(path) for name, path in drawn.items()}
     if as_json:

@@ -259,7 +259,11 @@ class Session:
     def start(self, orders: Sequence[Order], spare_s: float = 0.0) -> int:
         """Starts a run for each of the `orders` on all agents at the same instant, and returns that
         instant on the agents' clock. The start is delayed by the time that the agents need to
-        prepare, plus `spare_s`."""
+        prepare, plus `spare_s`.
+
+        The agents are other processes. Each carries the command out in `UdpDriver.start`, see
+        `agents.runtime.udp_driver`.
+        """
         # Restarting an external program, or the process for virtual time, may take seconds.
         if self.skipping or not self.fleet.is_silent_between_runs:
             self._agent_control.await_restarts()
@@ -400,8 +404,8 @@ class Session:
         return ticks / os.sysconf("SC_CLK_TCK") / machine.processors()
 
     def wait_until_idle(self) -> None:
-        """Waits until no datagram is under way. If the wait times out, `finish` reports an
-        error."""
+        """Waits until no datagram is under way. If the wait times out, `finish` reports an error.
+        With an external program, which may send at any time, it returns at once."""
         if self.fleet.is_silent_between_runs:
             self._accounting.drain()
 

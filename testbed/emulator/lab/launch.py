@@ -17,7 +17,8 @@ from testbed.emulator.lab.supervisor import Supervisor
 from testbed.errors import LabError, LabRefused
 
 GRACE_S = 15.0
-"""Seconds in which the payload can save its results after a signal, before the lab is ended."""
+"""Seconds that the function in a lab has to save its results after a signal, before the lab is
+ended."""
 
 _Result = TypeVar("_Result")
 
@@ -25,17 +26,19 @@ _Result = TypeVar("_Result")
 def run(main: Callable[[], int], *, shell: bool = False, grace_s: float = GRACE_S) -> int:
     """Runs `main` in a new lab. Returns its exit status, or 128+n if signal n ended it.
 
-    The payload is a fork with the caller's memory, files and terminal. It has only the calling
-    thread, so a lock that another thread holds at the moment stays locked there. SIGINT, SIGTERM
-    and SIGHUP to the caller each raise KeyboardInterrupt in `main` once, and `grace_s` seconds
-    later the lab is ended. `shell` is for command lines: there Ctrl-C never ends the lab, and the
-    other two signals raise SystemExit. Raises LabRefused if no lab can be made. Signals are only
-    handled if this is called from the main thread.
+    `main` runs in a forked process, which this package calls the lab's *payload*. That process has
+    the caller's memory, files and terminal, but only the calling thread. So a lock that another
+    thread holds at the moment stays locked there.
+
+    SIGINT, SIGTERM and SIGHUP to the caller each raise KeyboardInterrupt in `main` once, and
+    `grace_s` seconds later the lab is ended. `shell` is for interactive prompts: there Ctrl-C never
+    ends the lab, and the other two signals raise SystemExit. Signals are only handled if this is
+    called from the main thread. Raises LabRefused if no lab can be made.
     """
-    return _supervisor(shell, grace_s).run(main)
+    return _make_supervisor(shell, grace_s).run(main)
 
 
-def _supervisor(shell: bool = False, grace_s: float = GRACE_S) -> Supervisor:
+def _make_supervisor(shell: bool = False, grace_s: float = GRACE_S) -> Supervisor:
     if sys.platform != "linux":
         raise LabRefused(
             f"emulated hosts need Linux, not {sys.platform}; "
@@ -51,30 +54,32 @@ def call(function: Callable[[], _Result], *outside: Method) -> _Result:
     are shown here. If the lab calls one of the methods `outside`, the call is made here instead,
     and returns None there.
     """
-    supervisor = _supervisor()
+    supervisor = _make_supervisor()
 
     def main() -> int:
         relay.install()
         try:
             outcome = pickle.dumps((True, function()))
         except BaseException as error:
-            outcome = _pickled(error)
+            outcome = _pickle_error(error)
         os.pwrite(results.fileno(), outcome, 0)
         return 0
 
     with tempfile.TemporaryFile() as results, closing(Relay(outside)) as relay:
         supervisor.watch(relay.outside.fileno(), relay.receive)
         status = supervisor.run(main)
-        written = results.read()
-    if not written:
+        pickled_outcome = results.read()
+    if not pickled_outcome:
         raise LabError(f"the lab ended with status {status} before its function did")
-    returned, value = pickle.loads(written)
-    if not returned:
+    has_succeeded, value = pickle.loads(pickled_outcome)
+    if not has_succeeded:
         raise value
     return cast(_Result, value)
 
 
-def _pickled(error: BaseException) -> bytes:
+def _pickle_error(error: BaseException) -> bytes:
+    """Pickles an exception for `call`, with its traceback as a note. An exception that cannot be
+    pickled and unpickled is replaced by a `LabError`."""
     text = f"In the lab:\n{traceback.format_exc()}"
     try:
         error.add_note(text)

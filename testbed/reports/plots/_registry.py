@@ -74,7 +74,7 @@ def draw(
     of: Mapping[str, Collection[str]] | None = None,
     view: View | None = None,
     formats: Sequence[str] = FORMATS,
-    begun: Begun = nullcontext,
+    start_task: Begun = nullcontext,
 ) -> dict[str, Path]:
     """Draws plots of the runs into a folder. Returns the path of each plot in the first of the
     `formats`.
@@ -86,13 +86,13 @@ def draw(
     shows only the experiments of the claims in its `CLAIMS`. If these claims have no experiments, a
     chosen plot shows all runs, and any other plot shows the experiment that has the plot's name.
 
-    `view` selects the axes of the overview plot. `begun` is passed to `write`.
+    `view` selects the axes of the overview plot. `start_task` is passed to `write` as `begun`.
     """
     pending_plots = (
         plot._replace(name=view.file_name) if view and plot.name == OVERVIEW else plot
         for plot in sketches(tables, chosen, of, view)
     )
-    return write(pending_plots, folder, begun, formats)
+    return write(pending_plots, folder, start_task, formats)
 
 
 def sketches(
@@ -151,10 +151,12 @@ def write(
     begun: Begun = nullcontext,
     formats: Sequence[str] = FORMATS,
 ) -> dict[str, Path]:
-    """Saves the figures of plots, and their data as CSV. Returns the path of each figure.
+    """Saves plots into `folder`: each figure in all `formats`, and its data as CSV. Returns the
+    path of each figure in the first format.
 
-    `sketched` are the plots that `sketches` yields. With `begun`, the caller can have files saved
-    in the background; by default they are saved one after another.
+    `sketched` are plots that are drawn in memory, as the function `sketches` yields them. `begun`
+    starts the task that renders a figure's last format. With `background.in_background`, a second
+    processor does that task; by default, the formats are rendered one after another.
     """
     from testbed.reports.plots import _numbers, _style
 

@@ -44,8 +44,8 @@ from testbed.reports.plots._view import COLOURS, FORMATS, PROTOCOL_ORDER, WIDTHS
 from testbed.reports.plots._view import INK as INK
 
 Begun = Callable[[Callable[[], bytes]], AbstractContextManager[Callable[[], bytes]]]
-"""Begins a task, perhaps on another processor, as `testbed.runner.background.in_background`
-does."""
+"""A context manager that starts a task, perhaps on another processor, and yields a function that
+waits for its result. An example is `testbed.runner.background.in_background`."""
 
 
 ROOM = 8
@@ -469,10 +469,13 @@ def known(value: Any) -> bool:
 
 
 def save(
-    figure: Figure, path: Path, begun: Begun = nullcontext, formats: Sequence[str] = FORMATS
+    figure: Figure,
+    path: Path,
+    start_task: Begun = nullcontext,
+    formats: Sequence[str] = FORMATS,
 ) -> list[Path]:
-    """Writes `path` in each format, and returns the files. `begun` draws the last one beside the
-    others."""
+    """Writes the figure to `path` in each format, and returns the files. The last format is
+    rendered through `start_task`, so that another processor can do that meanwhile."""
     files = [path.with_suffix(f".{each}") for each in formats]
     FigureCanvasAgg(figure)  # it keeps its renderer, so texts are measured once for layout and PNG
     with style_context():
@@ -486,8 +489,8 @@ def save(
         for axes in figure.axes:
             for axis, along in ((axes.xaxis, "x"), (axes.yaxis, "y")):
                 _thin_out(axis, along)
-        with begun(partial(_rendered, figure, formats[-1])) as last:
-            contents = [*(_rendered(figure, each) for each in formats[:-1]), last()]
+        with start_task(partial(_rendered, figure, formats[-1])) as wait_for_last:
+            contents = [*(_rendered(figure, each) for each in formats[:-1]), wait_for_last()]
     for file, content in zip(files, contents, strict=True):
         write_whole(file, partial(Path.write_bytes, data=content))
     return files

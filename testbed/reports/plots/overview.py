@@ -16,6 +16,8 @@ CLAIMS: tuple[str, ...] = ()
 
 
 def draw(tables: Sequence[RunTables], view: _general.View | None = None) -> Figure | None:
+    """Draws the overview of all cells in these run directories. `view` has the user's choice of
+    metrics and settings, if any. Returns None if there is nothing to compare."""
     return of_cells(*by_router.split_cells(tables, view or _general.View()))
 
 

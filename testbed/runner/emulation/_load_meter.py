@@ -137,8 +137,8 @@ class LoadMeter:
         self._clear_counters(runs)
 
     def _group_runs(self, runs: Sequence[Replicate]) -> Iterator[tuple[int, Sequence[Replicate]]]:
-        """Yields each group of runs that share a packet count, after its key in `Snapshot.counts`.
-        With agents, each run is a group; an external program's runs form one group."""
+        """Yields pairs of a key in `Snapshot.counts` and the runs whose packets are counted under
+        that key. With agents, each run has its own key; an external program's runs share one."""
         if self._session.run_counters is None:
             yield _ANY_RUN, runs
         else:

@@ -38,7 +38,7 @@ longer cell would probably be late in the next attempt as well."""
 
 
 class Retries:
-    """Runs cells on one network, and repeats late runs at a lower load."""
+    """Runs every cell of one network through `Workloads`, and repeats the runs that were late."""
 
     def __init__(
         self,
@@ -103,7 +103,7 @@ class Retries:
 
     def measure_idle_traffic(self, cell: Cell, idle_s: float) -> None:
         """Measures the traffic that an external program sends without multicasts, for at least
-        `idle_s` seconds. The measurement is not repeated with late runs."""
+        `idle_s` seconds. It is measured only once, even if late runs are repeated afterwards."""
         self._workloads.measure_idle_traffic(cell, idle_s)
 
     def _split_saturated_cell(self, cell: Cell) -> Iterator[Cell]:

@@ -252,8 +252,8 @@ class Workloads:
         return self._meter.read()
 
     def _run_saturated(self, cell: Cell) -> None:
-        """Runs a saturated cell: every node gossips `concurrent` multicasts in each round, and the
-        routers count the packets."""
+        """Runs a saturated cell: every node gossips the multicasts of several concurrent runs in
+        each round, and the routers count the packets."""
         round_s = cell.run.planned_round_s if skips(cell) else self._load_controller.round_of(cell)
         concurrent_runs = min(concurrency(cell, round_s), cell.run.rounds)
         # Each period is one round, in which all concurrent runs are measured.

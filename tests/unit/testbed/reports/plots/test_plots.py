@@ -191,9 +191,11 @@ def drawn(
     """The figures of each plot, with all texts in their places, by their files."""
     figures, save = [], _style.save
 
-    def kept(figure: Figure, path: Path, begun: _style.Begun, formats: list[str]) -> list[Path]:
+    def kept(
+        figure: Figure, path: Path, start_task: _style.Begun, formats: list[str]
+    ) -> list[Path]:
         figures.append(figure)
-        return save(figure, path, begun, formats)
+        return save(figure, path, start_task, formats)
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(_style, "save", kept)
