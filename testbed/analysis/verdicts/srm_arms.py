@@ -20,7 +20,15 @@ STAR = (
     assume.delay_up_to(60),  # timers grow with the delay, and one loss would run into the next
 )
 """The network of the formulas for SRM's requests."""
-BY_ALL = (assume.NO_LOSS_ON_LINKS, assume.only_faults("loss"), *STAR)
+_ONLY_OUTAGES = assume.Assumption(
+    "each fault of the kind loss drops all packets, and ends",
+    lambda cell: all(
+        fault.loss_ratio == 1 and (fault.for_s or fault.for_rounds)
+        for fault in cell.faults
+        if fault.kind == "loss"
+    ),
+)
+BY_ALL = (assume.NO_LOSS_ON_LINKS, assume.only_faults("loss"), _ONLY_OUTAGES, *STAR)
 """A packet is lost for all receivers, and their requests are not."""
 BY_CHANCE = (assume.NO_FAULTS, assume.LOSS_AFTER_CORE, assume.UNIFORM_LOSS)
 """Each receiver loses packets independently."""
