@@ -32,6 +32,7 @@ from tests.generated.screen import COLUMNS, NUMBER, Untrue, number, require, sho
 LINES = 3
 RANGE = rf"{NUMBER}(?: (?:and|to) {NUMBER})?"
 SHARES = rf"{NUMBER}%(?: (?:and|to) {NUMBER}%)?"
+COVERAGE = rf"\(coverage ({SHARES})(?: of the live hosts)?\)"
 COMPLETE = r"\(all in \d+ of \d+ runs\)"
 UP = "up(?:(?:,| and) forwarding)?(?: and connected)?"
 DOWN = "(?:dead|paused|dropping packets)(?: or (?:paused|dropping packets))*"
@@ -350,7 +351,7 @@ class Headline:
         """A multicast that died out reaches no further host if it gets more time."""
         died, count, which, rounds, idle, stalled, cut_off = groups
         which = which or stalled
-        if topic in ("noticed", "misled"):
+        if topic in ("noticed", "misled") or (topic == "outdated" and not any(groups)):
             return require(not any(groups), "missed deliveries explain no other failure")
         self.explained.append(cell)
         short = [run for run in cell.runs if run.sent and run.hosts["missed"]]
@@ -387,7 +388,10 @@ class Headline:
 
     def _no_receiver(self, count: str, total: str) -> None:
         left = [mean_of(c, "hosts_reached") + mean_of(c, "hosts_missed") for c in self.sending]
-        found = sum(each <= 1 + 1e-9 for each in left)
+        found = sum(
+            each <= 1 + 1e-9 and not mean_of(cell, "hosts_missed")
+            for each, cell in zip(left, self.sending, strict=True)
+        )
         require((int(count), int(total)) == (found, len(self.cells)), f"{left} hosts were left")
 
     def _coverage(self, cell: Cell) -> float:
@@ -407,7 +411,11 @@ class Headline:
         require(min(map(share, cells)) >= share(self._worst) - 1e-9, "the first was not the worst")
         check_range(shares, [*map(share, cells)], "the coverage", 100)
 
-    def _some_short(self, count: str, total: str, shares: str) -> None:
+    def _some_short(self, count: str, total: str, values: str, names: str, shares: str) -> None:
+        if not count:
+            listed = self._listed(values, names)
+            require(not any(is_whole(cell, self.topic) for cell in listed), "one missed nothing")
+            count, total = str(len(listed)), str(len(self.cells))
         failed = sum(not is_whole(cell, self.topic) for cell in self.sending)
         require(0 < int(count) <= failed and int(total) == len(self.cells), f"{failed} did")
         if int(count) == failed:
@@ -452,7 +460,7 @@ class Headline:
             return
         if result.startswith("and sent no packets"):
             self._no_load(protocols, result.removeprefix("and sent no packets "))
-        elif result.startswith("but faults left no receiver"):
+        elif result.startswith("but faults left"):
             left = [mean_of(c, "hosts_reached") + mean_of(c, "hosts_missed") for c in self.sending]
             require(max(left) <= 1 + 1e-9, f"{left} hosts were left")
         else:
@@ -460,6 +468,7 @@ class Headline:
 
     def _no_load(self, protocols: str, place: str) -> None:
         named = [c for c in self.cells if c.protocol in _items(protocols) or protocols[0].isdigit()]
+        place = place.replace("any router", "the busiest router")
         self._did(f"sent 0 packets a round {place}", named)
 
     def _not_ranked(self) -> None:
@@ -628,7 +637,7 @@ class Headline:
     FORMS: ClassVar[dict[str, Callable[..., None]]] = {
         rf"({NAME}) ({DID})(?: ({TIME}))?(?: \(95% interval ({RANGE})\))?(?:, for ({COST}))?"
         rf"(?:: {CAUSE})?": _result,
-        rf"(?:(\d+) more cells?|runs (.+)|(.+)) fell short too \(coverage ({SHARES})\)": _short_too,
+        rf"(?:(\d+) more cells?|runs (.+)|(.+)) fell short too {COVERAGE}": _short_too,
         rf"(?:each of )?the (?:(\d+) )?failed runs?(?: of ({NAME}))? (?:began in (.+) and )?"
         r"((?:missed|had) .+)": _missed_pattern,
         rf"(for equal faults, )?only ({NAME}) (?:keeps|is shown to keep) .+": _cheapest,
@@ -639,9 +648,9 @@ class Headline:
         rf"({NAME}) ((?:({DID}) (?:{NUMBER} times|about) as fast|{comparisons.CLAUSE})) "
         rf"(?:as|than) ({NAME})((?: \(\d|, ).+|; .+|)": _pair,
         "the other cells? may have done better by chance": _unclear,
-        r"faults left no receiver in (\d+) of (\d+) cells": _no_receiver,
+        r"faults left (?:no|hardly any) receiver in (\d+) of (\d+) cells": _no_receiver,
         r"(?:(\d+) of \d+ cells|runs (.+)|(.+)) broke (?:a bound|the bound on .+)": _broke,
-        rf"(\d+) of (\d+) cells fell short \(coverage ({SHARES})\)": _some_short,
+        rf"(?:(\d+) of (\d+) cells|runs (.+)|(.+)) fell short {COVERAGE}": _some_short,
         "each figure is from one run": _single_runs,
         rf"(.+) ran with ({RANGE}) hosts(?:, (.+))?": _what_ran,
         rf"hosts made (?:up to )?({NUMBER}) false convictions? a run": _false_alarms,

@@ -28,6 +28,7 @@ from testbed.analysis.summaries import (
 from testbed.analysis.summaries._axes import Cell, Grid, along, group
 from testbed.analysis.summaries._fitting import (
     BOUNDS,
+    CAVEAT,
     COLUMNS,
     FAILURE,
     FAULTS,
@@ -104,13 +105,9 @@ class Writer:
             findings = [Sentence(FINDING, wordings)]
         answered = [*{id(row): row for each in findings for row in each.rows}.values()]
         explained = [each.rows[0] for each in findings if each.rank == FAILURE]
-        has_cause = _results.is_about_deliveries(self.shown)
-        causes = _remarks.of_lost_multicasts(self.rows, self.swept)
-        is_cause = any(row.get(field) for row in explained for field in _remarks.LOST_MULTICASTS)
+        with_cause = [row for row in explained if _results.has_cause(row, self.shown, self.rows)]
         of_faults = _remarks.of_faults(self.rows, self.shown, self.swept)
-        others = _remarks.of_runs(
-            self.rows, answered, explained * has_cause, self.shown, self.swept
-        )
+        others = _remarks.of_runs(self.rows, answered, with_cause, self.shown, self.swept)
         is_uncompared = not explained and all(len(each.rows) < 2 for each in findings)
         if is_uncompared and _measures.faults_distort([c.row for c in self.cells], self.shown):
             of_faults.insert(0, "faults came too late or struck unequally, so no cells are ranked")
@@ -118,16 +115,22 @@ class Writer:
             findings = [
                 replace(s, rank=SECOND_FINDING) if s.rank == FINDING else s for s in findings
             ]
+        caveats = [
+            Sentence(CAVEAT if matters else REMARK, wordings, is_remark=True)
+            for wordings, matters in _remarks.caveats(
+                self.rows, [c.row for c in self.failed], self.swept
+            )
+        ]
         is_anecdote = len(answered) > 1 == max(map(healthy, answered), default=0)
         if is_anecdote and not figures.is_saturated(self.rows):
             of_faults.append("each figure is from one run")
         return [
             *findings,
             *self._cells_without_figures(),
-            *(Sentence(FAULTS, [text], is_remark=True) for text in causes if is_cause),
+            *(each for each in caveats if each.rank == CAVEAT),
             *(Sentence(FAULTS, [text], is_remark=True) for text in of_faults),
             *(Sentence(REMARK, [text], is_remark=True) for text in others),
-            *(Sentence(REMARK, [text], is_remark=True) for text in causes if not is_cause),
+            *(each for each in caveats if each.rank != CAVEAT),
         ]
 
     def _cells_without_figures(self) -> Iterator[Sentence]:
@@ -139,11 +142,13 @@ class Writer:
             loaded = {cell.row["protocol"] for cell in self.cells}
             idle = [*dict.fromkeys(r["protocol"] for r in judged if r["protocol"] not in loaded)]
             if idle:
-                text = f"{wording.listed(idle, 'protocols')} {_results.describe_no_load(topic)}"
+                rows = [row for row in judged if row["protocol"] in idle]
+                load = _results.describe_no_load(topic, rows)
+                text = f"{wording.listed(idle, 'protocols')} {load}"
                 yield Sentence(FAULTS, [text], is_remark=True)
-        elif count := len(judged) - sum(map(figures.has_receiver, judged)):
-            texts = [f"faults left no receiver in {count} of {len(self.rows)} cells"]
-            yield Sentence(MORE_FAILURES, texts, is_remark=True)
+        elif rows := [row for row in judged if not figures.has_receiver(row)]:
+            text = f"{_results.describe_no_receiver(rows)} in {len(rows)} of {len(self.rows)} cells"
+            yield Sentence(CAVEAT, [text], is_remark=True)
 
     # Missed hosts
 
@@ -152,8 +157,12 @@ class Writer:
         if not self.failed:
             return
         worst, *others = sorted(self.failed, key=lambda cell: self.shown.share(cell.row))
-        summary = f"{len(self.failed)} of {len(self.rows)} cells fell short"
-        summary += self._describe_coverage(self.failed)
+        subjects = [*self._list(self.failed), f"{len(self.failed)} of {len(self.rows)} cells"]
+        summary = [
+            f"{each} fell short{self._describe_coverage(self.failed)}"
+            for each in subjects
+            if len(each) < COLUMNS
+        ]
         sequel = self._other_failures(others) if others else None
         yield replace(
             self._result(worst, FAILURE, self.shown), is_remark=True, summary=summary, sequel=sequel
@@ -179,7 +188,8 @@ class Writer:
 
     def _describe_coverage(self, cells: Sequence[Cell]) -> str:
         shares = [100 * self.shown.share(cell.row) for cell in cells]
-        return f" (coverage {figures.span(shares, 100, '%')})"
+        has_dead = self.shown.topic is figures.SINGLE and any(figures.removed(c.row) for c in cells)
+        return f" (coverage {figures.span(shares, 100, '%')}{' of the live hosts' * has_dead})"
 
     def _missed_pattern(self, cell: Cell) -> Sentence:
         """What the hosts have in common that the runs of a cell missed."""

@@ -13,9 +13,11 @@ from testbed.analysis.summaries.figures import Row
 
 LINES, COLUMNS = 3, 80
 
-BOUNDS, FAILURE, MORE_FAILURES, FINDING, FAULTS, SECOND_FINDING, REMARK, FURTHER_FINDING = range(8)
+BOUNDS, CAVEAT, FAILURE, MORE_FAILURES, FINDING = range(5)
+FAULTS, SECOND_FINDING, REMARK, FURTHER_FINDING = range(5, 9)
 """The ranks of sentences. Up to `SECOND_FINDING`, they are shortened to make room for each other.
-The later ones get the room that is left."""
+The later ones get the room that is left. A `CAVEAT` changes the meaning of the findings, so it gets
+its room before they do."""
 
 _MAX_SHORTENED = 6
 """All combinations of their wordings are tried, and more sentences never fit anyway."""
@@ -31,8 +33,8 @@ class Sentence:
     rows: Sequence[Row] = ()
     is_remark: bool = False
     """Whether it stands below the table if the headline has no room for it."""
-    summary: str = ""
-    """A few words that then take its place."""
+    summary: Sequence[str] = ()
+    """The wordings of a short sentence that then takes its place."""
     sequel: Sentence | None = None
     """A sentence without which this one would mislead. If only one fits, the `summary` stands for
     both."""
@@ -80,7 +82,7 @@ def fit(sentences: Sequence[Sentence]) -> Answer:
                 if sentence.sequel not in chosen:
                     chosen.pop(sentence, None)
             if sentence.summary and sentence not in chosen:
-                summary = Sentence(sentence.rank, [sentence.summary])
+                summary = Sentence(sentence.rank, sentence.summary)
                 sentences.insert(sentences.index(sentence), summary)
                 add(summary, summary.wordings)
     # The squares prefer two sentences that lose a little to one that loses much.

@@ -5,7 +5,7 @@ Those for which the headline has no room stand below the table.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from itertools import compress
 
 from testbed.analysis.queries import _added_load
@@ -22,17 +22,20 @@ _LATE = {
     "absent": "{faults} did not occur in {runs}",
     "partly": "{runs} met only some occurrences of {faults}",
 }
-LOST_MULTICASTS = {
+_CAUSES = {
     "runs_with_failed_source": "a source was {dead} at the end of {runs}",
     "runs_with_forgotten": "restarted hosts had forgotten the multicast at the end of {runs}",
 }
 """As `_ENDINGS`, for those that may be why hosts were missed."""
+_DISTORTIONS = {
+    "runs_without_multicast": "no multicast was sent in {runs}",
+    "runs_with_second_delivery": "the time to all includes a delivery after a restart in {runs}",
+}
+"""As `_ENDINGS`, for those that change the meaning of any figure."""
 _ENDINGS = {
     "runs_within_fault": "{runs} ended during a temporary fault",
     "runs_with_restarted_receiver": "a restart may have erased counted deliveries in {runs}",
-    "runs_with_second_delivery": "the time to all includes a delivery after a restart in {runs}",
     "runs_partly_sent": "only a part of the stream was sent in {runs}",
-    "runs_without_multicast": "no multicast was sent in {runs}",
 }
 """The sentence for each field of a row that counts runs."""
 
@@ -75,16 +78,19 @@ def of_runs(
     return remarks
 
 
-def of_lost_multicasts(rows: Sequence[Row], swept: Sequence[str]) -> list[str]:
-    return [*_count_runs(LOST_MULTICASTS, rows, varied.labels(rows, swept))]
-
-
-def _count_runs(
-    sentences: Mapping[str, str], rows: Sequence[Row], names: Sequence[str]
-) -> Iterator[str]:
-    for field, sentence in sentences.items():
+def caveats(
+    rows: Sequence[Row], failed: Sequence[Row], swept: Sequence[str]
+) -> Iterator[tuple[list[str], bool]]:
+    """The wordings of each remark that may change what the findings mean, and whether it does.
+    `failed` are the rows that missed hosts."""
+    names = varied.labels(rows, swept)
+    for field, sentence in (_CAUSES | _DISTORTIONS).items():
         if any(counts := [row.get(field, 0) for row in rows]):
-            yield sentence.format(runs=_runs(rows, names, counts), dead=_dead(rows))
+            total = sum(map(healthy, rows))
+            briefly = f"{sum(counts):,} of {total:,} run{'s' * (total > 1)}"
+            runs = dict.fromkeys([_runs(rows, names, counts), briefly])
+            matters = field in _DISTORTIONS or any(row.get(field) for row in failed)
+            yield [sentence.format(runs=each, dead=_dead(rows)) for each in runs], matters
 
 
 def _hosts(rows: Sequence[Row], shown: Figures) -> Iterator[str]:
@@ -142,7 +148,9 @@ def _stopped(rows: Sequence[Row], names: Sequence[str], explained: Sequence[Row]
 
 def _endings(rows: Sequence[Row], names: Sequence[str], shown: Figures) -> Iterator[str]:
     """The runs that do not show what was asked."""
-    yield from _count_runs(_ENDINGS, rows, names)
+    for field, sentence in _ENDINGS.items():
+        if any(counts := [row.get(field, 0) for row in rows]):
+            yield sentence.format(runs=_runs(rows, names, counts))
     if any(row.get("has_endless_churn") and row["runs_with_second_delivery"] for row in rows):
         yield "the churn has no for_rounds, so this time and the costs grow with horizon_rounds"
     due = [row.get("runs_with_reports_due", 0) for row in rows]

@@ -55,7 +55,7 @@ def describe(row: Row, shown: Figures, among: Sequence[Row]) -> list[str]:
         parts = [*_detections(row), *_pauses(row), _mistakes(row), *_bandwidth(row)]
         return [wording.listed(parts[:count]) for count in range(len(parts), 0, -1)]
     if has_failed(row, shown):
-        if not is_about_deliveries(shown):
+        if not has_cause(row, shown, among):
             return [achievement(row, shown)]
         halves = [
             (achievement(row, shown, brief=brief), cause_of_misses(row, among, brief=brief))
@@ -67,8 +67,12 @@ def describe(row: Row, shown: Figures, among: Sequence[Row]) -> list[str]:
     return [*dict.fromkeys([full + cost, brief + cost, brief])]
 
 
-def is_about_deliveries(shown: Figures) -> bool:
-    """Missed deliveries explain neither missing failure reports nor wrong data."""
+def has_cause(row: Row, shown: Figures, among: Sequence[Row]) -> bool:
+    """Whether missed deliveries can explain why a row fell short. They explain neither missing
+    failure reports nor flipped bits, nor outdated replicas in runs that missed no delivery."""
+    if shown.topic is figures.REPLICAS:
+        died_out = max(0, _mean("died_out", row))
+        return figures.stopped(row, among) / healthy(row) + died_out + shown.share(row) > 1 - 1e-9
     return shown.topic not in (figures.MEMBERS, figures.FLIPS)
 
 
@@ -99,9 +103,9 @@ def describe_uncompared(rows: Sequence[Row], shown: Figures) -> str:
     It continues a sentence that says what ran."""
     topic, rows = shown.topic, [*filter(figures.has_result, rows)]
     if topic and topic.best is None:
-        return f", and {describe_no_load(topic)}" * (not any(map(shown.share, rows)))
+        return f", and {describe_no_load(topic, rows)}" * (not any(map(shown.share, rows)))
     if not any(map(figures.has_receiver, rows)):
-        return ", but faults left no receiver that was up and connected"
+        return f", but {describe_no_receiver(rows)} that was up and connected"
     if topic is None or figures.has_detection_only(rows):
         return ""
     if all(has_figures(row, shown) and shown.is_whole(row) for row in rows):
@@ -110,8 +114,17 @@ def describe_uncompared(rows: Sequence[Row], shown: Figures) -> str:
     return ""
 
 
-def describe_no_load(topic: figures.Topic) -> str:
-    """`sent no packets through the core router`."""
+def describe_no_receiver(rows: Sequence[Row]) -> str:
+    return (
+        f"faults left {'hardly any' if figures.vary(('dead', 'cut_off'), rows) else 'no'} receiver"
+    )
+
+
+def describe_no_load(topic: figures.Topic, rows: Sequence[Row]) -> str:
+    """`sent no packets through the core router`. A protocol that is silent everywhere must not seem
+    to spare the core."""
+    if all(_mean(figures.BUSIEST["router"], row) == 0 for row in rows):
+        return "sent no packets through any router"
     return topic.part.format("no", s="s").replace(" a round", "")
 
 

@@ -317,8 +317,8 @@ def removed(row: Row) -> float:
 
 
 def has_receiver(row: Row) -> bool:
-    """Whether faults left more than one host."""
-    return bool(removed(row) < max(1, row["nodes"] - 1))
+    """Whether faults left more than one host on average, or one that was missed."""
+    return bool(removed(row) < max(1, row["nodes"] - 1) or hosts("missed", row) > 0)
 
 
 def vary(states: Iterable[str], rows: Sequence[Row]) -> bool:

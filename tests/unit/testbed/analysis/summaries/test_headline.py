@@ -433,6 +433,22 @@ def test_a_dead_source_is_named_beside_missed_hosts() -> None:
     assert "(2 dead). A source was dead at the end of 5 of 5 runs." in headline.of(rows)
 
 
+def test_a_dead_source_keeps_its_room_beside_long_names() -> None:
+    rows = [row(letter * 70, residue=0.5, died_out=1) for letter in "ab"]
+    rows[0]["runs_with_failed_source"] = 5
+    assert "A source was dead at the end of 5 of " in headline.of(rows)
+
+
+def test_a_cell_that_missed_its_only_receiver_fell_short() -> None:
+    rows = [row("push", residue=0.5, hosts_missed=0.5, hosts_dead=7)]
+    assert headline.of(rows).startswith("Push reached 0.5 of 8 hosts (7 dead)")
+
+
+def test_a_few_stopped_runs_do_not_explain_replicas_that_are_outdated_in_all() -> None:
+    rows = [row("bayou", outdated=1) | {"stopped_runs": 2, "stopped_after_rounds": 9}]
+    assert headline.of(rows).count("the right data on 0% of the replicas. 2 of 5 runs") == 1
+
+
 def test_hosts_that_were_cut_off_explain_a_stream_that_fell_short() -> None:
     rows = [row("tree", delivery_ratio=5 / 7, hosts_cut_off=2)]
     assert headline.of(rows).partition(". ")[0].endswith(": 2 hosts were cut off")
