@@ -21,7 +21,7 @@ def stalled_rounds(tables: RunTables) -> pd.Series[float]:
     """By run, the rounds at its end in which no host sent a payload or delivered one.
 
     NaN unless these are at least half of the rounds after its last multicast, and no payload can
-    still be under way. The packets of programs have no known payload.
+    still be under way or wait for `check_ms`. The packets of programs have no known payload.
     """
     events, runs = tables.events, outcomes.by_run(tables)
     is_payload = (events["event"] == "send") & streams.with_data(tables, events)
@@ -29,7 +29,10 @@ def stalled_rounds(tables: RunTables) -> pd.Series[float]:
     round_s = of_run(tables, "round_s").astype(float)
     last = progress.groupby("run")["time_ns"].max().reindex(runs.index) / 1e9 / round_s
     idle = runs["rounds"] - last.astype(float)
-    delays_s = {i: cell.longest_delay_ms / 1e3 for i, cell in cell_conditions.of(tables).items()}
+    delays_s = {
+        index: (cell.longest_delay_ms + cell.run.check_ms) / 1e3
+        for index, cell in cell_conditions.of(tables).items()
+    }
     is_long = idle >= _MIN_ROUNDS + of_run(tables, "cell").map(delays_s) / round_s
     is_long &= idle >= outcomes.watched_rounds(tables) / 2
     is_known = recorded(tables) & ~program_runs.runs(tables)

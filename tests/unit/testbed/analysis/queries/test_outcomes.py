@@ -103,6 +103,12 @@ def test_the_horizon_is_not_blamed_if_hosts_had_long_stopped_sending(simulate: S
     assert "ended at horizon_rounds" in headline.of([spreading])
 
 
+def test_the_horizon_is_blamed_while_payloads_wait_for_their_check(simulate: Simulate) -> None:
+    once = '[protocol.default]\nretention = "infect_and_die"\n'
+    waiting = row_of(simulate("horizon_rounds = 20\nround_s = 0.1\ncheck_ms = 5000", once))
+    assert "the runs ended at horizon_rounds" in headline.of([waiting])
+
+
 def test_latency_grows_unless_a_horizon_is_given() -> None:
     assert load("latency").cells[0].run.longest_rounds == 640
     assert load("latency", settings=["horizon_rounds=60"]).cells[0].run.longest_rounds == 60
