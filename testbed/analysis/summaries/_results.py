@@ -101,6 +101,8 @@ def cause_of_misses(row: Row, among: Sequence[Row], *, brief: bool) -> str:
 def describe_uncompared(rows: Sequence[Row], shown: Figures) -> str:
     """The little that is true of all of some rows that cannot be compared; "" if there is nothing.
     It continues a sentence that says what ran."""
+    if not all(map(healthy, rows)):  # nothing is known of a cell whose runs are all void
+        return ""
     topic, rows = shown.topic, [*filter(figures.has_result, rows)]
     if topic and topic.best is None:
         return f", and {describe_no_load(topic, rows)}" * (not any(map(shown.share, rows)))

@@ -288,6 +288,12 @@ def test_cells_without_common_conditions_are_not_ranked() -> None:
     assert headline.of(rows) == "A, b and c ran with 8 to 24 hosts, and reached all hosts."
 
 
+def test_a_cell_whose_runs_are_all_void_is_not_said_to_have_reached_all_hosts() -> None:
+    rows = [row(name, rounds_to_all=n) | {"nodes": 8 * n} for n, name in enumerate("abcd", 1)]
+    rows[-1]["voided"] = rows[-1]["runs"]
+    assert headline.of(rows).startswith("A, b, c and d ran with 8 to 32 hosts. No run of d")
+
+
 def test_a_tie_hides_no_loser() -> None:
     times = {"rumor": 20, "srm": 1.0, "tree": 1.1, "pull": 19}
     text = headline.of([row(name, half=0.5, rounds_to_all=x) for name, x in times.items()])
