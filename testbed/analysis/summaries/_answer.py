@@ -178,7 +178,9 @@ class Writer:
         best = max(self.cells, key=lambda cell: self.shown.share(cell.row))
         if not with_pattern and _coverage_may_be_chance(worst.row, best.row, self.shown):
             doubt = f"the other cell{'s' * (len(self.cells) > 2)} may have done better by chance"
-            yield Sentence(MORE_FAILURES, [doubt], is_remark=True, follows_failure=True)
+            # With more cells that missed none, their ranking is the answer.
+            rank = MORE_FAILURES if len(self.cells) - len(self.failed) <= 2 else REMARK
+            yield Sentence(rank, [doubt], is_remark=True, follows_failure=True)
 
     def _other_failures(self, cells: Sequence[Cell]) -> Sentence:
         subjects = [*self._list(cells), f"{len(cells)} more cell{'s' * (len(cells) > 1)}"]
@@ -218,8 +220,8 @@ class Writer:
     # Bounds
 
     def broken_bounds(self) -> Iterator[Sentence]:
-        """Names the cells that broke a bound, if others did not. Otherwise the next sentence's cell
-        would seem to have broken it."""
+        """Names the cells that broke a bound, if the cell that missed the most hosts did not. That
+        cell comes next, and would seem to have broken it."""
         metrics = {
             cell: [each["metric"] for each in cell.row["bounds"] if each["verdict"] == REFUTED]
             for cell in self.grid.cells
@@ -227,7 +229,7 @@ class Writer:
         }
         cells = [cell for cell in metrics if metrics[cell]]
         worst = min(self.failed, key=lambda cell: self.shown.share(cell.row), default=None)
-        if 0 < len(cells) < len(metrics) and worst not in cells:
+        if worst and 0 < len(cells) < len(metrics) and worst not in cells:
             broken = wording.listed(
                 [*dict.fromkeys(m for cell in cells for m in metrics[cell])], "metrics"
             )

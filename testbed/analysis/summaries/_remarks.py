@@ -46,7 +46,9 @@ def of_faults(rows: Sequence[Row], shown: Figures, swept: Sequence[str]) -> list
     nodes = max((row["nodes"] for row in struck), default=0)
     largest = [row for row in rows if figures.has_result(row) and row["nodes"] == nodes]
     hosts = [*_hosts(largest, shown)]
-    evident = bool(hosts) and not any(figures.hosts("cut_off", row) for row in largest)
+    # If the runs ended during the fault, a remark says that instead.
+    is_cut = any(figures.hosts("cut_off", r) and not r.get("runs_within_fault") for r in largest)
+    evident = bool(hosts) and not is_cut
     return [*_faults(rows, varied.labels(rows, swept), shown, evident=evident), *hosts]
 
 

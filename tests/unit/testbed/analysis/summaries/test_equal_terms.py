@@ -250,7 +250,7 @@ def test_coverage_differs_if_far_fewer_runs_reach_all(
     short["hosts_missed"] = cell_summary.describe(missed)
     short["residue"] = cell_summary.describe(hosts / 16 for hosts in missed)
     short["runs_reaching_all"] = complete
-    assert ("coverage may be chance" in headline.of([whole, short])) == is_chance
+    assert ("may have done better by chance" in headline.of([whole, short])) == is_chance
 
 
 def test_similar_counts_do_not_hide_unequal_bytes(tmp_path: Path) -> None:
