@@ -33,13 +33,18 @@ def title(standing: Standing) -> str:
         return standing.rows[0].statement
     parts = standing.claim.parts
     growth = [row for row in standing.held if row.part in parts and parts[row.part].needs_sizes]
-    ranges = dict.fromkeys(
-        f"{min(sizes):,} to {max(sizes):,}"
-        for row in growth
-        if row.part in standing.title_parts and (sizes := row.conditions.get("sizes"))
-    )
-    over = f" ({' and '.join(ranges)} hosts)" if ranges and standing.holds else ""
-    return standing.claim.title + over
+    growth = [r for r in growth if r.part in standing.title_parts and r.conditions.get("sizes")]
+    if not (growth and standing.holds):
+        return standing.claim.title
+    main = wording.on_hosts(growth) or growth
+    simulated = [row for row in growth if row not in main]
+    further = f"; simulated: {_size_ranges(simulated)}" * bool(simulated)
+    return f"{standing.claim.title} ({_size_ranges(main)} hosts{further})"
+
+
+def _size_ranges(rows: Sequence[Verdict]) -> str:
+    sizes = (row.conditions["sizes"] for row in rows)
+    return " and ".join(dict.fromkeys(f"{min(each):,} to {max(each):,}" for each in sizes))
 
 
 def shown(standing: Standing, rows: Iterable[Verdict]) -> list[str]:

@@ -55,6 +55,12 @@ def test_a_title_needs_each_part_that_it_rests_on(name: str) -> None:
         assert claim.title not in _claim_lines.sentence(standing(unjudged))
 
 
+def test_a_title_says_which_sizes_were_only_simulated() -> None:
+    larger = {"evidence": "simulated", "conditions": {"sizes": [*SIZES, 4096]}}
+    found = standing([row("C1", "form"), row("C1", "form", **larger)])
+    assert _claim_lines.title(found).endswith("(8 to 128 hosts; simulated: 8 to 4,096)")
+
+
 @pytest.mark.parametrize("is_doubted", [False, True])
 def test_a_users_choice_of_targets_is_blamed_only_if_it_keeps_a_part_open(is_doubted: bool) -> None:
     reason = "check: targets is not passed" if is_doubted else "the runs scatter too much"
