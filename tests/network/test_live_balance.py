@@ -257,4 +257,4 @@ def test_a_report_does_not_vouch_for_packets_that_were_not_checked(start_network
     health = json.loads((run_dir / "health.json").read_text())
     (run_dir / "health.json").write_text(json.dumps(health | {"ok": True}))  # even if it was late
     page = testbed.load(run_dir).report().read_text()
-    assert "not checked" in page and "every datagram is accounted for" not in page
+    assert "Not checked: lost packets" in page and "every datagram is accounted for" not in page

@@ -29,7 +29,7 @@ def run_dir(tmp_path_factory):
 def test_the_stored_results_equal_new_ones(run_dir, monkeypatch) -> None:
     fresh = run_directory.load(run_dir)
     rows, per_run = cell_summary.rows(fresh), metrics.per_run(fresh)
-    monkeypatch.delattr(cell_summary, "_rows")
+    monkeypatch.delattr(cell_summary, "_compute_rows")
     monkeypatch.delattr(metrics._registry, "_compute_metrics")
     (tables,) = redraw.tables_of(run_dir)
     assert cell_summary.rows(tables) == rows
