@@ -153,6 +153,28 @@ def watched_rounds(tables: RunTables) -> pd.Series[float]:
     return (by_run(tables)["rounds"] - _sending_rounds(tables)).clip(lower=0)
 
 
+@cached_frame
+def stalled_rounds(tables: RunTables) -> pd.Series[float]:
+    """Returns, by run, the rounds at its end in which no host sent a payload or delivered one.
+
+    NaN unless these are at least half of the `watched_rounds`, and no payload can still be under
+    way or wait for `check_ms`. Always NaN for programs, whose payloads are not known. A stalled run
+    may not have died out, but a later horizon would hardly have helped it.
+    """
+    events, runs = tables.events, by_run(tables)
+    is_payload = (events["event"] == "send") & streams.with_data(tables, events)
+    is_progress = is_payload | events["event"].isin(["multicast", "deliver"])
+    idle_rounds = runs["rounds"] - _last_event_round(tables, is_progress)
+    delays_s = {
+        index: (cell.longest_delay_ms + cell.run.check_ms) / 1e3
+        for index, cell in cell_conditions.of(tables).items()
+    }
+    delay_rounds = of_run(tables, "cell").map(delays_s) / of_run(tables, "round_s").astype(float)
+    is_long = idle_rounds >= np.maximum(_SILENT_ROUNDS + delay_rounds, watched_rounds(tables) / 2)
+    is_known = recorded(tables) & ~program_runs.runs(tables)
+    return idle_rounds.where(is_long & is_known & ~(runs["backlog_bytes"] > 0))
+
+
 def ended_before_horizon(tables: RunTables) -> pd.Series[bool]:
     return _is_before_horizon(tables, by_run(tables)["rounds"])
 

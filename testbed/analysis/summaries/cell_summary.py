@@ -19,7 +19,6 @@ from testbed.analysis.queries import (
     _added_load,
     _costs,
     _missed_hosts,
-    _stalls,
     cell_conditions,
     loads,
     membership,
@@ -197,7 +196,7 @@ def _summarise_endings(
         run_outcomes.index[run_outcomes["ended"] == outcomes.HORIZON]
     ]
     stalled_rounds = (
-        _stalls.stalled_rounds(tables)[rounds_until_stop.index].min(skipna=False)
+        outcomes.stalled_rounds(tables)[rounds_until_stop.index].min(skipna=False)
         if len(rounds_until_stop)
         else 0
     )
