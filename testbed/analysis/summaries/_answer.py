@@ -325,9 +325,10 @@ class Writer:
                 if measure is not first and all(each.is_unclear for each in trends.values()):
                     continue
                 held = self._conditions(cells, but=[axis, *self.grid.paired * (axis == "nodes")])
+                doubt = _describe_doubt(measure, unclear)
                 yield Sentence(
                     FINDING if is_main else FURTHER_FINDING,
-                    _add_doubt(_comparisons.describe_trends(measure, trends), measure, unclear),
+                    [text + doubt for text in _comparisons.describe_trends(measure, trends)],
                     _commas(held, self._trend_conditions(axis, alike[0])[1]),
                     [cell.row for cell in cells],
                     may_continue=True,
@@ -414,21 +415,20 @@ class Writer:
                 # The load of a saturated run gets more exact with more rounds.
                 more = 0 if figures.is_saturated([one]) else _count_more_runs(first, one, other)
                 advice = [f"{wordings[0]}; about {more:,} more runs of each would decide"]
-                wordings = advice * (more > 1) + _add_doubt(wordings, first, [one, other])
+                doubt = _describe_doubt(first, [one, other])
+                wordings = advice * (more > 1) + [text + doubt for text in wordings]
             yield self._sentence(FINDING if is_main else SECOND_FINDING, wordings, cells)
 
     def _ranking(self, measure: Measure, cells: Sequence[Cell], rank: int) -> Iterator[Sentence]:
         rivals = dict(zip(self.grid.names(cells), (cell.row for cell in cells), strict=True))
-        wordings = _comparisons.describe_ranking(
-            measure, rivals, is_main=measure is self.measures[0]
-        )
+        rows, is_main = [*rivals.values()], measure is self.measures[0]
+        doubt = _describe_doubt(measure, rows)
+        wordings = _comparisons.describe_ranking(measure, rivals, is_main=is_main, doubt=doubt)
         protocols = {row["protocol"] for row in self.rows}
         total = max(len(cells), len(self.grid.rivals(self.grid.cells)))
         kind = "protocols" if len(protocols) >= total else "variants"
         among = f"among {f'{len(cells)} of ' * (len(cells) < total)}the {total} {kind}"
-        rows, conditions = [*rivals.values()], _commas(self._conditions(cells), among)
-        if _comparisons.is_tie(measure, rows) and len({*map(measure.value, rows)}) > 1:
-            wordings = _add_doubt(wordings, measure, rows)
+        conditions = _commas(self._conditions(cells), among)
         if wordings:
             yield Sentence(rank, wordings, conditions, rows, may_continue=True)
 
@@ -467,14 +467,13 @@ def _describe_course(values: Sequence[Any]) -> str:
     return f"{first} via {' and '.join(middle)} to {last}"
 
 
-def _add_doubt(wordings: Sequence[str], measure: Measure, unclear: Sequence[Row]) -> list[str]:
-    """Says so if the `unclear` rows have too few runs to show much."""
-    runs = max(map(healthy, unclear), default=0)
-    doubt = f"; {runs} runs show only large differences" * (1 < runs < _FEW_RUNS)
+def _describe_doubt(measure: Measure, unclear: Sequence[Row]) -> str:
+    """A clause that says that the `unclear` rows have too few runs to show much; otherwise ""."""
     if figures.is_saturated(unclear):  # their samples are batches of rounds
         batches = max(measure.figure.mean(row).runs for row in unclear)
-        doubt = "; so few rounds show only large differences" * (batches < _FEW_RUNS)
-    return [text + doubt for text in wordings]
+        return "; so few rounds show only large differences" * (batches < _FEW_RUNS)
+    runs = max(map(healthy, unclear), default=0)
+    return f"; {runs} runs show only large differences" * (1 < runs < _FEW_RUNS)
 
 
 def _count_more_runs(measure: Measure, one: Row, other: Row) -> int:

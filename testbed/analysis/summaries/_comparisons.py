@@ -210,13 +210,16 @@ def describe_pair(
     return [*dict.fromkeys(wordings)]
 
 
-def describe_ranking(measure: Measure, rivals: Mapping[str, Row], *, is_main: bool) -> list[str]:
+def describe_ranking(
+    measure: Measure, rivals: Mapping[str, Row], *, is_main: bool, doubt: str
+) -> list[str]:
     """`tree was the cheapest (1 message a host), and rumor cost 20 times as much`. Without a
     winner it still names the first and the last, so that a tie hides no loser. That none differs is
-    said only of the measure that `is_main`."""
+    said only of the measure that `is_main`, and with the `doubt` unless all means are equal."""
     names = sorted(rivals, key=lambda name: measure.value(rivals[name]))
     best, *others = (rivals[name] for name in names)
-    results = _test_against_best(measure, [best, *others])
+    # Any of the rivals could come first by chance, but each only in one direction.
+    results = [measure.test(best, row, math.ceil(len(names) / 2)) for row in others]
     ends = measure.amounts([best, others[-1]], " to ")
     if set(results) == {CLEAR} and measure.value(best):
         won, lost = _RANKING_CLAUSES[measure.kind]
@@ -224,8 +227,9 @@ def describe_ranking(measure: Measure, rivals: Mapping[str, Row], *, is_main: bo
         won = won.format(place=measure.place) + measure.purpose
         winner = f"{names[0]} {won} ({measure.amounts([best])})"
         return [f"{winner}, and {names[-1]} {lost.format(ratio=ratio)}", winner]
-    if is_tie(measure, [best, *others]):
-        return [f"{measure.noun} did not clearly differ ({ends})"] * is_main
+    if not {CLEAR, UNTESTED} & set(results):
+        doubt *= measure.value(best) != measure.value(others[-1])
+        return [f"{measure.noun} did not clearly differ ({ends}){doubt}"] * is_main
     tie = ", without a clear winner" * bool({SAME, CHANCE} & set(results))
     lowest, highest = measure.amounts([best]), measure.amounts(others[-1:], unit=False)
     if measure.figure.counted([best]) != measure.figure.counted(others[-1:]):
@@ -234,17 +238,6 @@ def describe_ranking(measure: Measure, rivals: Mapping[str, Row], *, is_main: bo
     # second range as if it had the rivals of the first one.
     spreads = f"{lowest} for {names[0]} to {highest} for {names[-1]}{tie}", ends
     return [f"{measure.noun} ranged from {spread}" for spread in spreads[: 1 + is_main]]
-
-
-def is_tie(measure: Measure, rivals: Sequence[Row]) -> bool:
-    """Whether each rival was tested against the best one, and none clearly differs from it."""
-    return not {CLEAR, UNTESTED} & {*_test_against_best(measure, rivals)}
-
-
-def _test_against_best(measure: Measure, rivals: Sequence[Row]) -> list[str]:
-    best, *others = sorted(rivals, key=measure.value)
-    # Any of the rivals could come first by chance, but each only in one direction.
-    return [measure.test(best, row, math.ceil(len(rivals) / 2)) for row in others]
 
 
 def _is_large(measure: Measure, one: Row, other: Row) -> bool:

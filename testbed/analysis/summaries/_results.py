@@ -14,15 +14,15 @@ def choose_figures(rows: Sequence[Row]) -> Figures:
     flipped bits, then missed hosts are the topic."""
     shown, rows = figures.of(rows), [*filter(figures.has_result, rows)]
     is_stream = all(figures.STREAM.metric in row for row in rows)
+    # In a stream about membership, a host that is away is not meant to get the multicasts.
+    topics = (figures.FLIPS,) if is_stream else (figures.FLIPS, figures.MEMBERS)
+    if shown.topic not in topics or figures.has_detection_only(rows):
+        return shown
+    if any(has_figures(row, shown) for row in rows):
+        return shown
     delivery = Figures(figures.STREAM if is_stream else figures.SINGLE, None, None)
-    if shown.topic in (figures.MEMBERS, figures.FLIPS) and not any(
-        has_figures(row, shown) or row.get("only_detects") for row in rows
-    ):
-        # In a stream about membership, a host that is away is not meant to get the multicasts.
-        is_counted = not (is_stream and shown.topic is figures.MEMBERS)
-        if is_counted and any(has_figures(r, delivery) and has_failed(r, delivery) for r in rows):
-            return delivery
-    return shown
+    has_misses = any(has_figures(row, delivery) and has_failed(row, delivery) for row in rows)
+    return delivery if has_misses else shown
 
 
 def has_figures(row: Row, shown: Figures) -> bool:

@@ -322,10 +322,11 @@ def _kept(bounds: Sequence[Verdict]) -> str:
     kept = len(bounds) - sum(counts.values())
     if counts["still open"] == len(bounds):
         return f"The {f'{len(bounds)} bounds are' if len(bounds) > 1 else 'bound is'} still open"
-    clauses = [f"{n} {'is' if n == 1 else 'are'} {word}" for word, n in counts.items() if n]
-    clauses.insert(0, f"{kept} of {len(bounds)} bounds {'is' if kept == 1 else 'are'} kept")
     if len(bounds) == 1:
         clauses = [f"The bound is {'kept' if kept else 'broken'}"]
+    else:
+        clauses = [f"{kept} of {len(bounds)} bounds {'is' if kept == 1 else 'are'} kept"]
+        clauses += [f"{n} {'is' if n == 1 else 'are'} {word}" for word, n in counts.items() if n]
     if terms := {note for row in bounds for note in row.notes if note.startswith(_costs.COUNTED)}:
         until = terms.pop() if len(terms) == 1 else _costs.COUNTED + _costs.UNTIL_END
         clauses.append(f"with a cost {until}")
