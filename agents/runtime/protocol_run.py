@@ -159,7 +159,7 @@ class ProtocolRun:
         outlet: DriverIO,
         enqueue: Callable[[Outgoing], None] | None = None,
     ) -> None:
-        """`view` is what the node knows of the group, and `outlet` is the node's driver. If the run
+        """`view` describes the group to the node, and `outlet` is the node's driver. If the run
         has large payloads, messages are passed to `enqueue`, which sends them in fragments."""
         has_frozen_options = plugin.protocol.Options.__dataclass_params__.frozen
         make_options = _make_cached_options if has_frozen_options else _make_options
@@ -208,8 +208,8 @@ class ProtocolRun:
         """Whether the run has ended at this node."""
         self.infected = False
         self.begun = 0
-        """The number of this node's multicasts that have been due so far, including those that were
-        due while it was dead."""
+        """The number of this node's multicasts that have been due so far, also while it was
+        dead."""
         self.mine = 0 if spec.sources == "all" or me not in spec.sources else spec.messages
         """The number of multicasts that this node must send."""
         self.expected = spec.messages * len(spec.sources) if spec.settle else -1

@@ -48,7 +48,7 @@ class Order:
     """Whether the run lasts until the protocol has stopped sending, see
     `agents.api.Protocol.stops_by_itself`."""
     settings: RunSettings = field(default_factory=RunSettings)
-    """All settings from the experiment's table `[run]`, including those without a field above."""
+    """All settings from the experiment's table `[run]`, also settings without a field above."""
 
     @property
     def first_ns(self) -> int:

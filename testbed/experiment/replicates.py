@@ -51,7 +51,7 @@ class Replicate:
     reasons: list[str] = field(default_factory=list)
     """The reasons why the run is void; empty for a valid run."""
     pending: str = ""
-    """What the protocol still had to do when the run ended, in the words of `Simulation.pending`.
+    """The protocol's remaining work when the run ended, in the words of `Simulation.pending`.
     On hosts it is "nothing" if the protocol had stopped, and otherwise empty."""
     quiet_ns: int = -1
     """The time of the protocol's last message if it stopped sending during the run, and otherwise

@@ -214,7 +214,7 @@ class Checkpoints:
                 atomic_files.sync(self._get_file(name).fileno())
 
     def _read_streams(self, name: str) -> Iterator[pa.Table]:
-        """Yields the Arrow streams in a table's file, except those that were replaced."""
+        """Yields the Arrow streams in a table's file, except replaced streams."""
         import pyarrow as pa
 
         position, end = 0, self._get_table_sizes().get(name, 0)

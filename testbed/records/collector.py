@@ -60,7 +60,7 @@ PIECE = 1_000_000
 
 def read_traces(folder: Path) -> Piece:
     """Reads all traces in a folder. Returns the records, the host of each, and the number of torn
-    (incomplete) records, which includes those of unknown events.
+    (incomplete) records, which includes records of unknown events.
 
     The records of each host are in the order in which they were written. Killing an agent can tear
     only its last record; more torn records point to a problem with the disk.

@@ -102,7 +102,7 @@ class Column:
 
 
 def answering(rows: Sequence[Mapping[str, Any]]) -> Sequence[Mapping[str, Any]]:
-    """Returns the rows to print: all of them, or if there are too many, those that the headline
+    """Returns the rows to print: all of them, or if there are too many, the rows that the headline
     compares."""
     if len(rows) <= MOST_ROWS:
         return rows
@@ -134,8 +134,8 @@ def of_cells(rows: Sequence[Row], among: Sequence[Row] = ()) -> list[Column]:
 
 
 def _make_paired_columns(rows: Sequence[Row], excluded: Collection[str] = ()) -> list[Column]:
-    """Returns a column for each setting that has one value per group size, except those in
-    `excluded`."""
+    """Returns a column for each setting that has one value per group size, except the
+    `excluded` settings."""
     settings = _settings.of(rows)
     for row, row_settings in zip(rows, settings, strict=True):
         if row.get("given_round_s"):  # shown even if it changes no figure in rounds
@@ -529,7 +529,7 @@ def explained(columns: Sequence[Column]) -> str:
 
 def common(columns: Sequence[Column], width: float = math.inf) -> tuple[list[Column], str]:
     """Removes the columns in which all rows are equal. While the table is too wide, it also removes
-    those that repeat another column.
+    each column that repeats another one.
 
     Returns the remaining columns, and the removed ones as text: `loss 0.1, runs 60, outdated the
     same as residue`.

@@ -41,7 +41,7 @@ def plan_manifest(
     """Returns the entries of the manifest that are known before the first run.
 
     `evidence` is "emulated" or "simulated", and `engine` names the engine of a simulation.
-    `output_flags` are the options, such as `pcap`, that change what the run directory contains.
+    `output_flags` are the options, such as `pcap`, that change the run directory's contents.
     """
     catalog.forget_edited()  # the runs must use the same file contents as the hashes below
     protocol_sources = {cell.protocol_source for cell in experiment.cells}

@@ -26,7 +26,7 @@ def with_arguments(
     experiment: Experiment, arguments: Arguments, earlier: Sequence[Arguments] = (), **more: Any
 ) -> Experiment:
     """Returns the experiment with the command's arguments attached, for its manifest. Paths of the
-    user's files are changed to those of the stored copies. `earlier` are the arguments of the
+    user's files now point to the stored copies. `earlier` are the arguments of the
     commands whose result this one extends."""
     sources = experiment.sources
     relocated = {

@@ -129,7 +129,7 @@ class Headline:
         self.said: list[str] = []
         self.keepers: Sequence[Cell] = ()
         self.breakers: Sequence[Cell] = ()
-        """The cells that keep the experiment's bounds, and those that break one."""
+        """`keepers` keep all bounds of the experiment, and `breakers` break one."""
 
     @staticmethod
     def _sends(cell: Cell) -> bool:

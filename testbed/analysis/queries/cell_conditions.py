@@ -216,7 +216,7 @@ class Conditions:
 
     @cached_property
     def impairments(self) -> frozenset[Impairment]:
-        """Returns the different impairments of all links, those of the hosts included."""
+        """Returns the different impairments of all links, including the hosts' links."""
         if self._has_plain_links:
             return frozenset({PERFECT, Impairment(loss_ratio=self.loss_ratio)})
         return frozenset(self.graph.impairments())
@@ -475,7 +475,7 @@ def _read_cells_from_runs(tables: RunTables) -> Iterator[dict[str, Any]]:
 
 
 def differences(cells: Sequence[Conditions], but: Collection[str] = ()) -> dict[str, list[Any]]:
-    """Returns the settings in which cells differ, except those in `but`, with each cell's value.
+    """Returns the settings in which cells differ, except any in `but`, with each cell's value.
     The value is None if a cell has no such setting."""
     differing = {}
     for name in dict.fromkeys(name for cell in cells for name in cell.settings):

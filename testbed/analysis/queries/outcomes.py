@@ -63,7 +63,7 @@ _UNANSWERED_ROUNDS = 10
 a random peer in each round, a given host goes unasked that long with a probability of e^-10."""
 _MAX_INITIAL_TIMER_S = 10.0
 """The largest initial timeout that a protocol is assumed to have. Longer times among its options
-are lifetimes, such as those of death certificates."""
+are lifetimes, such as a death certificate's."""
 _SILENT_POISSON_ROUNDS = 7
 """Replaces `_SILENT_ROUNDS` if the gaps between rounds are exponential. Only one gap in a thousand
 is longer."""

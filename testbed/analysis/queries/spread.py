@@ -237,7 +237,7 @@ def last_infection_ns(tables: RunTables) -> pd.Series[float]:
 
 
 def sends(tables: RunTables) -> pd.DataFrame:
-    """Returns the send events of all runs, without those of the warm-up."""
+    """Returns the send events of all runs after the warm-up."""
     events = tables.events
     selected = (events["event"] == "send") & (events["time_ns"] >= 0)
     return events.loc[selected, ["run", "host", "time_ns", "type"]]

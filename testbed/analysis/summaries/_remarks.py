@@ -26,18 +26,18 @@ _CAUSES = {
     "runs_with_failed_source": "a source was {dead} at the end of {runs}",
     "runs_with_forgotten": "restarted hosts had forgotten the multicast at the end of {runs}",
 }
-"""As `_ENDINGS`, for those that may be why hosts were missed."""
+"""The sentence for each count of runs with a possible cause of missed hosts."""
 _DISTORTIONS = {
     "runs_without_multicast": "no multicast was sent in {runs}",
     "runs_with_second_delivery": "the time to all includes a delivery after a restart in {runs}",
 }
-"""As `_ENDINGS`, for those that change the meaning of any figure."""
+"""The sentence for each count of runs that distort every figure of their row."""
 _ENDINGS = {
     "runs_within_fault": "{runs} ended during a temporary fault",
     "runs_with_restarted_receiver": "a restart may have erased counted deliveries in {runs}",
     "runs_partly_sent": "only a part of the stream was sent in {runs}",
 }
-"""The sentence for each field of a row that counts runs."""
+"""The sentence for each other count of runs in a row."""
 
 
 def of_faults(rows: Sequence[Row], shown: Figures, swept: Sequence[str]) -> list[str]:
@@ -83,7 +83,7 @@ def of_runs(
 def caveats(
     rows: Sequence[Row], failed: Sequence[Row], swept: Sequence[str]
 ) -> Iterator[tuple[list[str], bool]]:
-    """The wordings of each remark that may change what the findings mean, and whether it does.
+    """The wordings of each remark that may change the meaning of the findings, and whether it does.
     `failed` are the rows that missed hosts."""
     names = varied.labels(rows, swept)
     for field, sentence in (_CAUSES | _DISTORTIONS).items():

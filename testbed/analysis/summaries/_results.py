@@ -99,8 +99,8 @@ def cause_of_misses(row: Row, among: Sequence[Row], *, brief: bool) -> str:
 
 
 def describe_uncompared(rows: Sequence[Row], shown: Figures) -> str:
-    """The little that is true of all of some rows that cannot be compared; "" if there is nothing.
-    It continues a sentence that says what ran."""
+    """A result that all rows share although they cannot be compared; "" if there is none. It
+    continues the sentence `push ran with 8 hosts`."""
     if not all(map(healthy, rows)):  # nothing is known of a cell whose runs are all void
         return ""
     topic, rows = shown.topic, [*filter(figures.has_result, rows)]

@@ -112,8 +112,7 @@ class AgentControl:
         self._wait_for_nodes("start again", lambda: set(nodes) - self.ready_nodes)
 
     def await_restarts(self) -> None:
-        """Waits until every agent is ready, except those that a fault killed or that failed to
-        start."""
+        """Waits until every agent is ready, unless a fault killed it or it failed to start."""
         self.await_ready(
             {*range(len(self._host_names))} - self._failed_to_start.keys() - self._killed_by_fault
         )
@@ -211,7 +210,7 @@ class AgentControl:
 
     def _wait_for_nodes(self, action: str, get_missing_nodes: Callable[[], set[int]]) -> None:
         """Waits until `get_missing_nodes` returns an empty set, and receives reports meanwhile.
-        `action` is what the agents are expected to do, such as "start" or "exit". Raises
+        `action` names the agents' expected step, such as "start" or "exit". Raises
         `SessionError` after a timeout, or if an agent cannot start."""
         # Wait twice as long for an exit, so that `HangDetector` can first kill a hung agent.
         timeout_s = READY_S * (1 + (action == "exit"))

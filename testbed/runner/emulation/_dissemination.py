@@ -1,6 +1,6 @@
 """The main loop for a batch of multicasts on hosts: starts them, injects faults, and ends them.
 
-A run ends when all correct nodes (those that are up and connected) have the multicast, no failed
+A run ends when all correct nodes (up and connected) have the multicast, no failed
 node will come back, `linger_rounds` have passed, and a protocol that stops by itself has stopped.
 At the latest, it ends at its time limit, the `Horizon`.
 """

@@ -27,7 +27,7 @@ def needs_repeat(runs: pd.DataFrame, attempt: int, *, counted_together: bool = F
 
 
 def select_disturbed(runs: pd.DataFrame, events: pd.DataFrame) -> set[int]:
-    """Returns the numbers of the runs to repeat: those that may have overlapped with a period in
+    """Returns the numbers of the runs to repeat, because they may have overlapped with a period in
     which the machine was busy.
 
     The late timers in `events` show when those periods were. If a void run lies outside all of

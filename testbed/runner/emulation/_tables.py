@@ -64,8 +64,8 @@ class NetworkResults:
 class EmulationTables(RunTableBuffer):
     """Buffers the runs on hosts and their trace events until the next checkpoint.
 
-    The base class holds what the simulator also produces: `replicates`, the routers' counts, and
-    the `checkpoints` on the disk. This class adds what only hosts produce.
+    The base class holds the results of any run: `replicates`, the routers' counts, and
+    the `checkpoints` on the disk. This class adds the results that need hosts.
     """
 
     def __init__(self, checkpoints: Checkpoints | None = None) -> None:

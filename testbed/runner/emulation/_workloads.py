@@ -5,8 +5,8 @@ node or its horizon. In a *saturated* cell, every node gossips several multicast
 a *stream*, sources send many multicasts.
 
 The packet counters of all routers are read before and after a group of disseminations or streams.
-In a saturated cell they are read while the runs go on: those of the core usually in each round, and
-those of the other routers less often.
+In a saturated cell they are read while the runs go on: the core usually in each round, and the
+other routers less often.
 """
 
 from __future__ import annotations

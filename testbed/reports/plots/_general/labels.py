@@ -266,7 +266,7 @@ def find_paired_settings(cells: Sequence[Cell], layout: Layout) -> list[str]:
 
 
 def describe_conditions(cells: Sequence[Cell], layout: Layout) -> str:
-    """Returns the footnote on the conditions: the settings that all cells share, and those that
+    """Returns the footnote on the conditions: the settings that all cells share, and settings that
     vary but have no axis, line or panel."""
     shown_settings = (*layout.x, *layout.hue, *layout.shade, *layout.col)
     shows_seconds = any(map(_equal_terms.in_seconds, layout.y)) and "round_s" not in shown_settings

@@ -50,8 +50,8 @@ _LOAD_METRICS = (
     *(figures.LOAD, "added_core_packets", CROSSINGS),
     *(figures.BUSIEST["link"], "busiest_link_packets_per_multicast"),
 )
-"""The metrics that the panel for load can show, in order of preference. Those of the core come
-before those of the busiest link."""
+"""The metrics that the panel for load can show, in order of preference. The core comes before
+the busiest link."""
 
 
 @dataclass(frozen=True)
@@ -253,7 +253,7 @@ def _assign_scatter_roles(
 def default_metrics(cells: Sequence[Cell]) -> tuple[list[str], str]:
     """Returns the metrics that get a panel by default, and the value for `Layout.omitted_reach`.
 
-    The metrics are the main ones of the terminal's summary, and those that are declared with
+    The metrics are the main ones of the terminal's summary, and each metric with
     "overview" in `shown_in`.
     """
     rows = [cell.row for cell in cells if figures.has_result(cell.row)]
@@ -319,8 +319,8 @@ def _choose_headline_metrics(rows: Sequence[figures.Row]) -> tuple[list[str], st
 
 
 def _covers_all_runs(row: figures.Row, metric: str) -> bool:
-    """Returns whether a row has a metric for all its valid runs, and not only for those that
-    finished."""
+    """Returns whether a row has a metric for all its valid runs, and not only for the
+    finished runs."""
     return metric in row and (
         metrics.load(metric).OF == "batch" or row[metric]["n"] == figures.healthy(row)
     )
