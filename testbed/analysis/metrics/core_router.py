@@ -16,6 +16,7 @@ import pandas as pd
 from testbed.analysis.metrics import metric
 from testbed.analysis.queries import (
     _added_load,
+    _core_counts,
     _core_peak,
     _single_runs,
     networks,
@@ -24,7 +25,7 @@ from testbed.analysis.queries import (
     spread,
     streams,
 )
-from testbed.analysis.queries.by_run import by_row, count_per_run, events_of, of_run
+from testbed.analysis.queries.by_run import of_run
 from testbed.analysis.queries.program_runs import idle
 from testbed.analysis.queries.spread import last_infection_ns, periods_to
 from testbed.records.tables import RunTables
@@ -285,11 +286,7 @@ def core_crossings_per_round(tables: RunTables) -> pd.Series[float]:
     last = last_infection_ns(tables)
     if tables.hosts.empty:
         return last * np.nan
-    run, time_ns, host, peer = events_of(tables, "send", "run", "time_ns", "host", "peer")
-    is_counted = (peer >= 0) & (time_ns <= by_row(last, run))
-    run, host, peer = run[is_counted], host[is_counted], peer[is_counted]
-    subnet_of, boot = _map_nodes_to_subnets(tables), by_row(of_run(tables, "boot"), run).astype(int)
-    counts = count_per_run(tables, run[subnet_of[boot, host] != subnet_of[boot, peer]])
+    counts = _core_counts.crossings(tables)["to_last"]
     periods = periods_to(tables, 1.0)
     rates: pd.Series[float] = counts.where(np.isfinite(last)) / periods.where(periods > 0)
     cells = tables.manifest.get("experiment", {}).get("cells", ())
@@ -303,16 +300,3 @@ def _has_single_core(cell: Mapping[str, Any]) -> bool:
         return True
     graph = networks.graph(cell)
     return bool(graph.cores) and graph.follows_tree
-
-
-def _map_nodes_to_subnets(tables: RunTables) -> np.ndarray[tuple[int, int], np.dtype[np.int64]]:
-    """Returns the number of each node's subnet, in an array indexed by network (`boot`) and
-    node."""
-    hosts = tables.hosts
-    if "boot" not in hosts:
-        hosts = hosts.assign(boot=0)
-    boots, nodes = hosts["boot"].to_numpy(int), hosts["node"].to_numpy(int)
-    subnet_of = np.full((boots.max(initial=0) + 1, nodes.max(initial=0) + 1), -1)
-    codes, _ = pd.factorize(hosts["subnet"])
-    subnet_of[boots, nodes] = codes
-    return subnet_of

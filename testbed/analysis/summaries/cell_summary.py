@@ -17,6 +17,7 @@ from agents.parts.membership_notes import FAILED
 from testbed.analysis import metrics
 from testbed.analysis.queries import (
     _added_load,
+    _core_counts,
     _costs,
     _missed_hosts,
     cell_conditions,
@@ -101,16 +102,13 @@ def _compute_rows(tables: RunTables) -> list[dict[str, Any]]:
         row["has_period"] = bool(conditions.rounds_s)
         row["fault_kinds"] = [*dict.fromkeys(fault.kind for fault in conditions.faults)]
         row["fault_settings"] = conditions.fault_settings
-        has_crossings = "core_crossings_per_round" in runs and conditions.loses_only_at_receivers
-        if has_crossings and conditions.has_central_core:
-            row["crossings_are_core_load"] = True
         row["other_losses"] = conditions.other_losses
         for kind, labels in busiest_labels.items():
             if row["cell"] in labels:
                 row[f"busiest_{kind}"] = labels[row["cell"]]
         if "busiest_router" in row:
             row |= _describe_routers(
-                manifest_cells.get(row["cell"], {}), busiest_routers[row["cell"]]
+                tables, manifest_cells.get(row["cell"], {}), busiest_routers[row["cell"]]
             )
         for table, level in (
             (_blank_runs_without_multicast(valid_runs), "run"),
@@ -123,6 +121,10 @@ def _compute_rows(tables: RunTables) -> list[dict[str, Any]]:
                 if len(values := column[~np.isnan(column)]):
                     counts = {"n": len(values), "infinite": int(np.isinf(values).sum())}
                     row[name] = describe(values) | counts
+        if "core_crossings_per_round" in row and _core_counts.confirms_crossings(
+            tables, valid_runs, batches
+        ):
+            row["crossings_are_core_load"] = True
         row |= _widen_load_interval(tables, row)
         row["about_load"] = _added_load.is_asked(tables)
         row["load_not_measurable"] = _added_load.reason(tables, row["cell"])
@@ -296,13 +298,19 @@ def _find_runs_with_restarted_receiver(tables: RunTables) -> pd.Series[Any]:
     return affected_runs[affected_runs.isin(is_in_doubt.index[is_in_doubt])]
 
 
-def _describe_routers(cell: Mapping[str, Any], busiest_router: str) -> dict[str, Any]:
-    """Returns the fields of a row that say whether the busiest router is a switch, and how many
-    core routers the network has. The summary's wording depends on them."""
+def _describe_routers(
+    tables: RunTables, cell: Mapping[str, Any], busiest_router: str
+) -> dict[str, Any]:
+    """Returns the fields of a row that say whether the busiest router is a switch, how many core
+    routers the network has, and which router puts a chosen core in doubt."""
     if cell.get("topology", "two_subnets") == "two_subnets":  # most cells: no need to build them
         return {"busiest_is_switch": False, "core_routers": 1}
     graph = networks.graph(cell)
-    core_fields = {"core_routers": len(graph.cores)} if graph.cores else {}
+    core_fields: dict[str, Any] = {"core_routers": len(graph.cores)} if graph.cores else {}
+    if graph.core_is_chosen and (
+        busier := _core_counts.busier_than_core(tables, cell["index"], graph)
+    ):
+        core_fields["busier_than_core"] = busier
     return {"busiest_is_switch": graph.router(busiest_router).switch, **core_fields}
 
 

@@ -1,0 +1,81 @@
+"""Checks two stand-ins against the routers' counts: the senders' traces for the core's load, and
+a chosen core for the router that carries most."""
+
+from __future__ import annotations
+
+import numpy as np
+import pandas as pd
+
+from testbed.analysis.queries import loads, program_runs
+from testbed.analysis.queries.by_run import by_row, count_per_run, events_of, of_run
+from testbed.analysis.queries.spread import last_infection_ns
+from testbed.records.tables import RunTables, cached_frame
+from topologies.graph import Graph
+
+_TRACE_ERROR = 0.02
+"""Traces agree with counts up to this share. A few packets are in flight when a run ends."""
+_CLEARLY_MORE = 0.05
+"""A router carries clearly more than the core from this share of the core's packets on."""
+
+
+@cached_frame
+def crossings(tables: RunTables) -> pd.DataFrame:
+    """By run, the datagrams sent to another subnet: in `all`, and `to_last` infection."""
+    run, time_ns, host, peer = events_of(tables, "send", "run", "time_ns", "host", "peer")
+    subnet_of, boot = _map_nodes_to_subnets(tables), by_row(of_run(tables, "boot"), run).astype(int)
+    crosses = (peer >= 0) & (subnet_of[boot, host] != subnet_of[boot, np.maximum(peer, 0)])
+    is_early = time_ns <= by_row(last_infection_ns(tables), run)
+    selections = {"all": crosses, "to_last": crosses & is_early}
+    return pd.DataFrame({name: count_per_run(tables, run[s]) for name, s in selections.items()})
+
+
+def _map_nodes_to_subnets(tables: RunTables) -> np.ndarray[tuple[int, int], np.dtype[np.int64]]:
+    """Returns the number of each node's subnet, in an array indexed by network (`boot`) and
+    node."""
+    hosts = tables.hosts
+    if "boot" not in hosts:
+        hosts = hosts.assign(boot=0)
+    boots, nodes = hosts["boot"].to_numpy(int), hosts["node"].to_numpy(int)
+    subnet_of = np.full((boots.max(initial=0) + 1, nodes.max(initial=0) + 1), -1)
+    codes, _ = pd.factorize(hosts["subnet"])
+    subnet_of[boots, nodes] = codes
+    return subnet_of
+
+
+def confirms_crossings(tables: RunTables, runs: pd.DataFrame, batches: pd.DataFrame) -> bool:
+    """Whether the core counted the datagrams that some runs sent to other subnets, and no others.
+
+    The counts are of whole runs. All of a difference may be from before the last infection, so it
+    must be small beside the datagrams until then.
+    """
+    if tables.hosts.empty or tables.events.empty or batches.empty:
+        return False
+    sent = crossings(tables).loc[runs["run"]]
+    counted = batches["core_packets"].to_numpy(float, na_value=np.nan)
+    errors = counted.sum() - sent["all"].sum()
+    if "first_run" in batches and np.array_equal(batches["first_run"], runs["run"]):
+        errors = counted - sent["all"].to_numpy()
+    return bool(np.abs(errors).sum() <= _TRACE_ERROR * sent["to_last"].sum())
+
+
+def busier_than_core(tables: RunTables, cell: int, graph: Graph) -> str:
+    """The label of the router that carried most packets between subnets, if these are clearly more
+    than the core's; otherwise "".
+
+    If LANs are routed, a router's count includes the packets within them. Then only its links to
+    other routers count, in the busier direction, which is a lower bound.
+    """
+    routers, links = (
+        frame[frame["cell"] == cell] for frame in (loads.routers(tables), loads.links(tables))
+    )
+    routers = routers[~routers["router"].isin(graph.cores)].set_index("router")
+    packets = routers["packets"].astype(float)
+    if graph.lan == "routed":
+        ends = (links.groupby(end)["packets"].sum() for end in ("source", "target"))
+        packets = np.maximum(*(each.reindex(routers.index, fill_value=0) for each in ends))
+    is_left_out = program_runs.idle(tables) | program_runs._tails(tables)
+    batches = tables.batches[~is_left_out & ~tables.batches["voided"].astype(bool)]
+    core_packets = batches["core_packets"][batches["cell"] == cell].sum()
+    # Counts of a few packets differ by chance: by about the root of their sum.
+    margin = max(_CLEARLY_MORE * core_packets, 2 * (packets.max() + core_packets) ** 0.5)
+    return str(routers["label"][packets.idxmax()]) if packets.max() > core_packets + margin else ""

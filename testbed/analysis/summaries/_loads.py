@@ -1,0 +1,103 @@
+"""Which figure is the load of some rows, and what it is called.
+
+Only what routers counted has that name. The senders' traces stand in for the counts only if the
+counts confirm them in every cell.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from testbed.analysis.queries import _added_load
+from testbed.analysis.summaries import _equal_terms, figures, wording
+from testbed.analysis.summaries.cell_summary import in_ms
+from testbed.analysis.summaries.figures import Figure, Row
+
+CROSSINGS = "core_crossings_per_round"
+"""From the senders' traces. It ends at the last delivery, also for a protocol that stops later."""
+
+_PER_ROUND, _PER_MULTICAST = "packet{s} a round", "packet{s} a multicast"
+_OF_CORE = {
+    figures.LOAD: _PER_ROUND,
+    "core_packets_per_multicast": _PER_MULTICAST,
+    _added_load.METRIC: _PER_MULTICAST,
+}
+_OF_BUSIEST = {
+    figures.BUSIEST["router"]: _PER_ROUND,
+    "busiest_router_packets_per_multicast": _PER_MULTICAST,
+}
+"""The metrics of a load with their units, in order of preference."""
+
+
+def of(rows: Sequence[Row]) -> list[Figure]:
+    """The loads that describe some rows: the core's, and the busiest router's if a network has no
+    core or a doubtful one."""
+    has_no_core = any("busiest_router" in row and "core_routers" not in row for row in rows)
+    needs_busiest = has_no_core or any(map(busier_router, rows))
+    return [each for each in (core(rows), busiest(rows) if needs_busiest else None) if each]
+
+
+def core(rows: Sequence[Row]) -> Figure | None:
+    """The core's load; None if no row has a count of it."""
+    if figures.has_detection_only(rows):
+        return _choose({"core_bytes_per_second": "byte{s} a second"}, rows, "core load")
+    load = _choose(_OF_CORE, rows, "core load")
+    if load and _equal_terms.mixes_windows(load.metric, rows) and has_crossings(rows):
+        return replace(load, metric=CROSSINGS)
+    return load
+
+
+def busiest(rows: Sequence[Row]) -> Figure | None:
+    """The load of each cell's busiest router, under its name if all cells have the same one."""
+    names = {row["busiest_router"] for row in rows if "busiest_router" in row}
+    name = names.pop() if len(names) == 1 else f"busiest {figures.device(rows)}"
+    return _choose(_OF_BUSIEST, rows, f"load of {name}")
+
+
+def _choose(units: dict[str, str], rows: Sequence[Row], head: str) -> Figure | None:
+    """The first of the metrics that most rows have. A rate per round says nothing about protocols
+    that forward at once, or about programs, whose periods differ."""
+    has_streams = any("delivery_ratio" in row for row in rows)
+    has_rounds = not (has_streams or figures.has_programs(rows) or all(map(in_ms, rows)))
+    has_rounds |= figures.is_saturated(rows) or figures.has_detection_only(rows)
+    counts = {
+        metric: sum(metric in row or _equal_terms.is_unmeasurable(metric, row) for row in rows)
+        for metric, unit in units.items()
+        if has_rounds or unit != _PER_ROUND
+    }
+    metric = max(counts, key=counts.__getitem__)
+    return Figure(metric, head, units[metric]) if counts[metric] else None
+
+
+def has_crossings(rows: Sequence[Row]) -> bool:
+    """Whether all rows have `CROSSINGS`, and the core's counts confirm them."""
+    return all(CROSSINGS in row and row.get("crossings_are_core_load") for row in rows)
+
+
+def busier_router(row: Row) -> str:
+    """The router that carried clearly more packets between subnets than a chosen core, or ""."""
+    return str(row.get("busier_than_core", ""))
+
+
+def notes(rows: Sequence[Row]) -> list[str]:
+    """Says why `of` has the busiest router, and names it if its heading does not."""
+    if not any(load.metric in _OF_BUSIEST for load in of(rows)):
+        return []
+    device = figures.device(rows)
+    reason = "there is no core" + " in some cells" * any("core_routers" in row for row in rows)
+    if busier := [*dict.fromkeys(filter(None, map(busier_router, rows)))]:
+        some = "" if all(map(busier_router, rows)) else "in some cells, "
+        reason = (
+            f"the chosen core is in doubt: {some}{wording.listed(busier, 'others')} carried more "
+            "of the packets between subnets"
+        )
+    protocols: dict[str, dict[str, None]] = {}
+    for row in rows:
+        if "busiest_router" in row:
+            protocols.setdefault(row["protocol"], {})[row["busiest_router"]] = None
+    names = {protocol: " or ".join(own) for protocol, own in protocols.items()}
+    named = ", ".join(f"{name} for {protocol}" for protocol, name in names.items())
+    if len({*names.values()}) == 1:
+        named = next(iter(names.values()))
+    return [f"{reason}; the busiest {device} is {named}"]
