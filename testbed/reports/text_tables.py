@@ -27,7 +27,7 @@ from testbed.analysis.summaries import (
     _answer,
     _cheapest,
     _equal_terms,
-    _measures,
+    _loads,
     _settings,
     cell_summary,
     differences,
@@ -171,7 +171,7 @@ def compared(one: Group, other: Group, metrics: Sequence[str] = ()) -> Compariso
             [each.metric for each in _choose_figures(rows)],
             differences.load_metrics((one, other), rows),
         )
-        if "core_crossings_per_round" in loads:  # the same load, with an interval
+        if _loads.CROSSINGS in loads:  # the same load, with an interval
             shown = [name for name in shown if name != figures.LOAD]
         metrics = [*dict.fromkeys([*shown, *loads])]
     comparison = differences.compare(one, other, metrics)
@@ -336,7 +336,10 @@ def measured(rows: Sequence[Row], among: Sequence[Row] = ()) -> list[Column]:
             ):
                 note = "costs a host are means over all hosts, also the dead ones"
             if figure.metric in (_cheapest.MBIT, _cheapest.PEAK_MBIT):
-                note = "Mbit/s are of all directions together; the peak is a run's busiest round"
+                note = (
+                    "Mbit/s are of all directions together; the peak is what hosts sent towards "
+                    "the core in a run's busiest round"
+                )
             if figure.metric.endswith("_lateness"):
                 note = "lateness is about the most that the testbed has added to a stable latency"
             columns.append(_annotate_column(Column(figure.head, cells, note=note), figure, rows))
@@ -355,8 +358,8 @@ def _annotate_column(column: Column, figure: Figure, rows: Sequence[Row]) -> Col
             until = f"{until or _costs.UNTIL_LAST}, or until the end of a protocol that stops"
             until += ", and these two cannot be compared"
         return replace(column, terms=until and f"a load per round is the mean {until}")
-    if figure.metric == _measures.CROSSINGS:
-        return replace(column, terms=f"crossings are the core's load {_costs.UNTIL_LAST}")
+    if figure.metric == _loads.CROSSINGS:
+        return replace(column, terms=f'"sent between subnets" is {_loads.describe_crossings(rows)}')
     if not (words := _equal_terms.partial_words(figure.metric, rows)):
         return column
     if words == _costs.UNTIL_LAST and any(
@@ -409,8 +412,8 @@ def _choose_figures(rows: Sequence[Row]) -> list[Figure]:
         shown.insert(shown.index(figures._FALSE_RATE), "false_convictions")
     if any(figures.figure("pause_convictions").mean(row).value > 0 for row in rows):
         shown.append("pause_convictions")
-    if _measures.core_load_metric(rows) == _measures.CROSSINGS:  # as in the headline
-        shown = [_measures.CROSSINGS if name == figures.LOAD else name for name in shown]
+    if (load := _loads.core(rows)) and load.metric == _loads.CROSSINGS:
+        shown = [load.metric if name == figures.LOAD else name for name in shown]
     return figures.columns(rows, shown)
 
 

@@ -19,7 +19,7 @@ PLAIN = """rounds_to_half rounds_to_all rounds_to_agreement residue traffic outd
     different_states delivery_ratio delivery_while_up data_per_message control_per_message
     duplicate_share msgs_per_op seconds_to_last_notice seconds_to_return false_convictions
     traffic_to_last core_packets_per_round hosts_reached hosts_missed hosts_dead hosts_cut_off
-    pause_convictions core_crossings_per_round reach maelstrom_valid"""
+    pause_convictions reach maelstrom_valid"""
 HEADS = {name.replace("_", " "): (name, 1.0) for name in PLAIN.split()} | {
     "false per host-hour": ("false_conviction_rate", 1),
     "rounds to last": ("t_last", 1),
@@ -34,7 +34,8 @@ HEADS = {name.replace("_", " "): (name, 1.0) for name in PLAIN.split()} | {
     "kB sent a host": ("sent_bytes", 1e-3),
     "core packets per multicast": ("core_packets_per_multicast", 1),
     "core Mbit/s": ("core_mbit_per_second", 1),
-    "peak Mbit/s": ("core_peak_mbit_per_second", 1),
+    "sent between subnets per round": ("core_crossings_per_round", 1),
+    "peak Mbit/s sent": ("core_peak_mbit_per_second", 1),
     "at busiest router": ("busiest_router_packets_per_round", 1),
     "at busiest switch": ("busiest_router_packets_per_round", 1),
     "on busiest link": ("busiest_link_packets_per_round", 1),

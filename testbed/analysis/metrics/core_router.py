@@ -91,13 +91,13 @@ def core_mbit_per_second(tables: RunTables) -> pd.Series[float]:
 @metric(
     unit="Mbit per second",
     traced=True,
-    words="peak core load",
-    head="peak Mbit/s",
+    words="peak sent to the core",
+    head="peak Mbit/s sent",
     shown_as="Mbit/s",
     axis_unit="Mbit/s",
 )
 def core_peak_mbit_per_second(tables: RunTables) -> pd.Series[float]:
-    """What hosts send through the core in a run's busiest round, in all directions together.
+    """What hosts send towards the core in a run's busiest round, in all directions together.
 
     This comes from the senders' traces, so packets that are lost before the core count too.
     A run's last round counts as a whole one, so a run of only a round or two can have a higher
@@ -272,16 +272,16 @@ def core_control_per_message(tables: RunTables) -> pd.Series[float]:
     unit="datagrams per period",
     traced=True,
     needs=spread.has_single_multicast,
-    words="load between subnets",
-    axis_unit="packets sent a round",
+    words="sent between subnets",
+    head="sent between subnets per round",
+    axis_unit="packets a round",
 )
 def core_crossings_per_round(tables: RunTables) -> pd.Series[float]:
     """Datagrams sent to another subnet until the last correct node is infected.
 
-    This comes from the senders' traces, not from the kernel. It is the core's load only if all
-    subnets meet at the core, and loss strikes only at the receiver's link. Missing for a run that
-    left a node unreached, if the hosts' subnets were not recorded, and in a network with cycles or
-    without a core.
+    This comes from the senders' traces, not from the kernel. It is the core's load only in a cell
+    where the core's counts confirm it. Missing for a run that left a node unreached, if the hosts'
+    subnets were not recorded, and in a network with cycles or without a core.
     """
     last = last_infection_ns(tables)
     if tables.hosts.empty:

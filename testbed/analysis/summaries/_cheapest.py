@@ -61,7 +61,7 @@ def describe(rivals: Mapping[str, Row], shown: Figures) -> list[str]:
     amounts = [amount]
     if cost.figure.metric == MBIT and PEAK_MBIT in row:
         peak = figures.number(figures.figure(PEAK_MBIT).mean(row).value)
-        amounts.insert(0, f"{amount} ({peak} at the peak)")
+        amounts.insert(0, f"{amount} ({peak} sent at the peak)")
     doubt = ""
     if ties := [other for other in dearer if cost.test(row, keepers[other]) != CLEAR]:
         doubt = f"; {ties[0] if len(ties) == 1 else f'{len(ties)} others'} may be as cheap"

@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from testbed.analysis.queries import _added_load
+from testbed.analysis.queries._costs import UNTIL_LAST
 from testbed.analysis.summaries import _equal_terms, figures, wording
 from testbed.analysis.summaries.cell_summary import in_ms
 from testbed.analysis.summaries.figures import Figure, Row
@@ -33,9 +34,13 @@ _OF_BUSIEST = {
 def of(rows: Sequence[Row]) -> list[Figure]:
     """The loads that describe some rows: the core's, and the busiest router's if a network has no
     core or a doubtful one."""
+    return [*filter(None, [core(rows), busiest(rows) if needs_busiest(rows) else None])]
+
+
+def needs_busiest(rows: Sequence[Row]) -> bool:
+    """Whether the network of some row has no core, or a doubtful one."""
     has_no_core = any("busiest_router" in row and "core_routers" not in row for row in rows)
-    needs_busiest = has_no_core or any(map(busier_router, rows))
-    return [each for each in (core(rows), busiest(rows) if needs_busiest else None) if each]
+    return has_no_core or any(map(busier_router, rows))
 
 
 def core(rows: Sequence[Row]) -> Figure | None:
@@ -75,6 +80,13 @@ def has_crossings(rows: Sequence[Row]) -> bool:
     return all(CROSSINGS in row and row.get("crossings_are_core_load") for row in rows)
 
 
+def describe_crossings(rows: Sequence[Row]) -> str:
+    """What `CROSSINGS` are in these rows, for a note."""
+    if has_crossings(rows):
+        return f"the core's load {UNTIL_LAST}, as its counts confirm"
+    return f"what hosts sent {UNTIL_LAST}; the core's counts do not confirm it"
+
+
 def busier_router(row: Row) -> str:
     """The router that carried clearly more packets between subnets than a chosen core, or ""."""
     return str(row.get("busier_than_core", ""))
@@ -82,7 +94,7 @@ def busier_router(row: Row) -> str:
 
 def notes(rows: Sequence[Row]) -> list[str]:
     """Says why `of` has the busiest router, and names it if its heading does not."""
-    if not any(load.metric in _OF_BUSIEST for load in of(rows)):
+    if not (needs_busiest(rows) and busiest(rows)):
         return []
     device = figures.device(rows)
     reason = "there is no core" + " in some cells" * any("core_routers" in row for row in rows)

@@ -22,7 +22,7 @@ from typing import Any
 import numpy as np
 
 from testbed.analysis import metrics
-from testbed.analysis.queries import _added_load, _costs, cell_conditions
+from testbed.analysis.queries import _added_load, cell_conditions
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.summaries import (
@@ -30,6 +30,7 @@ from testbed.analysis.summaries import (
     _axes,
     _equal_terms,
     _fitting,
+    _loads,
     _measures,
     _settings,
     cell_summary,
@@ -114,8 +115,6 @@ class Difference:
         """The metric in words."""
         if self.metric.startswith(("busiest_link", "busiest_router")):  # its head has no unit
             return wording.metric(self.metric.replace("_packets", ""))
-        if self.metric == "core_crossings_per_round":  # as in plots
-            return "core load per round"
         return self.figure.head
 
 
@@ -311,16 +310,14 @@ def _count_differences(rows: Sequence[Difference]) -> str:
 
 def load_metrics(groups: Sequence[Group], rows: Sequence[figures.Row]) -> list[str]:
     """A metric for the load of the core and one for the busiest link, as far as the `rows` of these
-    groups have them. Without a core, the busiest router stands for it."""
-    cells = [cell for group in groups for cell in cell_conditions.of(group.tables).values()]
+    groups have them. The busiest router is added if a core is missing or in doubt."""
     per_round = not any("delivery_ratio" in row or cell_summary.in_ms(row) for row in rows)
     per_round &= not figures.has_programs(rows)  # their periods differ
     units = ["round", "multicast"] if per_round or figures.is_saturated(rows) else ["multicast"]
     core = ["core_packets_per_multicast", "added_core_packets"]
     if "round" in units:
         # In older run directories, only the senders' traces tell runs apart.
-        traced = all(cell.has_central_core and cell.loses_only_at_receivers for cell in cells)
-        core = [figures.LOAD, *["core_crossings_per_round"] * traced, *core]
+        core = [figures.LOAD, *[_loads.CROSSINGS] * _loads.has_crossings(rows), *core]
 
     def best(names: Sequence[str]) -> list[str]:
         """The first of the metrics that the most rows have, if possible with an interval and on
@@ -334,7 +331,7 @@ def load_metrics(groups: Sequence[Group], rows: Sequence[figures.Row]) -> list[s
         return [max(ranks, key=ranks.__getitem__)] if ranks else []
 
     router, link = ([f"busiest_{kind}_packets_per_{u}" for u in units] for kind in figures.BUSIEST)
-    return [*(best(core) or best(router)), *best(link)]
+    return [*best(core), *(best(router) if _loads.needs_busiest(rows) else ()), *best(link)]
 
 
 def _cells(*groups: Group) -> list[dict[int, Cell]]:
@@ -433,8 +430,8 @@ def _terms(metric: str, pair: Sequence[figures.Row]) -> dict[str, Any]:
     if any(_equal_terms.omits_backlog(metric, row) for row in pair):
         return {"note": "bytes still waited for a link at the end", "comparable": False}
     words = figures.figure(metric).counted(pair)
-    if metric == "core_crossings_per_round":  # the table of cells may have a longer window
-        words = _costs.UNTIL_LAST
+    if metric == _loads.CROSSINGS:
+        return {"note": _loads.describe_crossings(pair), "comparable": True}
     if _equal_terms.mixes_costs(metric, pair):
         return {"note": f"one is a total and one is not {words}", "comparable": False}
     return {"note": words and f"counted {words}", "comparable": True}

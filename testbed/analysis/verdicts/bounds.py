@@ -42,6 +42,8 @@ _LATENESS = {
     "max_stable_latency": "max_stable_lateness",
 }
 """For a time, the metric with the part of it that the testbed has added."""
+_FROM_SENDERS = ("core_crossings_per_round", "core_peak_mbit_per_second")
+"""Metrics that are named after the core, but come from the senders' traces."""
 
 
 def judge(tables: RunTables) -> list[Verdict]:
@@ -123,6 +125,9 @@ def _finding(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
     if display(bound.metric).cost and (until := _costs.counted_until(tables, healthy, conditions)):
         stated += f" {until}"
         left_out += (f"{_costs.COUNTED}{until}",)
+    if bound.metric in _FROM_SENDERS:
+        stated += " as sent"
+        left_out += ("this is what hosts sent, and not what the core counted",)
     return Finding(
         claim=BOUND,
         part=str(bound),

@@ -158,6 +158,7 @@ def _metrics() -> str:
     return f"""{head("Metrics and plots", "testbed/analysis/metrics/ and testbed/reports/plots/")}
 A metric is one number for each run. The terminal shows the main ones, and `--json` all that the
 runs have. A value that a run cannot give is missing, not 0.
+[Load](#load) says which figure of the load answers which question.
 
 {table(("Metric", "Unit", "Meaning"), metrics)}
 ## Plots

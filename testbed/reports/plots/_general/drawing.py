@@ -14,7 +14,7 @@ from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 
 from testbed.analysis import metrics
-from testbed.analysis.summaries import figures
+from testbed.analysis.summaries import _loads, figures
 from testbed.reports.plots import _frame, _numbers, _style
 from testbed.reports.plots._general import labels, layout, marks, points, predictions, scales
 from testbed.reports.plots._general.cells import (
@@ -407,8 +407,8 @@ class _Plot:
             sentences.append(
                 "A point without a bar was the same in all runs, which gives no interval."
             )
-        if layout.CROSSINGS in self.layout.y:
-            sentences.append("The load is the mean until the last host is reached.")
+        if _loads.CROSSINGS in self.layout.y:
+            sentences.append("Packets are those sent until the last host is reached.")
         if incomplete_metrics := [
             labels.describe_metric(point.metric, self.cells)[0]
             for point in all_points

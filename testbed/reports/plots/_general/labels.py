@@ -11,7 +11,7 @@ from typing import Any
 from agents.options import describe
 from testbed.analysis import metrics
 from testbed.analysis.metrics._registry import display
-from testbed.analysis.summaries import _equal_terms, figures
+from testbed.analysis.summaries import _equal_terms, _loads, figures
 from testbed.experiment.settings import Grid, RunSettings
 from testbed.reports.plots import _captions, _style
 from testbed.reports.plots._general.cells import (
@@ -21,7 +21,7 @@ from testbed.reports.plots._general.cells import (
     distinct_values,
     is_number,
 )
-from testbed.reports.plots._general.layout import CROSSINGS, Layout, find_varied_settings
+from testbed.reports.plots._general.layout import Layout, find_varied_settings
 
 _SETTING_LABELS = {
     **{info.name: info.words for info in describe(Grid) + describe(RunSettings) if info.words},
@@ -97,9 +97,8 @@ def describe_metric(name: str, cells: Sequence[Cell] = ()) -> tuple[str, str]:
     )
     is_share = get_unit(name).startswith(("ratio", "share"))
     label = display(name).words or default_label
-    if name == CROSSINGS and all(cell.conditions.has_central_core for cell in cells):
-        core_is_lossless = all(cell.conditions.loses_only_at_receivers for cell in cells)
-        label = "core load" if core_is_lossless else "offered core load"
+    if name == _loads.CROSSINGS and cells and _loads.has_crossings([cell.row for cell in cells]):
+        label = "core load"
     if any(figures.hosts("dead", cell.row) for cell in cells):
         label = re.sub(r"(?<=all )hosts|(?<=the )hosts|^hosts(?= missed)", "live hosts", label)
     return label, "%" if is_share else get_unit(name)
@@ -114,7 +113,7 @@ def describe_period(name: str, cells: Sequence[Cell]) -> str:
     if not re.fullmatch(r"(core|busiest|router)_\w+_per_round", name):
         return ""
     kinds = {cell.conditions.run.kind for cell in cells if name in cell.row}
-    covers_whole_run = name != CROSSINGS and not any(row.get("cost_until") for row in rows)
+    covers_whole_run = name != _loads.CROSSINGS and not any(row.get("cost_until") for row in rows)
     if kinds == {"dissemination"} and covers_whole_run:
         return "until the protocol stopped"
     return (

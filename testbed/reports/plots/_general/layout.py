@@ -16,7 +16,7 @@ from typing import Literal
 from testbed._spelling import option
 from testbed.analysis import metrics
 from testbed.analysis.metrics._registry import shown_in
-from testbed.analysis.summaries import _equal_terms, figures
+from testbed.analysis.summaries import _equal_terms, _loads, figures
 from testbed.errors import UsageError
 from testbed.reports.plots._general.cells import (
     REPETITION,
@@ -44,10 +44,8 @@ _DERIVED_SETTINGS = ("network", "round_s", "concurrent", "horizon_rounds", REPET
 _ALWAYS_NAMED = ("evidence", "protocol", "topology", "nodes", "loss_ratio")
 """The settings that labels name whenever they vary, even if another setting already tells the same
 cells apart."""
-CROSSINGS = "core_crossings_per_round"
-"""The metric that counts, from the senders' traces, the messages that cross the core in a round."""
 _LOAD_METRICS = (
-    *(figures.LOAD, "added_core_packets", CROSSINGS),
+    *(figures.LOAD, "added_core_packets", _loads.CROSSINGS),
     *(figures.BUSIEST["link"], "busiest_link_packets_per_multicast"),
 )
 """The metrics that the panel for load can show, in order of preference. The core comes before
@@ -300,6 +298,8 @@ def _choose_headline_metrics(rows: Sequence[figures.Row]) -> tuple[list[str], st
         load_metrics = [
             name for name in _LOAD_METRICS if not (has_idle_rounds and name.endswith("_per_round"))
         ]
+        if _loads.CROSSINGS in load_metrics and not _loads.has_crossings(rows):
+            load_metrics.remove(_loads.CROSSINGS)
         load = max(
             load_metrics,
             key=lambda name: (

@@ -12,7 +12,7 @@ import pytest
 
 import testbed
 from testbed import Result, experiment
-from testbed.analysis.summaries import cell_summary, differences, figures, headline
+from testbed.analysis.summaries import _loads, cell_summary, differences, figures, headline
 from testbed.analysis.summaries.differences import Group
 from testbed.records.tables import RunTables
 from testbed.reports import text_tables
@@ -119,7 +119,7 @@ def test_a_total_is_not_ranked_against_a_partial_cost(tmp_path: Path) -> None:
     assert "12" not in result.headline
     total, partial = table(result.summary)["traffic"]
     assert total == "12" and partial.endswith("*")
-    assert "core crossings per round" in table(result.summary)
+    assert "sent between subnets per round" in table(result.summary)
     untraced = [row | {"crossings_are_core_load": False} for row in result.summary]
     legend = text_tables.explained(text_tables.of_cells(untraced))
     assert "load" not in headline.of(untraced)
@@ -222,9 +222,9 @@ def test_push_that_stops_does_not_load_the_core_more_than_endless_push(tmp_path:
     results = [simulate(tmp_path, retention=each) for each in ("rounds", "forever")]
     groups = Group("A", results[0].tables), Group("B", results[1].tables)
     loads = [r for r in text_tables.compared(*groups, ()).rows if r.metric.endswith("per_round")]
-    assert [(r.metric, r.difference) for r in loads if r.tested] == [(layout.CROSSINGS, 0)]
+    assert [(r.metric, r.difference) for r in loads if r.tested] == [(_loads.CROSSINGS, 0)]
     cells = _general.cells_of([result.tables for result in results])
-    assert layout._choose_headline_metrics([cell.row for cell in cells])[0][-1] == layout.CROSSINGS
+    assert layout._choose_headline_metrics([cell.row for cell in cells])[0][-1] == _loads.CROSSINGS
     assert [labels.describe_period(figures.LOAD, own) for own in (cells[:1], cells[1:], cells)] == [
         "until the protocol stopped",
         "while the rumor spreads",
@@ -305,4 +305,4 @@ def test_the_table_of_a_detector_shows_goodbyes(tmp_path: Path) -> None:
 def test_the_compared_load_names_its_window(tmp_path: Path) -> None:
     tables = simulate(tmp_path, protocol=["push", "pull"], nodes=8, repeats=2).tables
     (row,) = compared(tables, "core_crossings_per_round").rows
-    assert row.note == "counted until the last host had it"
+    assert row.note == "the core's load until the last host had it, as its counts confirm"

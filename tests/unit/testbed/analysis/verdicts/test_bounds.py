@@ -99,7 +99,7 @@ def test_the_answer_names_the_cheapest_cell_that_keeps_a_bound_on_most_hosts(tmp
     result = testbed.simulate(path, seed=1, results=tmp_path, plots=False, progress=False)
     assert "The cheapest that keeps all bounds is push (fan_out = 3), with" in result.headline
     heads = [column.head for column in text_tables.of_cells(result.summary)]
-    assert heads[-3:] == ["ms to 95%", "core Mbit/s", "peak Mbit/s"]
+    assert heads[-3:] == ["ms to 95%", "core Mbit/s", "peak Mbit/s sent"]
     for row in result.summary:
         assert row["seconds_to_reach"] == row["seconds_to_p95"] != row["seconds_to_all"]
         mean, peak = (row[f"core_{name}mbit_per_second"]["mean"] for name in ("", "peak_"))
