@@ -13,6 +13,7 @@ from matplotlib.lines import Line2D
 from matplotlib.ticker import MaxNLocator
 
 from testbed._interactive.spread_series import HasSeries, Points, SpreadSeries
+from testbed.analysis.summaries import _settings
 from testbed.reports import figures
 from testbed.reports.plots import _captions, _style
 
@@ -113,5 +114,5 @@ def _name(series: SpreadSeries, others: Sequence[SpreadSeries]) -> str:
     """The protocol, with the options in which other gossips of that protocol differ."""
     alike = [other.options for other in others if other.protocol == series.protocol]
     options = series.options.items()
-    own = [f"{key}={value}" for key, value in options if any(o.get(key) != value for o in alike)]
-    return _style.protocol_label(series.protocol, ", ".join(own))
+    own = {key: value for key, value in options if any(o.get(key) != value for o in alike)}
+    return _settings.label(series.protocol, _settings.phrases(own))

@@ -31,7 +31,7 @@ def cells(rows: Sequence[Mapping[str, Any]]) -> pd.DataFrame:
     varied = {name for name, distinct in values.items() if len(distinct) > 1}
     options = {name for row in rows for name in row["options"]}
     cells = [_cell(row, varied, options) for row in rows]
-    settings = _settings.of(rows)
+    settings = _settings.all_differences(rows)
     for name in _settings.differing(settings):
         if " " not in name and not any(name in cell for cell in cells):  # such as `check_ms`
             for cell, own in zip(cells, settings, strict=True):

@@ -11,7 +11,7 @@ from rich.box import SIMPLE_HEAD
 from rich.table import Table
 
 from testbed.analysis.claims import _registry
-from testbed.analysis.summaries import _answer, _claim_lines, _kinds, headline, wording
+from testbed.analysis.summaries import _answer, _claim_lines, _kinds, _settings, headline, wording
 from testbed.analysis.verdicts.verdict import BOUND, NOT_RUN, REFUTED, Verdict
 from testbed.reports import _validation_screen, text_tables
 from testbed.reports.terminal import Terminal
@@ -108,6 +108,8 @@ class Outcome:
         console = Terminal()
         console.say(self.headline, style="bold")
         if not self.brief:
+            if line := _settings.fixed_line(self.summary):
+                console.say(line, indent=2)
             for kind, rows in _kinds.divided(self.summary).items():
                 if kind:
                     console.say(f"\n{kind}:", style="bold")

@@ -122,6 +122,7 @@ class _Reader:
         remarks = [each.removesuffix(".") for each in self.output.remarks]
         require(all(each in self._screen.below for each in remarks), "a remark is not printed")
         reader = Headline(self.cells, names, self._goes_on)
+        reader.fixed = {cell: tables.fixed_settings(self._screen, cell) for cell in self.cells}
         reader.keepers = bounds.keepers(self._screen, self.cells)
         reader.breakers = bounds.breakers(self._screen, self.cells)
         reader.check(self._sentences[self.bounded :], remarks)

@@ -117,6 +117,8 @@ class Headline:
         self.sending = self.scope
         self.span = ""
         """The words `from 8 to 16 hosts` or `among the 3 protocols` of the sentence."""
+        self.fixed: dict[Cell, list[str]] = {}
+        """The settings of each cell that the line below the headline states."""
         self.about: list[Cell] = []
         """The cells whose results were stated."""
         self.explained: list[Cell] = []
@@ -437,7 +439,10 @@ class Headline:
         if did:
             self._did(did, cells[:1])
             self._did(did, cells[1:])
-        tables.check_differences_named(cells, [one, other])
+        texts = (
+            f"{name} {self.fixed[cell]}" for name, cell in zip((one, other), cells, strict=True)
+        )
+        tables.check_differences_named(cells, [*texts])
         comparisons.check_pair(text, rest, cells, self.topic)
 
     def _ranking(self, text: str) -> None:

@@ -37,6 +37,8 @@ def shows(text: str, value: float | None, within: float = float("inf")) -> bool:
 @dataclass
 class Screen:
     headline: str = ""
+    fixed: str = ""
+    """The line `settings`, with the settings that come with a protocol or a topology."""
     shared: str = ""
     """The line `of all`, with the columns in which all rows are equal."""
     rows: list[dict[str, str]] = field(default_factory=list)
@@ -57,7 +59,8 @@ def read(output: str) -> Screen:
             blocks[-1].append(line)
         elif blocks[-1]:
             blocks.append([])
-    screen = Screen(_joined(blocks[0]))
+    headline, _, fixed = "\n".join(blocks[0]).partition("\nsettings: ")
+    screen = Screen(_joined([headline]), _joined([fixed]))
     for block in filter(None, blocks[1:]):
         rule = next((place for place, line in enumerate(block) if RULE in line), None)
         if rule is not None:

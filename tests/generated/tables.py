@@ -75,7 +75,7 @@ def check_cells(screen: Screen, cells: Sequence[Cell], goes_on: GoesOn) -> None:
         row = with_shared(printed, screen.shared)
         del row["protocol"]
         paired = [head for head in row if head in cell.run]
-        texts.append(" ".join([name, "nodes loss_ratio", *paired]))
+        texts.append(" ".join([name, "nodes loss_ratio", *paired, *fixed_settings(screen, cell)]))
         for head in paired:
             require(has(cell, f"{head} = {row.pop(head)}"), f"{cell} has another {head}")
             require(
@@ -94,6 +94,19 @@ def check_cells(screen: Screen, cells: Sequence[Cell], goes_on: GoesOn) -> None:
         require(counts or not unreached, f"the table hides hosts that are dead or cut off: {cell}")
     require(len(keys) == len(cells), "two rows have the same name, size and loss")
     check_differences_named(cells, texts)
+
+
+def fixed_settings(screen: Screen, cell: Cell) -> list[str]:
+    """What a line such as `settings: fan_out = 2 for push, 1 for pull` says of a cell."""
+    found = []
+    for part in screen.fixed.split("; ") if screen.fixed else ():
+        key, _, values = part.partition(" = ")
+        for value, owners in re.findall(r"(\S+) for (.+?)(?:, (?=\S+ for )|$)", values):
+            if {cell.protocol, cell.stated["topology"]} & {*re.split(", | and ", owners)}:
+                found.append(f"{key} = {value}")
+                is_implied = key == "grouping" and key not in cell.stated["parameters"]
+                require(is_implied or has(cell, found[-1]), f"{cell} has another {key}")
+    return found
 
 
 def with_shared(printed: dict[str, str], shared: str) -> dict[str, str]:

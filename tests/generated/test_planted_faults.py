@@ -95,9 +95,9 @@ FAULTS = {
     ),
     "an option that two protocols set differently is hidden": Fault(
         RIVALS,
-        "analysis.summaries._settings.names",
-        "{*differing(settings)}",
-        "{*varied_by_protocol(settings)}",
+        "analysis.summaries._settings.fixed_line",
+        "if stated",
+        "if False",
         "table: .*hides that it has",
     ),
     "the table hides a list that is paired with the sizes": Fault(

@@ -23,7 +23,7 @@ def choose_group(tables: RunTables, name: str) -> Group:
     # A text such as `access` is there as a whole, and also as its numbers: `access.delay_ms`.
     settings = [
         {key.replace(" ", "."): value for key, value in (row["parameters"] | own).items()}
-        for row, own in zip(rows, _settings.of(rows), strict=True)
+        for row, own in zip(rows, _settings.all_differences(rows), strict=True)
     ]
     varied = _settings.differing([{key: str(own[key]) for key in own} for own in settings])
     # `--set` also takes longer keys, such as `protocol.push.fan_out` and `run.check_ms`.

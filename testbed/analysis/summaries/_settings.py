@@ -1,7 +1,8 @@
 """The settings in which the rows of a summary differ, and the names that tell the rows apart.
 
-Each row has the settings of its `Conditions`. Tables, headlines and legends ask this module, so
-none of them hides a difference that another one shows.
+Each row has the settings of its `Conditions`. A setting that the user varied is in the row's name,
+spelled as the user types it. Settings that come with a protocol or a topology stand once, in
+`fixed_line`. Tables, answers and legends take their names from this module.
 """
 
 from __future__ import annotations
@@ -13,7 +14,9 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import fields
 from typing import Any
 
+from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.queries.networks import UNIMPAIRED
+from testbed.analysis.verdicts.selection import Arm
 from testbed.experiment.settings import RunSettings
 from testbed.records.tables import CELL
 
@@ -24,8 +27,11 @@ Settings = Mapping[str, Any]
 IN_COLUMNS = ("protocol", "nodes", "loss_ratio")
 """Every table has a column for these, so they are in no name."""
 STOPS = "infect_and_die"
-"""This retention is always named, or a reader would take hosts that stop early for a protocol that
+"""This retention is always stated, or a reader would take hosts that stop early for a protocol that
 fails."""
+_CHOSEN_FOR_PROGRAMS = ("round_s", "horizon_rounds", "concurrent")
+"""The testbed gives a program its own values of these. The notes on times and on stopped runs state
+them where they matter."""
 _COMMON_OPTIONS = ("fan_out", "replacement", "retention")
 _GRAPHS = ("network", "overlay")
 """Their values are digests, which change with the size, the loss and the topology's parameters."""
@@ -35,16 +41,73 @@ _NUMERIC_FIELD = re.compile(r"(\w+)=(\d+(?:\.\d+)?)(?=[ ,;]|$)")
 
 
 def of(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[dict[str, Any]]:
+    """For each row, its protocol, size and loss, and the other settings that were varied. Rows of a
+    sweep also have the `swept` keys."""
+    settings = all_differences(rows, swept)
+    fixed = _find_fixed(rows, settings, swept)
+    return [{name: own[name] for name in own if name not in fixed} for own in settings]
+
+
+def fixed(rows: Sequence[Row], swept: Sequence[str] = ()) -> dict[str, str]:
+    """The settings in which protocols or topologies differ, although nobody varied them. Each name
+    has its words: `fan_out = 2 for push, 1 for pull and push_pull`."""
+    settings = all_differences(rows, swept)
+    owner_of = _find_fixed(rows, settings, swept)
+    if "retention" not in differing(settings):
+        for row, own in zip(rows, settings, strict=True):
+            if _all_settings(row).get("retention") == STOPS:
+                own["retention"], owner_of["retention"] = STOPS, "protocol"
+    stated = {}
+    for name, owner in owner_of.items():
+        owners: dict[str, list[str]] = {}
+        for own in (own for own in settings if name in own):
+            owners.setdefault(value_words(own[name]), []).append(own.get(owner, ""))
+        values = (f"{value} for {join_words(each)}" for value, each in owners.items())
+        stated[name] = f"{name} = {', '.join(values)}"
+    return stated
+
+
+def fixed_line(rows: Sequence[Row], swept: Sequence[str] = ()) -> str:
+    """The `fixed` settings as the line below an answer; "" if there are none."""
+    stated = fixed(rows, swept).values()
+    return f"settings: {'; '.join(stated)}" if stated else ""
+
+
+def join_words(words: Iterable[str]) -> str:
+    """The distinct words in a phrase such as "a, b and c"."""
+    *others, last = dict.fromkeys(words)
+    return f"{', '.join(others)} and {last}" if others else last
+
+
+def _find_fixed(
+    rows: Sequence[Row], settings: Sequence[Settings], swept: Sequence[str]
+) -> dict[str, str]:
+    """The settings that have one value for each protocol, or one for each topology, with
+    "protocol" or "topology"."""
+    options = {*_OF_RUN, *_COMMON_OPTIONS, *(n for row in rows for n in row.get("options") or ())}
+    parameters = {"grouping", *(name for row in rows for name in row.get("parameters", ()))}
+    asked = {*IN_COLUMNS, *(key.rpartition(".")[2] for key in swept)}
+    return {
+        name: owner
+        for owner, own_names in (("protocol", options), ("topology", parameters))
+        for name in differing(settings)
+        if name.removeprefix(f"{owner}.") in own_names and name.rpartition(".")[2] not in asked
+        if not varies_within(settings, name, (own.get(owner) for own in settings))
+    }
+
+
+def all_differences(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[dict[str, Any]]:
     """For each row, its protocol, size and loss, and all other settings in which the rows differ.
 
     A setting differs if two rows have it with different values. So an option that only one of two
-    protocols has does not count. Rows of a sweep also have the `swept` keys.
+    protocols has does not count.
     """
     settings = [_all_settings(row) for row in rows]
     _qualify_parameters(rows, settings)
     _split_impairments(rows, settings)
     _choose_fault_settings(rows, settings)
     _add_unequal_rounds(rows, settings)
+    _drop_chosen_for_programs(settings)
     networks = [repr([r.get(key) for key in ("topology", "nodes", "loss_ratio")]) for r in rows]
     networks = [key + repr(row.get("parameters")) for key, row in zip(networks, rows, strict=True)]
     shown = {*IN_COLUMNS, *differing(settings)}
@@ -57,10 +120,7 @@ def of(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[dict[str, Any]]:
             shown.add(name)
             for own, row in zip(settings, rows, strict=True):
                 own[name] = _hashable(row.get(key))
-    return [
-        {name: value for name, value in own.items() if name in shown or value == STOPS}
-        for own in settings
-    ]
+    return [{name: value for name, value in own.items() if name in shown} for own in settings]
 
 
 def differing(settings: Sequence[Settings]) -> list[str]:
@@ -98,21 +158,54 @@ def names(settings: Sequence[Settings], but: Collection[str] = ()) -> list[str]:
     """The protocol of each row, with the settings in which it differs from the others:
     `push (fan_out = 2, sync)`. Size and loss are left out, and so are the settings `but`."""
     shown = {*differing(settings)} - {*IN_COLUMNS, *but}
-    # Beside another variant of its protocol, a choice such as `adaptive` needs no name.
-    variants = {*varied_by_protocol(settings)}
-    labels = []
-    for own in settings:
-        parts = [
-            words(name, value, bare=value == STOPS or (name in variants and is_choice(name, value)))
-            for name, value in own.items()
-            if name in shown or (value == STOPS and name not in but)
-        ]
-        labels.append(f"{own['protocol']} ({', '.join(parts)})" if parts else own["protocol"])
-    return labels
+    return [
+        label(own["protocol"], phrases({name: own[name] for name in own if name in shown}))
+        for own in settings
+    ]
+
+
+def variants(arms: Sequence[Arm]) -> list[str]:
+    """For each arm, the `phrases` of the settings that were varied, with its loss if arms differ in
+    it. Arms are compared at the sizes that all have."""
+    shared_sizes = {cell.nodes for cell in arms[0].cells} if arms else set()
+    shared_sizes.intersection_update(*({cell.nodes for cell in arm.cells} for arm in arms))
+    rows = []
+    for arm in arms:
+        series = [as_row(c) for c in arm.cells if c.nodes in shared_sizes or not shared_sizes]
+        first, *_ = along_sizes = [row["settings"] for row in series]
+        for name in differing(along_sizes):
+            first[name] = ",".join(dict.fromkeys(value_words(own.get(name)) for own in along_sizes))
+        rows.append({**series[0], "nodes": 0, "faults": arm.conditions.get("faults")})
+    settings = of(rows)
+    shown = {*differing(settings)} - {"protocol"}
+    return [phrases({name: own[name] for name in own if name in shown}) for own in settings]
+
+
+def as_row(cell: Conditions) -> Row:
+    """The fields of a summary's row from which its name is made, without the text of its faults."""
+    settings = cell.effective_settings
+    if "round_s" in settings:  # as it was given, so that hosts and simulator agree on "auto"
+        settings["round_s"] = cell.run.round_s or "auto"
+    names = (*IN_COLUMNS, "topology", "options", "parameters", "fault_settings")
+    return {"settings": settings, **{name: getattr(cell, name) for name in names}}
+
+
+def label(protocol: str, variant: str) -> str:
+    """A protocol with the `phrases` of its variant, if it has one."""
+    return f"{protocol} ({variant})" if variant else protocol
+
+
+def phrases(settings: Settings) -> str:
+    """Settings as they stand in a name: `fan_out = 2, adaptive`."""
+    return ", ".join(words(n, value, bare=is_choice(n, value)) for n, value in settings.items())
 
 
 def words(name: str, value: Any, *, bare: bool = False) -> str:
     """A setting with its value: `fan_out = 2`, `access delay_ms=10`. If `bare`, only the value."""
+    if name == "nodes" and not bare:
+        return f"{value:,} hosts"
+    if name == "loss_ratio" and not bare:
+        return f"loss {100 * value:.4g}%"
     if name == "faults" and not value:
         return "no faults"
     text = value_words(value)
@@ -249,3 +342,11 @@ def _add_unequal_rounds(rows: Sequence[Row], settings: Sequence[dict[str, Any]])
     if varies_within(given, "round_s", (row["nodes"] for row in rows)):
         for own, each in zip(settings, given, strict=True):
             own |= each
+
+
+def _drop_chosen_for_programs(settings: Sequence[dict[str, Any]]) -> None:
+    """A program is the only kind of row without a `timing`."""
+    programs = [own for own in settings if "timing" not in own]
+    for name in {*_CHOSEN_FOR_PROGRAMS} - {*varied_by_protocol(programs)}:
+        for own in programs:
+            own.pop(name, None)

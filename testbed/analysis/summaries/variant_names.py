@@ -107,11 +107,8 @@ def _name_cells(cells: Sequence[_Cell], beside: Collection[str]) -> list[str]:
 
 
 def _describe(differing: Mapping[str, Sequence[Any]], position: int) -> str:
-    return ", ".join(
-        _settings.words(setting, value, bare=_settings.is_choice(setting, value))
-        for setting, values in differing.items()
-        if (value := values[position]) not in (None, "")
-    )
+    own = {setting: values[position] for setting, values in differing.items()}
+    return _settings.phrases({name: own[name] for name in own if own[name] not in (None, "")})
 
 
 def _find_differences(cells: Sequence[_Cell], beside: Collection[str]) -> dict[str, list[Any]]:

@@ -9,7 +9,7 @@ import base64
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from testbed.analysis.summaries import _answer, _kinds, wording
+from testbed.analysis.summaries import _answer, _kinds, _settings, wording
 from testbed.analysis.summaries.differences import Comparison
 from testbed.analysis.verdicts.verdict import BOUND, NOT_RUN, Verdict
 from testbed.reports import text_tables
@@ -40,6 +40,7 @@ def _cells(summary: Rows, kind: str) -> tuple[list[text_tables.Column], list[str
     columns, shared = text_tables.common(text_tables.of_cells(rows, summary))
     return columns, [
         kind.capitalize(),
+        _settings.fixed_line(summary),
         shared and f"In all rows: {shared}",
         text_tables.explained(columns),
         _more(rows, summary),
@@ -57,7 +58,7 @@ def sweep(
 ) -> str:
     shown = rows[: text_tables.MOST_ROWS]
     columns = text_tables.of_trials(shown, keys, rows)
-    below = [text_tables.explained(columns), _more(shown, rows)]
+    below = [_settings.fixed_line(rows, keys), text_tables.explained(columns), _more(shown, rows)]
     remarks = [*_answer.of(rows, swept=keys).remarks, *remarks]
     return _html(headline, [(columns, below)], remarks, png)
 

@@ -19,12 +19,13 @@ from topologies.parts import _effects
 _STATED = {
     "topology": "{}",
     "nodes": "N = {:,} hosts",
-    "timing": "timing {}",
+    "timing": "{}",
     "fan_out": "fan-out b = {}",
     "replacement": "targets drawn {} replacement",
     "retention": "retention {}",
 }
 """The settings that are stated if all cells share them."""
+_TIMINGS = {"free": "unsynchronized rounds", "sync": "synchronous rounds"}
 _LEFT_TO_PLOTS = ("round_s", "messages", "clock")
 """Of `[run]`, all other settings with words are stated if they are changed and shared."""
 EVIDENCE = {"emulated": "on hosts", "simulated": "simulated"}
@@ -50,18 +51,18 @@ def conditions(
     but: Collection[str] = (),
     *,
     in_seconds: bool = False,
-    with_options: bool = True,
+    with_paired: bool = True,
 ) -> str:
     """Sentences with the settings that all cells share, except those `but`, and with their network
-    and faults. A plot `in_seconds` also gets the length of a round. `with_options` adds the options
-    that the protocols set differently, and the settings that change with the size."""
+    and faults. A plot `in_seconds` also gets the length of a round. `with_paired` adds the
+    settings that change with the size."""
     cells = [cell for each in drawn for cell in (each.cells if isinstance(each, Arm) else [each])]
     evidence = _style.either((EVIDENCE[cell.evidence] for cell in cells), "and")
     words = [evidence, *_shared_settings(cells, but), *_transport(cells), *_network(cells)]
     sentences = [f"Conditions: {', '.join(words)}"]
-    if with_options and (options := [*_describe_unequal_options(cells, but)]):
-        sentences.append(f"The protocols differ in {'; '.join(options)}")
-    if with_options:
+    if fixed := find_fixed_settings(cells):
+        sentences.append(f"Settings: {'; '.join(fixed.values())}")
+    if with_paired:
         sentences += _describe_paired_settings(cells, but)
     if any(cell.faults for cell in cells):
         sentences.append(f"Faults: {_faults(cells)}")
@@ -76,7 +77,9 @@ def _shared_settings(cells: Sequence[Conditions], but: Collection[str]) -> Itera
         value, *others = {cell.settings.get(name) for cell in cells}
         if isinstance(value, bool):
             value = "with" if value else "without"
-        if value and not others and name not in but:
+        elif name == "timing" and value:
+            value = _TIMINGS.get(value, f"timing = {value}")
+        if value and not others and name not in but and value != _settings.STOPS:
             yield text.format(value)
     for info in cells[0].run._changed():
         value, *others = {getattr(cell.run, info.name) for cell in cells}
@@ -87,24 +90,9 @@ def _shared_settings(cells: Sequence[Conditions], but: Collection[str]) -> Itera
         yield f"idle time skipped{'' if all(skipping) else ' in some cells'} (clock = skip)"
 
 
-def find_unequal_options(cells: Iterable[Conditions]) -> dict[str, dict[str, str]]:
-    """The options that the protocols set differently and none of them varies, with the value of
-    each protocol: `{"fan_out": {"push": "2", "pull": "1"}}`."""
-    settings = [{**cell.options, "protocol": cell.protocol} for cell in cells]
-    settings = [{name: _settings.value_words(each[name]) for name in each} for each in settings]
-    left_out = {"protocol", *_settings.varied_by_protocol(settings)}
-    return {
-        name: {each["protocol"]: each[name] for each in settings if name in each}
-        for name in _settings.differing(settings)
-        if name not in left_out
-    }
-
-
-def _describe_unequal_options(cells: Sequence[Conditions], but: Collection[str]) -> Iterator[str]:
-    """`fan_out: 2 for push, 1 for pull`."""
-    for name, values in find_unequal_options(cells).items():
-        if name not in but:
-            yield f"{name}: " + ", ".join(f"{v} for {_style.words(p)}" for p, v in values.items())
+def find_fixed_settings(cells: Iterable[Conditions]) -> dict[str, str]:
+    """The settings that come with a protocol or a topology, and so are in no legend."""
+    return _settings.fixed([*map(_settings.as_row, cells)])
 
 
 def _describe_paired_settings(cells: Sequence[Conditions], but: Collection[str]) -> Iterator[str]:

@@ -14,6 +14,7 @@ import pandas as pd
 from matplotlib.axes import Axes
 from matplotlib.colors import to_rgb
 
+from testbed.analysis.summaries import _settings
 from testbed.reports.plots import _frame, _style
 
 MOST = 6
@@ -78,7 +79,7 @@ def draw(
     axes: Axes,
     lines: Sequence[Line],
     styles: _style.Looks,
-    called: Callable[[str, str], str] = _style.protocol_label,
+    called: Callable[[str, str], str] = _settings.label,
     markers: bool = True,
     names: bool = True,
 ) -> str:

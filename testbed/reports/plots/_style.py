@@ -39,7 +39,8 @@ from numpy.typing import ArrayLike
 from testbed.analysis import metrics
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate
-from testbed.analysis.verdicts.selection import Arm, distinguishing_conditions
+from testbed.analysis.summaries import _settings
+from testbed.analysis.verdicts.selection import Arm
 from testbed.reports.plots._view import COLOURS, FORMATS, PROTOCOL_ORDER, WIDTHS
 from testbed.reports.plots._view import INK as INK
 
@@ -172,61 +173,13 @@ def glyph(letter: str) -> Outline:
     return Outline(outline.vertices - centre, outline.codes)
 
 
-OPTIONS = ("fan_out", "replacement", "retention")
-"""Conditions that are options of a protocol. They are None for a protocol without them."""
 HOLLOW = (Line2D([], [], color=GREY, marker="o", mfc="white", lw=0.9), "hollow: simulated")
 """The entry of a legend that explains hollow markers."""
 
 
-def words(protocol: str) -> str:
-    """The name of a protocol in a plot."""
-    return {"push": "uniform push", "topology_aware": "topology-aware"}.get(protocol, protocol)
-
-
-def protocol_label(protocol: str, variant: str) -> str:
-    """A protocol in words, with its variant if it has one."""
-    return f"{words(protocol)} ({plain_settings(variant)})" if variant else words(protocol)
-
-
-def plain_settings(text: str) -> str:
-    """The settings of a variant in the words of the axes: `fan-out 2, loss 30%, 8 hosts`."""
-    text = re.sub(r"(^|, |\()(?:b|fan_out) = (\d+)(\.0\b)?", r"\1fan-out \2", text)
-    text = re.sub(r"(^|, |\()replacement = [Tt]rue", r"\1with replacement", text)
-    text = re.sub(r"(^|, |\()replacement = [Ff]alse", r"\1without replacement", text)
-    text = re.sub(r"(^|, |\()nodes = (\d+)", r"\1\2 hosts", text)
-    return re.sub(
-        r"(^|, |\()loss(?:_ratio)? = (\d[\d.e-]*)",
-        lambda m: f"{m[1]}loss {percent(float(m[2]))}",
-        text,
-    )
-
-
 def names(arms: Sequence[Arm]) -> list[str]:
     """The name of each arm: its protocol, and how it differs from the others."""
-    labels = differences(arms)
-    return [protocol_label(arm.protocol, each) for arm, each in zip(arms, labels, strict=True)]
-
-
-def differences(arms: Sequence[Arm]) -> list[str]:
-    """How each arm differs from the others; "" where only the protocol differs.
-
-    An option that only one of two protocols has is no difference.
-    """
-    return [distinguishing_conditions(_stated(arm), _beside(arm, arms)) for arm in arms]
-
-
-def _beside(arm: Arm, arms: Sequence[Arm]) -> list[dict[str, Any]]:
-    """The conditions of all `arms`. Another protocol gets the options that it lacks from `arm`."""
-    stated = []
-    for other in arms:
-        shared = {k: v for k, v in other.conditions.items() if v is not None or k not in OPTIONS}
-        shared |= {"parameters": other.parameters, "options": arm.options | other.options}
-        stated.append(_stated(other) if other.protocol == arm.protocol else _stated(arm) | shared)
-    return stated
-
-
-def _stated(arm: Arm) -> dict[str, Any]:
-    return {**arm.conditions, "parameters": arm.parameters, "options": arm.options}
+    return [*map(_settings.label, (arm.protocol for arm in arms), _settings.variants(arms))]
 
 
 def evidence_label(evidence: str, every: Iterable[str]) -> str:

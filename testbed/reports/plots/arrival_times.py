@@ -105,8 +105,7 @@ def _styles(curves: Sequence[Curve]) -> _style.Looks:
 
 
 def _label(curve: Curve, unit: str, unit_ms: float) -> str:
-    protocol, p95 = curve.row["protocol"], curve.row["seconds_to_p95"]
-    name = _style.words(protocol) + _style.plain_settings(curve.name.removeprefix(protocol))
+    name, p95 = curve.name, curve.row["seconds_to_p95"]
     whose = " of the others" if _away(curve.row) else ""
     gone = f"{_away(curve.row):.3g} dead or cut off, " if whose else ""
     if p95["mean"] is None:

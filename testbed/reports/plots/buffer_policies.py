@@ -20,7 +20,7 @@ from matplotlib.ticker import FuncFormatter, NullLocator
 from agents.parts.buffer import POLICIES
 from testbed.analysis import metrics
 from testbed.analysis.queries import streams
-from testbed.analysis.summaries import variant_names
+from testbed.analysis.summaries import _settings, variant_names
 from testbed.analysis.theory.even_copies import even_copies
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _lines, _selection, _style
@@ -82,7 +82,7 @@ def draw(tables: Sequence[RunTables]) -> dict[str, Figure] | None:
 
 
 def _called(policy: str, variant: str) -> str:
-    return _style.protocol_label(policy, variant).replace("_", " ")
+    return _settings.label(policy, variant).replace("_", " ")
 
 
 def _draw_bounds(axes: Axes, loads: pd.Series[float]) -> str:

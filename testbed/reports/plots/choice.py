@@ -16,7 +16,7 @@ from matplotlib.figure import Figure
 from matplotlib.ticker import FuncFormatter, LogLocator, NullLocator
 
 from testbed.analysis.queries import cell_conditions
-from testbed.analysis.summaries import _settings, cell_summary, figures, varied
+from testbed.analysis.summaries import cell_summary, figures, varied
 from testbed.analysis.summaries._equal_terms import in_seconds, mixes_costs, partial_footnote
 from testbed.analysis.summaries.figures import Mean, Row
 from testbed.records.tables import RunTables
@@ -46,8 +46,6 @@ class _Way(NamedTuple):
     share: float
     time: Mean
     cost: Mean
-    short_name: str = ""
-    """The name beside its point, if `name` is too long for that."""
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
@@ -63,10 +61,8 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     if cells is None or stated.time is None or stated.cost is None:
         return None
     ways = [
-        _Way(name, row, stated.share(row), stated.time.mean(row), stated.cost.mean(row), short)
-        for name, row, short in zip(
-            cells.names, cells.rows, _shorten_names(tables[0], cells.rows), strict=True
-        )
+        _Way(name, row, stated.share(row), stated.time.mean(row), stated.cost.mean(row))
+        for name, row in zip(cells.names, cells.rows, strict=True)
     ]
     ways = [variant for variant in ways if math.isfinite(variant.time.value + variant.cost.value)]
     if len({variant.row["protocol"] for variant in ways}) < FEWEST:
@@ -100,13 +96,6 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         f"{partial_footnote(stated.cost.metric, compared)}".rstrip(),
     )
     return figure
-
-
-def _shorten_names(tables: RunTables, rows: Sequence[Row]) -> list[str]:
-    """Of the options that the protocols set differently, only the fan-out has room beside a point.
-    The footnote has all of them."""
-    unequal = _captions.find_unequal_options(cell_conditions.of(tables)[r["cell"]] for r in rows)
-    return _settings.names(_settings.of(rows), but={*unequal} - {"fan_out"})
 
 
 def _in_csv(variant: _Way) -> str:
@@ -143,8 +132,7 @@ def _draw(axes: Axes, best: Sequence[_Way], ways: Sequence[_Way], costs: Sequenc
         axes.vlines(costs[place], max(variant.time.low, 0), variant.time.high, **bar)
         if costs[place] == variant.cost.value:
             axes.hlines(times[place], max(variant.cost.low, 0), variant.cost.high, **bar)
-        name = _style.plain_settings(variant.short_name or variant.name)
-        name += f", {100 * variant.share:.3g}% arrives" * (variant.share != 1)
+        name = variant.name + f", {100 * variant.share:.3g}% arrives" * (variant.share != 1)
         left, size = x + ASIDE, _style.TEXT if chosen else SMALL
         right = left + len(name) * size * LETTER
         free = (

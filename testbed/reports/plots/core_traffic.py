@@ -12,7 +12,7 @@ from matplotlib.figure import Figure
 
 from testbed.analysis.queries import _added_load, program_runs
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _general, _selection, _style
+from testbed.reports.plots import _general, _selection
 
 TITLE = "packets through the core router while a multicast spreads"
 NEEDS = "it needs disseminations of a program, such as `testbed run latency --protocol serf`"
@@ -39,5 +39,5 @@ def _periods(tables: Sequence[RunTables]) -> str:
         rounds = [t.runs.loc[t.runs["protocol"] == protocol, "round_s"].unique() for t in tables]
         lengths = sorted({round(float(s), 3) for each in rounds for s in each})
         span = f"{lengths[0]:g}" if len(lengths) == 1 else f"{lengths[0]:g} to {lengths[-1]:g}"
-        periods.append(f"{_style.words(protocol)} {span} s")
+        periods.append(f"{protocol} {span} s")
     return f"Length of a round: {', '.join(periods)}."

@@ -18,6 +18,7 @@ from numpy.typing import NDArray
 
 from testbed.analysis.queries import program_runs
 from testbed.analysis.stats import estimates, growth_fit
+from testbed.analysis.summaries import _settings
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules, user_protocols
 from testbed.analysis.verdicts.selection import Arm, dissemination
@@ -61,12 +62,12 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         return _general.draw(_selection.cells(tables, drawn.__contains__), view)
     figure, axes = _style.canvas()
     entries: list[tuple[Any, str]] = []
-    names = _style.differences(arms)
+    names = _settings.variants(arms)
     styles = _style.line_styles(
         [(arm.protocol, name) for arm, name in zip(arms, names, strict=True)]
     )
     for arm, name in zip(arms, names, strict=True):
-        called = _style.protocol_label(arm.protocol, name)
+        called = _settings.label(arm.protocol, name)
         own = _draw_arm(axes, arm, called, styles[arm.protocol, name])
         _numbers.record_clock(axes, arm.cells)
         entries += own if len(arms) <= FORMULAS else own[:1]
@@ -80,7 +81,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     axes.set_ylabel(_style.with_unit(words, "rounds_to_all"))
     calm = [arm for arm in arms if arm.meets(assume.NO_FAULTS)]
     _style.title(figure, _captions.claims(calm, {"push": "C1", "topology_aware": "C12"}), TITLE)
-    left_out = [_style.words(p) for p in protocols if all(arm.protocol != p for arm in arms)]
+    left_out = [p for p in protocols if all(arm.protocol != p for arm in arms)]
     _style.footnote(figure, _note(arms) + f" Not drawn: {', '.join(left_out)}." * bool(left_out))
     _captions.legend(figure, axes, entries)
     return figure

@@ -14,6 +14,7 @@ from matplotlib.figure import Figure
 from testbed.analysis.queries import cell_conditions
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.summaries import figures
+from testbed.analysis.summaries._settings import join_words
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _general, _selection
 from testbed.reports.plots._general import labels, layout, points, predictions
@@ -72,7 +73,7 @@ def _verdicts(line: Sequence[_general.Cell]) -> str:
             verdict = "too small" if point.mean.low > _GOAL.value else "undecided (too few runs)"
         fan_outs.setdefault(verdict, []).append(str(fan_out))
         predicted += [f"in theory {fan_out} is enough"] * bool(point.predicted <= _GOAL.value)
-    measured = [f"{labels.join_words(own)} {verdict}" for verdict, own in fan_outs.items()]
+    measured = [f"{join_words(own)} {verdict}" for verdict, own in fan_outs.items()]
     return "; ".join([*measured, *predicted[:1]])
 
 

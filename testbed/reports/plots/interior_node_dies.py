@@ -18,7 +18,7 @@ from matplotlib.figure import Figure
 
 from testbed.analysis import metrics
 from testbed.analysis.queries import cut_off_nodes, streams
-from testbed.analysis.summaries import variant_names
+from testbed.analysis.summaries import _settings, variant_names
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _selection, _style
 from testbed.reports.plots._view import BLUE, RED
@@ -55,7 +55,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         alike = (runs[[*ARM, "nodes"]] == row[[*ARM, "nodes"]]).all(axis=1)
         run = runs[alike].iloc[0]
         shown.append(run)
-        name = _style.protocol_label(row["way"], row["variant"])
+        name = _settings.label(row["way"], row["variant"])
         name += _style.evidence_label(row["evidence"], of_size["evidence"])
         _panel(panel, tables[run["place"]], run)
         panel.set_title(f"{_style.wrap(name, TITLE_COLUMNS)}\n{_subtitle(row)}")
@@ -159,7 +159,7 @@ def _of(tables: RunTables) -> pd.DataFrame:
         k=pd.Series([each.get("k") for each in options], index=runs.index, dtype=float),
         heartbeat_s=[each.get("heartbeat_s", 0.0) for each in options],
         way=[
-            WORDS[each["repair"]] if "tree" in each else _style.words(protocol)
+            WORDS[each["repair"]] if "tree" in each else protocol
             for each, protocol in zip(options, runs["protocol"], strict=True)
         ],
     )

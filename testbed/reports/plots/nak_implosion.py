@@ -16,6 +16,7 @@ from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 
 from testbed.analysis.stats import estimates
+from testbed.analysis.summaries import _settings
 from testbed.analysis.theory import srm_star
 from testbed.analysis.verdicts import srm_arms
 from testbed.analysis.verdicts.selection import Arm
@@ -111,7 +112,7 @@ def _labelled(arms: Sequence[Arm]) -> Iterator[tuple[str, Arm, str]]:
     the same one."""
     for off in VARIANTS:
         plain_arms = [arm for arm in arms if srm_arms.plain(arm, but=off)]
-        for arm, differs in zip(plain_arms, _style.differences(plain_arms), strict=True):
+        for arm, differs in zip(plain_arms, _settings.variants(plain_arms), strict=True):
             yield off, arm, differs
 
 
@@ -139,7 +140,7 @@ def _draw_panel(axes: Axes, numbers: pd.DataFrame, column: str, styles: _style.L
             mfc=_style.face(rows["evidence"].iloc[0], style),
             markersize=6,
             capsize=3,
-            label=_style.protocol_label(name, differs),
+            label=_settings.label(name, differs),
         )
     axes.set_xticks(sorted(set(numbers["nodes"])))
     axes.set_xlim(0, numbers["nodes"].max() * 1.08)

@@ -24,11 +24,10 @@ from matplotlib.patheffects import withStroke
 from testbed.analysis import metrics
 from testbed.analysis.queries import _host_clock, cell_conditions, loads
 from testbed.analysis.queries.cell_conditions import Conditions
-from testbed.analysis.summaries import variant_names
+from testbed.analysis.summaries import _settings, variant_names
 from testbed.records.tables import RunTables
 from testbed.reports import _map_layout
 from testbed.reports.plots import _captions, _selection, _style
-from testbed.reports.plots._general import labels
 from testbed.reports.plots._view import RED
 from topologies.graph import Graph
 
@@ -103,7 +102,7 @@ def _panels(tables: Sequence[RunTables]) -> Iterator[list[_Panel]]:
         for row in cells.to_dict("records"):
             one = tables[row["place"]]
             cell = cell_conditions.of(one)[row["cell"]]
-            name, every = _style.protocol_label(row["protocol"], row["variant"]), loads.links(one)
+            name, every = _settings.label(row["protocol"], row["variant"]), loads.links(one)
             own = every[every["cell"] == row["cell"]]
             at_once = metrics.per_run(one).groupby("cell")["forwarded_at_once"].mean() > 0.5
             timed = bool(own["packets_per_round"].notna().all() and not at_once[row["cell"]])
@@ -142,15 +141,10 @@ def _figure(panels: Sequence[_Panel], left_out: str) -> Figure:
         axes.set_axis_off()
     thickest = min(each.thickest for each in maps.values())
     evidence = [panel.cell.evidence for panel in panels]
-    unequal = _captions.find_unequal_options(panel.cell for panel in panels)
     for axes, panel, load in zip(grid, panels, packets, strict=False):
         shares = {str(name): share for name, share in (load / most).items()}
         _draw(axes, panel.graph, maps[panel.graph], shares, thickest)
-        options = [
-            labels.format_setting(n, v) for n, v in panel.cell.options.items() if n in unequal
-        ]
-        name = ", ".join([panel.name, *options])
-        name += _style.evidence_label(panel.cell.evidence, evidence)
+        name = panel.name + _style.evidence_label(panel.cell.evidence, evidence)
         axes.set_title(
             _style.wrap(name, 50), loc="left", fontweight="bold", pad=3 * _style.text_size()
         )

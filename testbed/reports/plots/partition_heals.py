@@ -14,6 +14,7 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.patches import Patch
 
+from testbed.analysis.summaries import _settings
 from testbed.analysis.verdicts.selection import Arm, dissemination
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _selection, _style
@@ -47,7 +48,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     figure, axes = _style.canvas(width=7.8)
     entries: list[tuple[Any, str]] = []
     who = "reachable hosts" if any(np.isnan(curves).any() for _, curves in pairs) else "hosts"
-    labels = _style.differences(arms)
+    labels = _settings.variants(arms)
     for place, (arm, curves) in enumerate(pairs):
         style, share = _style.nth_style(place), share_of(curves, times)
         (drawn,) = axes.plot(times, np.median(share, axis=0), style.line, color=style.colour)
@@ -92,7 +93,7 @@ def _name(arm: Arm, label: str) -> str:
     return (
         WORDS.get(retention, retention)
         if label in ("", retention)
-        else _style.protocol_label("push", label)
+        else _settings.label("push", label)
     )
 
 

@@ -15,7 +15,7 @@ import pandas as pd
 from matplotlib.figure import Figure
 
 from testbed.analysis.queries import cut_off_nodes, streams
-from testbed.analysis.summaries import variant_names
+from testbed.analysis.summaries import _settings, variant_names
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _selection, _style
 from testbed.reports.plots._view import BLUE, ORANGE
@@ -36,7 +36,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         return None
     sized = numbers["nodes"].nunique() > 1
     names = [
-        _style.protocol_label(row["protocol"], row["variant"])
+        _settings.label(row["protocol"], row["variant"])
         + f", N = {row['nodes']}" * sized
         + _style.evidence_label(row["evidence"], numbers["evidence"])
         for _, row in numbers.iterrows()

@@ -20,7 +20,7 @@ from matplotlib.ticker import FuncFormatter, LogLocator, NullLocator
 from agents import registry
 from agents.options import describe, make
 from testbed.analysis.queries import cell_conditions, program_runs
-from testbed.analysis.summaries import _equal_terms, protocol_costs, variant_names
+from testbed.analysis.summaries import _equal_terms, _settings, protocol_costs, variant_names
 from testbed.records.tables import RunTables
 from testbed.reports import plots
 from testbed.reports.plots import _captions, _general, _lines, _style
@@ -98,7 +98,7 @@ def draw(tables: Sequence[RunTables]) -> dict[str, Figure] | None:
         lines = _lines.of(at_loss[at_loss[asked.column] > 0], "protocol", "nodes", asked.column)
         _size_axes(axes, at_loss, asked.column)
         grey = _lines.draw(axes, lines, styles)
-        if zeros := at_loss.loc[at_loss[asked.column] == 0, "protocol"].map(_style.words).tolist():
+        if zeros := at_loss.loc[at_loss[asked.column] == 0, "protocol"].tolist():
             grey = f"{grey} Points at 0 are not drawn: {_style.either(zeros, 'and')}.".lstrip()
         axes.set_ylabel(f"{asked.label}\n(log scale)")
         _style.title(figure, "", asked.title)
@@ -221,7 +221,7 @@ def _not_alike(runs: pd.DataFrame) -> dict[str, str]:
         notes["sessions"] = (
             f"SRM's session messages share {kbit} kbit/s, so large groups have fewer."
         )
-    if ordered := sorted({_style.words(each) for each, own in chosen if _in_order(each, own)}):
+    if ordered := sorted({each for each, own in chosen if _in_order(each, own)}):
         notes["order"] = f"In order, waiting for what is missing: {', '.join(ordered)}."
     return notes
 
@@ -229,7 +229,7 @@ def _not_alike(runs: pd.DataFrame) -> dict[str, str]:
 def _terms(tables: Sequence[RunTables]) -> dict[str, str]:
     """Sentences on the time in which packets were counted, and on the length of a round."""
     rows = [cell.row for cell in _general.cells_of(tables)]
-    partial = {_style.words(row["protocol"]) for row in rows if row["cost_until"]}
+    partial = {row["protocol"] for row in rows if row["cost_until"]}
     until, rounds = (
         _equal_terms.partial_words("core_packets_per_multicast", rows),
         _equal_terms.rounds_of(rows),
@@ -263,7 +263,7 @@ def _in_order(protocol: str, options: Mapping[str, Any]) -> bool:
 def _unjudged(tables: Sequence[RunTables]) -> str:
     """A text about the cells that have no point because all of their runs were voided."""
     cells = [
-        f"{_style.protocol_label(run['protocol'], run['variant'])} with {run['nodes']} hosts at "
+        f"{_settings.label(run['protocol'], run['variant'])} with {run['nodes']} hosts at "
         f"{_style.percent(run['loss_ratio'])}"
         for _, run in protocol_costs.unjudged(tables).iterrows()
     ]

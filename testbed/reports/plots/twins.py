@@ -58,7 +58,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         panel.yaxis.set_major_formatter(_style.percents())
         panel.set_xlabel(_style.with_unit(SHOWN[metric], metric))
         if place < len(pairs):
-            panel.set_title(_style.words(protocol))
+            panel.set_title(protocol)
         if place % len(pairs) == 0:
             panel.set_ylabel("runs at or below")
     _style.title(figure, "", TITLE)

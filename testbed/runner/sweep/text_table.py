@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from testbed.analysis.summaries import _settings
 from testbed.reports import text_tables
 from testbed.reports.terminal import Terminal
 from testbed.runner.sweep.entry import TABLE, Sweep
@@ -14,6 +15,8 @@ def show(sweep: Sweep, keys: list[str]) -> None:
     """Prints the first rows, and the path of the whole table."""
     console = Terminal()
     console.say(sweep.headline, style="bold")
+    if line := _settings.fixed_line(sweep.rows, keys):
+        console.say(line, indent=2)
     rows = sweep.rows[:MOST]
     columns = text_tables.of_trials(rows, keys, sweep.rows)
     console.print(text_tables.table(columns, console.width))

@@ -15,6 +15,7 @@ from matplotlib.lines import Line2D
 
 from testbed.analysis import metrics
 from testbed.analysis.summaries import _loads, figures
+from testbed.analysis.summaries._settings import join_words
 from testbed.reports.plots import _frame, _numbers, _style
 from testbed.reports.plots._general import labels, layout, marks, points, predictions, scales
 from testbed.reports.plots._general.cells import (
@@ -414,9 +415,7 @@ class _Plot:
             for point in all_points
             if point.lacks_runs
         ]:
-            sentences.append(
-                f"Not every run has a value for {labels.join_words(incomplete_metrics)}."
-            )
+            sentences.append(f"Not every run has a value for {join_words(incomplete_metrics)}.")
         if has_bars and any(
             point.mean.runs == 1 and metrics.load(point.metric).OF == "batch"
             for point in all_points

@@ -11,9 +11,10 @@ from typing import Any
 from agents.options import describe
 from testbed.analysis import metrics
 from testbed.analysis.metrics._registry import display
-from testbed.analysis.summaries import _equal_terms, _loads, figures
+from testbed.analysis.summaries import _equal_terms, _loads, _settings, figures
+from testbed.analysis.summaries._settings import join_words
 from testbed.experiment.settings import Grid, RunSettings
-from testbed.reports.plots import _captions, _style
+from testbed.reports.plots import _captions
 from testbed.reports.plots._general.cells import (
     REPETITION,
     Cell,
@@ -60,7 +61,7 @@ _PERIOD_PHRASES = {
 """By kind of run, the phrase that says when a load was measured."""
 _MAX_LISTED_VALUES = 6
 """The maximum number of values that a footnote lists."""
-_SELF_EXPLAINING = ("topology", "kind", "router")
+_SELF_EXPLAINING = ("protocol", "evidence", "router")
 """The settings whose values are shown without the setting's name."""
 
 
@@ -145,33 +146,33 @@ def round_for_label(value: float) -> float:
     return value if value % 1 == 0 else float(f"{value:.3g}")
 
 
-def format_setting(name: str, value: Any, bare: bool = False) -> str:
-    """Formats a setting with its value, as in `32 hosts` or `packet loss 30%`. With `bare`, it
-    formats only the value."""
-    label, unit_text = describe_setting(name)
-    if name == "protocol":
-        return _style.words(value)
+def format_value(name: str, value: Any) -> str:
+    """Formats a setting's value with its unit, for an axis that names the setting: `30%`."""
+    _, unit_text = describe_setting(name)
     if name == "evidence":
         return _captions.EVIDENCE.get(value, str(value))
     if name == "nodes":
         return f"{value:,} hosts"
     if name == "replacement" and isinstance(value, bool):
-        return ("with" if value else "without") + " replacement" * (not bare)
-    if name == "level" and isinstance(value, str) and not bare:
-        return f"level {value}"
+        return "with" if value else "without"
     if is_number(value):
-        text = (
-            f"{format_number(100 * value)}%"
-            if unit_text == "%"
-            else f"{format_number(value)} {unit_text}"
-        )
-        return (text if bare else f"{label} {text}").strip()
+        if unit_text == "%":
+            return f"{format_number(100 * value)}%"
+        return f"{format_number(value)} {unit_text}".strip()
     text = ("yes" if value else "no") if isinstance(value, bool) else str(value)
     text = text.strip("[]").replace(",", ", ").replace(",  ", ", ") or "default"
     if name.endswith(".nodes") and re.fullmatch(r"\d+(, \d+)*", text):  # node numbers, not a count
         text = f"node{'s' * (',' in text)} {text}"
-    text = "none" if name == "faults" and not value else text
-    return text if bare or name in _SELF_EXPLAINING else f"{label}: {text}"
+    return "none" if name == "faults" and not value else text
+
+
+def format_setting(name: str, value: Any) -> str:
+    """Formats a setting with its value as the names in tables do: `fan_out = 2`, `32 hosts`."""
+    if name in _SELF_EXPLAINING:
+        return format_value(name, value)
+    if not name.startswith(("topology.", "protocol.")):
+        name = name.removesuffix(".ratio").replace(".", " ")
+    return _settings.phrases({name: value})
 
 
 def describe_group(
@@ -179,29 +180,19 @@ def describe_group(
 ) -> str:
     """Returns the label of a line, row or panel: the cell's values of `settings`.
 
-    A label with a protocol also gives the options in which the protocols of `all_cells` differ, and
-    omits the options that have one value in all cells. With `bare`, the values of `settings` stand
-    without their names.
+    With a protocol, it is a name as in tables, without the options that have one value in all
+    cells. With `bare`, the values stand without the names of their settings.
     """
     options = cell.conditions.options if "protocol" in settings else {}
-    phrases = [
-        format_setting(name, value, bare)
+    variant = ", ".join(
+        (format_value if bare else format_setting)(name, value)
         for name, value in zip(settings, cell.key(settings), strict=True)
-        if value is not None
-        and not (name in options and len(distinct_values(all_cells, name)) == 1)
-    ]
-    unequal_options = _find_unequal_options(all_cells) if options else ()
-    phrases += [
-        format_setting(name, options[name])
-        for name in unequal_options
-        if name in options and name not in settings
-    ]
-    return ", ".join(phrases) or ("default" if settings else "")
-
-
-def _find_unequal_options(cells: Sequence[Cell]) -> list[str]:
-    """Returns the options that are constant within each protocol, but differ between protocols."""
-    return [*_captions.find_unequal_options(cell.conditions for cell in cells)]
+        if value is not None and name != "protocol"
+        if not (name in options and len(distinct_values(all_cells, name)) == 1)
+    )
+    if "protocol" in settings:
+        return _settings.label(cell.conditions.protocol, variant)
+    return variant or ("default" if settings else "")
 
 
 def describe_subset(
@@ -222,23 +213,12 @@ def describe_subset(
             key for key in keys if key not in keys_of_others and None not in key
         )
         for key in unique_keys:
-            first, *second = map(
-                format_setting, (name.replace(" ", ".") for name in chosen_names), key
-            )
-            first = (
-                f"kind {first}" if chosen_names[0] == "kind" else first
-            )  # it follows "runs with"
+            first, *second = map(format_setting, chosen_names, key)
             phrases.append(f"{first} ({second[0]})" if second else first)
         subset = [
             settings for settings, key in zip(subset, keys, strict=True) if key not in unique_keys
         ]
     return "" if subset or not 0 < len(phrases) <= _MAX_LISTED_VALUES else join_words(phrases)
-
-
-def join_words(words: Sequence[str]) -> str:
-    """Joins the distinct words into a phrase such as "a, b and c"."""
-    words = [*dict.fromkeys(words)]
-    return " and ".join(filter(None, [", ".join(words[:-1]), words[-1]]))
 
 
 def make_title(cells: Sequence[Cell], layout: Layout) -> str:
@@ -269,11 +249,10 @@ def describe_conditions(cells: Sequence[Cell], layout: Layout) -> str:
     vary but have no axis, line or panel."""
     shown_settings = (*layout.x, *layout.hue, *layout.shade, *layout.col)
     shows_seconds = any(map(_equal_terms.in_seconds, layout.y)) and "round_s" not in shown_settings
-    cell_conditions = (cell.conditions for cell in cells)
-    # The legend already names the options in which protocols differ.
-    footnote = _captions.conditions(cell_conditions, in_seconds=shows_seconds, with_options=False)
+    conditions = [cell.conditions for cell in cells]
+    footnote = _captions.conditions(conditions, in_seconds=shows_seconds, with_paired=False)
     if count_combinations(cells, ["protocol"]) == 1:
-        footnote = f"Protocol: {_style.words(cells[0].conditions.protocol)}. {footnote}"
+        footnote = f"Protocol: {cells[0].conditions.protocol}. {footnote}"
     rows = [cell.row for cell in cells if figures.has_result(cell.row)]
     for state, word in (("dead", figures.dead(rows)), ("cut_off", "cut off")):
         if any(host_counts := [figures.hosts(state, row) for row in rows]):
@@ -284,8 +263,7 @@ def describe_conditions(cells: Sequence[Cell], layout: Layout) -> str:
                 "" if figures.has_detection_only(rows) else ", which do not count as missed"
             )
             footnote += f" Hosts {word} at the end{missed_remark}: {' to '.join(count_range)}."
-    if "protocol" in shown_settings:
-        shown_settings += tuple(_find_unequal_options(cells))
+    shown_settings += tuple(_captions.find_fixed_settings(conditions))
     unshown_settings = [
         f"{describe_setting(name)[0]} ({_describe_range(cells, name)})"
         for name in find_varied_settings(cells)
@@ -309,5 +287,5 @@ def _describe_range(cells: Sequence[Cell], name: str) -> str:
     setting_values = distinct_values(cells, name)
     if all(map(is_number, setting_values)):
         ends = map(round_for_label, (setting_values[0], setting_values[-1]))
-        return " to ".join(format_setting(name, end, bare=True) for end in ends)
-    return " or ".join(format_setting(name, value, bare=True) for value in setting_values)
+        return " to ".join(format_value(name, end) for end in ends)
+    return " or ".join(format_value(name, value) for value in setting_values)

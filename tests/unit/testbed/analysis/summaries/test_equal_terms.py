@@ -140,8 +140,8 @@ def test_the_csv_files_of_plots_mark_partial_costs(tmp_path: Path) -> None:
     assert {*zip(marked["protocol"], marked["cost_until"], strict=True)} == {("pull", UNTIL)}
     series = {*pd.read_csv(folder / "choice.csv")["series"]}
     assert series == {
-        "push (fan_out = 2, replacement = true)",
-        f"pull (fan_out = 1, replacement = false), counted {UNTIL}",
+        "push",
+        f"pull, counted {UNTIL}",
         "centralized",
     }
 
@@ -184,7 +184,8 @@ def test_rounds_that_we_chose_decide_no_comparison(tmp_path: Path) -> None:
     text = "[run]\nround_s = { push = 0.1, topology_aware = 0.3 }"
     given = simulate(tmp_path, text, protocols=["push", "topology_aware"])
     warning = "ounds differ (0.1 s for push, 0.3 s for topology_aware)"
-    assert given.headline.startswith("Push (round_s = 0.1) reached all 16 hosts 4.4 times as fast")
+    assert given.headline.startswith("Push reached all 16 hosts 4.4 times as fast")
+    assert "0.1 s for push, 0.3 s for topology_aware" in given.headline
     assert warning in given.headline
     assert compared(given.tables, "seconds_to_all").rows[0].verdict == "higher"
 

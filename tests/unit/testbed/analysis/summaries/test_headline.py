@@ -83,10 +83,11 @@ def fan_out(tables: RunTables) -> str:
     reached = tables.deliveries.groupby("run").size()
     hosts = tables.runs.groupby("fan_out")["run"].apply(lambda runs: reached[runs].mean())
     return (
-        rf"With fan_out = 1, push \(infect_and_die\) "
+        rf"With fan_out = 1, push "
         rf"reached {hosts[1]:.1f} of 64 hosts on average: "
         r"the multicast died out\. Runs with fan_out = 2, 3, 4, 5, 6 fell short too "
         rf"\(coverage {hosts[2] / 64:.1%} to {hosts[6] / 64:.1%}\)\."
+        r" From fan_out = 3 .*"
     )
 
 

@@ -1,4 +1,4 @@
-"""Whatever differs between two rows is in the table and in the headline."""
+"""Whatever differs between two rows is in their names, or in the line on fixed settings."""
 
 from __future__ import annotations
 
@@ -7,8 +7,9 @@ from pathlib import Path
 import pytest
 
 from testbed.analysis.queries.cell_conditions import Conditions
-from testbed.analysis.summaries import cell_summary, headline
+from testbed.analysis.summaries import _settings, cell_summary, headline
 from testbed.experiment.faults import Fault
+from testbed.experiment.settings import RunSettings
 from testbed.reports import frames, text_tables
 from testbed.reports.plots import _captions
 from tests.unit.testbed.analysis.summaries.test_headline import row, simulated, table
@@ -21,14 +22,51 @@ def names(*settings: dict, **fields: list) -> list[str]:
     return cell_summary.names(rows)
 
 
-def test_an_option_that_two_protocols_set_differently_is_named(tmp_path: Path) -> None:
+def test_an_option_that_two_protocols_set_differently_is_stated_once(tmp_path: Path) -> None:
     grid = 'grid = { protocol = ["push", "pull"], nodes = 8 }\nrun.repeats = 5\n'
     rows = simulated(
         tmp_path, grid + 'protocol.push = { retention = "forever", replacement = false }'
     )
-    assert table(rows)["protocol"] == ["push (fan_out = 2)", "pull (fan_out = 1)"]
-    first = headline.of(rows).lower().split(". ")[0]
-    assert "push (fan_out = 2)" in first and "pull (fan_out = 1)" in first
+    assert table(rows)["protocol"] == ["push", "pull"]
+    assert _settings.fixed_line(rows) == "settings: fan_out = 2 for push, 1 for pull"
+
+
+def as_rows(*cells: Conditions) -> list:
+    return [_settings.as_row(cell) for cell in cells]
+
+
+def test_an_option_that_one_protocol_varies_is_in_all_names() -> None:
+    cells = [("push", 1), ("push", 2), ("pull", 1)]
+    rows = as_rows(*(Conditions(protocol, {"fan_out": b}) for protocol, b in cells))
+    assert cell_summary.names(rows) == [f"{protocol} (fan_out = {b})" for protocol, b in cells]
+    assert _settings.fixed_line(rows) == ""
+
+
+def test_the_round_and_horizon_that_a_program_got_are_in_no_name() -> None:
+    def flood(horizon_rounds: int) -> Conditions:
+        return Conditions(
+            "flood", timing="", run=RunSettings(round_s=1, horizon_rounds=horizon_rounds)
+        )
+
+    rows = as_rows(Conditions("srm", run=RunSettings(horizon_rounds=40)), flood(20))
+    assert (cell_summary.names(rows), _settings.fixed_line(rows)) == (["srm", "flood"], "")
+    varied = cell_summary.names(as_rows(flood(20), flood(30)))
+    assert varied == ["flood (horizon_rounds = 20)", "flood (horizon_rounds = 30)"]
+
+
+def test_what_comes_with_a_topology_is_in_no_name() -> None:
+    rows = as_rows(
+        Conditions(topology="star", parameters={"subnets": 4}),
+        Conditions(topology="ring", parameters={"subnets": 6}),
+    )
+    assert cell_summary.names(rows) == ["push (star)", "push (ring)"]
+    assert _settings.fixed_line(rows) == "settings: subnets = 4 for star, 6 for ring"
+
+
+def test_hosts_that_stop_after_one_round_are_always_stated() -> None:
+    rows = as_rows(Conditions(options={"retention": "infect_and_die"}))
+    assert cell_summary.names(rows) == ["push"]
+    assert _settings.fixed_line(rows) == "settings: retention = infect_and_die for push"
 
 
 def test_an_option_that_only_one_protocol_has_is_not_named() -> None:
@@ -82,6 +120,6 @@ def test_a_footnote_names_unequal_options_and_describes_faults() -> None:
         for protocol, fan_out in (("push", 2), ("pull", 1))
     ]
     assert _captions.conditions(cells).endswith(
-        "The protocols differ in fan_out: 2 for uniform push, 1 for pull. "
+        "Settings: fan_out = 2 for push, 1 for pull. "
         "Faults: kill (50% of the hosts) at round 2 for 1 round."
     )

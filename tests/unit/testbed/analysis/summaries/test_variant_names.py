@@ -100,7 +100,7 @@ def test_a_setting_of_the_run_makes_a_variant_unless_it_goes_with_the_size() -> 
 def test_what_a_plot_shows_in_another_way_names_no_variant() -> None:
     cells = [{"faults": [KILL]}, {"faults": [{**KILL, "at_s": 1.0}]}]
     assert names_of(*cells, beside=("kill at_s",)) == ["", ""]
-    assert names_of({}, {"nodes": 16}) == ["nodes = 8", "nodes = 16"]
+    assert names_of({}, {"nodes": 16}) == ["8 hosts", "16 hosts"]
     assert names_of({}, {"nodes": 16}, beside=("nodes",)) == ["", ""]
 
 

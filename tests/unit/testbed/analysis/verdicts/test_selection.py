@@ -62,8 +62,8 @@ def test_runs_on_another_network_are_another_arm_and_match_no_more(tables: RunTa
     assert (near.runs, far.runs) == (80, 40)
     assert not near.matches(far)
     assert _style.names([near, far]) == [
-        "uniform push (core_delay_ms = 10)",
-        "uniform push (core_delay_ms = 50)",
+        "push (core_delay_ms = 10)",
+        "push (core_delay_ms = 50)",
     ]
 
 
@@ -73,8 +73,8 @@ def test_arms_of_several_protocols_say_what_their_conditions_do_not_share(
     (push,) = dissemination([tables], "push")
     (aware,) = dissemination([with_runs(tables, loss_ratio=0.1)], "topology_aware")
     assert _style.names([push, aware]) == [
-        "uniform push (loss 0%)",
-        "topology-aware (loss 10%)",
+        "push (loss 0%)",
+        "topology_aware (loss 10%)",
     ]
 
 

@@ -98,7 +98,8 @@ def test_every_cell_of_a_grid_is_drawn_and_all_text_can_be_read(cell: Cell, seed
             if at is not None and name in roles.x:
                 assert at == value
             else:
-                assert labels.format_setting(name, value, bare=True).replace(" ", "") in words
+                texts = labels.format_value(name, value), labels.format_setting(name, value)
+                assert any(text.replace(" ", "") in words for text in texts)
     assert len(places) == len(cells)
     assert legibility.faults(figure) == []
 
@@ -351,8 +352,8 @@ def test_one_more_miss_never_lowers_the_upper_bound(cell: Cell) -> None:
 def test_each_line_of_fan_outs_has_its_own_answer(cell: Cell) -> None:
     lossy = [missing(cell, k, fan_out=b, loss_ratio=0.3) for b, k in {9: 40, 10: 4, 11: 1}.items()]
     assert fan_out._answer([missing(cell, 0, fan_out=8), *lossy]) == (
-        "Fan-outs with packet loss 0%: 8 enough. "
-        "Fan-outs with packet loss 30%: 9 too small; 10 undecided (too few runs); 11 enough."
+        "Fan-outs with loss 0%: 8 enough. "
+        "Fan-outs with loss 30%: 9 too small; 10 undecided (too few runs); 11 enough."
     )
 
 

@@ -9,4 +9,4 @@ from testbed.reports.plots._general import labels
 
 @pytest.mark.parametrize(("value", "words"), [(6, "6"), ("[6]", "node 6"), ("[6,7]", "nodes 6, 7")])
 def test_the_numbers_of_killed_nodes_do_not_read_as_a_count(value: object, words: str) -> None:
-    assert labels.format_setting("kill.nodes", value, bare=True) == words
+    assert labels.format_value("kill.nodes", value) == words

@@ -126,4 +126,4 @@ def test_a_cell_of_which_no_run_could_be_judged_is_named(shown: RunTables) -> No
         voided=(shown.runs["protocol"] == "push") & (shown.runs["nodes"] == 32)
     )
     words = words_of(figures_of([dataclasses.replace(shown, runs=runs)])[""])
-    assert "No run could be judged of uniform push with 32 hosts at 10%." in words
+    assert "No run could be judged of push with 32 hosts at 10%." in words

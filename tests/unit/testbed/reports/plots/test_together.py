@@ -12,6 +12,7 @@ from matplotlib.figure import Figure
 
 from agents.protocols.centralized import CentralizedData
 from testbed.analysis import metrics
+from testbed.analysis.summaries import cell_summary
 from testbed.records.tables import RunTables
 from testbed.reports import plots
 from testbed.reports.plots import _numbers, _style
@@ -110,7 +111,7 @@ def test_a_bar_is_of_one_time_of_the_kill_and_of_one_loss(runs: Runs) -> None:
     assert len(numbers) == 8 and (numbers["runs"] == 1).all()
     (axes,) = drawn("sender_dies_midway", one).axes
     bars = [text.get_text() for text in axes.get_yticklabels()]
-    assert "uniform push (loss 20%, kill at_s = 0.5)" in bars and len(set(bars)) == 8
+    assert "push (loss 20%, kill at_s = 0.5)" in bars and len(set(bars)) == 8
 
 
 def test_the_central_sender_dies_between_its_copies_and_some_deliver_the_last(runs: Runs) -> None:
@@ -130,7 +131,7 @@ def test_a_panel_is_of_one_tree_and_one_time_of_the_kill(runs: Runs) -> None:
     assert len(numbers) == 2 * 2 * 2 + 2 and (numbers["runs"] == 1).all()
     titles = " ".join(labels(drawn("interior_node_dies", one))).replace("\n", " ")
     assert "tree, not mended (k = 3, kill at_s = 0.55)" in titles
-    assert "uniform push (kill at_s = 0.35)" in titles
+    assert "push (kill at_s = 0.35)" in titles
 
 
 def test_each_arity_and_pace_has_a_line_and_a_theory_of_its_own(runs: Runs) -> None:
@@ -327,18 +328,25 @@ def test_the_curve_under_churn_names_the_protocols_that_it_lacks(runs: Runs) -> 
 @pytest.mark.parametrize(
     "name", ["overview", "dissemination_time", "infection_curve", "network_map"]
 )
-def test_legends_name_an_option_that_two_protocols_set_differently(runs: Runs, name: str) -> None:
+def test_footnotes_state_an_option_in_which_protocols_differ(runs: Runs, name: str) -> None:
     small = (
         "nodes=8,12,16",
         "repeats=3",
         "topology=ring",
     )
     figure = drawn(name, runs("latency", *small, "protocol.topology_aware.fan_out=1"))
-    names = [text for text in labels(figure) if text != figure.get_supxlabel()]
-    assert any("push" in text and "fan-out 2" in text for text in names)
-    assert any("aware" in text and "fan-out 1" in text for text in names)
-    equal = drawn(name, runs("latency", *small))
-    assert not any("fan-out" in text for text in labels(equal) if text != equal.get_supxlabel())
+    assert "fan_out = 2 for push, 1 for topology_aware" in " ".join(figure.get_supxlabel().split())
+    assert not any("fan_out" in text for text in labels(figure) if text != figure.get_supxlabel())
+    assert "fan_out =" not in drawn(name, runs("latency", *small)).get_supxlabel()
+
+
+@pytest.mark.parametrize("name", ["overview", "dissemination_time", "infection_curve"])
+def test_legends_call_a_cell_as_the_table_does(runs: Runs, name: str) -> None:
+    tables = runs("latency", "nodes=8,12,16", "repeats=3", "protocol.push.fan_out=1,2")
+    texts = " ".join(" ".join(labels(drawn(name, tables))).split())
+    names = {*cell_summary.names(cell_summary.rows(tables))}
+    assert names == {"push (fan_out = 1)", "push (fan_out = 2)", "topology_aware (fan_out = 2)"}
+    assert all(name in texts for name in names)
 
 
 def test_a_footnote_names_a_setting_that_is_paired_with_the_sizes(runs: Runs) -> None:
@@ -371,9 +379,9 @@ def test_no_load_is_predicted_for_messages_of_several_packets(runs: Runs) -> Non
     ("name", "column", "protocols"),
     [
         ("overview", "protocol", ("push", "topology_aware", "pull")),
-        ("dissemination_time", "series", ("uniform push", "topology-aware", "predicted")),
-        ("infection_curve", "panel", ("uniform push", "topology-aware", "pull")),
-        ("network_map", "protocol", ("uniform push", "topology-aware", "pull")),
+        ("dissemination_time", "series", ("push", "topology_aware", "predicted")),
+        ("infection_curve", "panel", ("push", "topology_aware", "pull")),
+        ("network_map", "protocol", ("push", "topology_aware", "pull")),
     ],
 )
 def test_each_row_of_a_csv_file_has_its_own_clock(
@@ -400,5 +408,5 @@ def test_the_names_of_all_protocols_fit_into_the_plot_of_the_choice(runs: Runs) 
     with _style.style_context():
         figure = drawn("choice", tables)
         assert legibility.faults(figure) == []
-    assert "topology_aware (fan-out 2)" in [text.get_text() for text in figure.axes[0].texts]
-    assert "replacement: true for uniform push" in footnote("choice", tables)
+    assert "topology_aware" in [text.get_text() for text in figure.axes[0].texts]
+    assert "replacement = true for push" in footnote("choice", tables)
