@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from tests.unit.topologies import hierarchies
-from tests.unit.topologies.parts.test_hierarchy import check_generated
+from tests.unit.topologies.parts.test_hierarchy import check_generated, check_outlier
 
 pytestmark = [pytest.mark.long, pytest.mark.filterwarnings("ignore::testbed.errors.Notice")]
 
@@ -20,3 +20,11 @@ def test_a_network_of_mininet_has_the_core_groups_and_load_of_its_construction(
     seed: int, write: Callable[..., Any], tmp_path: Path
 ) -> None:
     check_generated(seed, write, tmp_path)
+
+
+@pytest.mark.parametrize("write", [hierarchies.as_topo, hierarchies.as_script])
+@pytest.mark.parametrize("seed", range(5))
+def test_a_distant_subnet_does_not_move_the_core_of_a_network_of_mininet(
+    seed: int, write: Callable[..., Any], tmp_path: Path
+) -> None:
+    check_outlier(seed, write, tmp_path)

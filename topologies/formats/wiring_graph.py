@@ -9,11 +9,11 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property
 from ipaddress import IPv4Interface
-from itertools import count, groupby, pairwise, permutations
+from itertools import count, groupby, pairwise
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from topologies.formats.wiring import End, Wire, Wiring, listed, of_kind, usable
@@ -138,10 +138,10 @@ class _Layout:
         from topologies.parts._hierarchy import Hierarchy  # it imports networkx
 
         used, old = self._hierarchy, {new: old for old, new in self.names.items()}
-        links = {*used.links}
+        links = {**used.links}
         for a, b in used.links:
             if switch := self._cables.get(frozenset((old[a], old[b]))):
-                links ^= {(a, b), (a, switch), (b, switch)}
+                links[a, switch] = links[b, switch] = links.pop((a, b))
         core = Hierarchy(
             links, used.subnets, {*used.switches, *self._cables.values()}
         ).choose_core()
@@ -160,39 +160,39 @@ class _Layout:
         used = self._hierarchy
         if not core or len(used.graph) == len(self._backbone):
             return core
-        pairs = permutations(used.subnets, 2)
-        whole = replace(used, links=self._shortest_links(pairs, "delay")).choose_core()
+        whole = replace(used, links=self._shortest_traffic(used.subnets, "delay")).choose_core()
         return whole if whole & {*used.graph} == core else core
 
     @cached_property
     def _hierarchy(self) -> Hierarchy:
-        """The links that the script's routes use. Pairs without a route take shortest paths."""
+        """The traffic on the script's routes. Pairs without a route take shortest paths."""
         from topologies.parts._hierarchy import Hierarchy  # it imports networkx
 
         home = {host: self.names[lan.gateway.node] for lan in self._lans for host in lan.hosts}
-        routes = {walk: self._route(walk, ()) for walk in {*self._walks.values()}}
-        links = {(min(hop), max(hop)) for route in routes.values() for hop in pairwise(route)}
-        traced = Counter((home[a], home[b]) for (a, b), walk in self._walks.items() if routes[walk])
-        hosts = Counter(home.values())
-        pairs = ((a, b) for a, b in permutations(hosts, 2) if not traced[a, b])
         subnets = Counter(self.names[lan.gateway.node] for lan in self._lans)
+        routes = {walk: self._route(walk, ()) for walk in {*self._walks.values()}}
+        taken = Counter((home[a], home[b], routes[walk]) for (a, b), walk in self._walks.items())
+        traced = Counter((a, b) for a, b, route in taken.elements() if route)
+        links = {**self._shortest_traffic(subnets, "hops", traced)}
+        for (a, b, route), pairs in taken.items():
+            for hop in ((min(ends), max(ends)) for ends in pairwise(route)):
+                packets = (a != b) * subnets[a] * subnets[b] * pairs / traced[a, b]
+                links[hop] = links.get(hop, 0) + packets
         switches = {self.names[node] for node in self._backbone if node not in self._routers}
-        return Hierarchy(links | self._shortest_links(pairs, "hops"), subnets, switches)
+        return Hierarchy(links, subnets, switches)
 
-    def _shortest_links(
-        self, pairs: Iterable[tuple[str, str]], routing: str
-    ) -> frozenset[tuple[str, str]]:
-        """The links on the shortest paths between these pairs of routers."""
-        from topologies.parts._hierarchy import links_on_shortest_paths  # it imports networkx
+    def _shortest_traffic(
+        self, subnets: Mapping[str, int], routing: str, skipped: Iterable[tuple[str, str]] = ()
+    ) -> Mapping[tuple[str, str], float]:
+        """The traffic on shortest paths, without that of the `skipped` pairs of routers."""
+        from topologies.parts._traffic import on_shortest_paths  # it imports networkx
 
         costs = tuple(
             (self.names[near.node], self.names[far.node], cost(near.out.delay_ms, routing))
             for a, b, _ in self._wires()
             for near, far in ((a, b), (b, a))
         )
-        by_source = groupby(pairs, key=lambda pair: pair[0])
-        targets = tuple((source, frozenset(b for _, b in own)) for source, own in by_source)
-        return links_on_shortest_paths(costs, targets)
+        return on_shortest_paths(costs, tuple(subnets.items()), frozenset(skipped))
 
     def _place(self, switches: list[str], core: Sequence[str]) -> None:
         """Makes linked switches a subnet, a link of two routers, or routers of their own."""
@@ -280,14 +280,31 @@ class _Layout:
         paths = map(self._path, {*self._walks.values()} if self._routers else ())
         used = {frozenset(hop) for path in paths for hop in pairwise(path)}
         costs = [Edge(e.a, e.b, Impairment(delay_ms=int({e.a, e.b} not in used))) for e in edges]
-        # A chosen core with cycles does not move the root, so hosts keep their numbers.
-        has_cycles = len(edges) >= len(routers)
-        roots = [] if self._core_is_chosen and has_cycles else self._core
-        tree = _mesh.spanning_tree(Mesh(routers, costs, core=roots))
+        tree = _mesh.spanning_tree(Mesh(routers, costs, core=self._roots()))
         graph = self._on_tree(sorted(tree, key=lambda router: router.level))
         if grouping == "subnets":
             return _groups.with_subnets_as_groups(graph)
         return _groups.with_groups(graph, self._hierarchy, self._on_tree)
+
+    def _roots(self) -> list[str]:
+        """The root numbers the hosts, and says which are below a router. So it does not follow the
+        traffic: it is a named core, a backbone switch, or the router in the middle of a tree.
+        Empty for the centre of the network."""
+        import networkx as nx
+
+        if self._core and not self._core_is_chosen:
+            return self._core
+        if not (self._routers and nx.is_tree(self._backbone)):
+            return []
+        if self._core and {*self._core} <= {*self._hierarchy.switches}:
+            return self._core
+
+        def remoteness(router: str) -> tuple[int, int]:
+            hops = nx.single_source_shortest_path_length(self._backbone, router)
+            return max(hops[lan.gateway.node] for lan in self._lans), -self._net.degree[router]
+
+        used = (router for router in self._routers if self.names[router] in self._hierarchy.graph)
+        return [self.names[router] for router in sorted(used, key=remoteness)[:1]]
 
     def _on_tree(self, routers: list[Router]) -> Graph:
         """The Graph on the spanning tree of these routers."""

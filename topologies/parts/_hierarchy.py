@@ -1,14 +1,16 @@
-"""Finds the core of a network and the groups below it, from the links that the routes use.
+"""Finds the core of a network and the groups below it, from the traffic between its subnets.
 
-An edge router has hosts, and is not above other routers with hosts. The centre consists of the
-routers whose farthest edge router is nearest. The core is the first of these that fits:
+An edge router has hosts, and is not above other routers with hosts. A route between two edge
+routers turns halfway: at the root of a tree, or at the spines of a fabric. The top is the place
+where most routes turn, among the places that most of the traffic crosses. A distant subnet has few
+routes, so it does not move the top. The core is the first of these that fits:
 
 1. A ring or a full mesh that has most of the routers with hosts, as a triangle of routers has.
 2. A backbone switch: it joins three routers or more, and none has most subnets behind it.
-3. A router of the centre, together with the routers that are parallel to it. This is the root of a
-   tree, both cores of a campus, or the spines of a fabric.
-4. The whole centre, if it is one layer, such as the top layer of a fat-tree.
-5. A ring or a full mesh at the centre.
+3. The top, if the network has levels below it.
+4. The busiest router, with the routers that are parallel to it, if they divide the network.
+5. A ring or a full mesh with the busiest router, if most of the traffic crosses it.
+6. The busiest router and its busiest neighbour, if they divide the network.
 
 Any other network has no core. Without the core, a network falls into branches, which are the
 largest groups. Without its top routers, each branch falls into smaller groups, and so on.
@@ -22,37 +24,15 @@ import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from functools import cached_property, lru_cache
+from itertools import chain
 
 import networkx as nx
 
 from topologies.parts._next_hops import cost
+from topologies.parts._traffic import Hop, Turn, count_turns, on_shortest_paths
 from topologies.parts.tree import Tree
 
 Routers = frozenset[str]
-Hop = tuple[str, str]
-
-
-@lru_cache(maxsize=32)
-def links_on_shortest_paths(
-    costs: tuple[tuple[str, str, int], ...], pairs: tuple[tuple[str, Routers], ...]
-) -> frozenset[Hop]:
-    """The links of all shortest paths. `costs` has each direction of each link, and `pairs` has
-    each source with its targets. Cached, because the sizes of an experiment share their routers."""
-    network = nx.DiGraph()
-    network.add_nodes_from(source for source, _ in pairs)
-    network.add_weighted_edges_from(costs)
-    used: set[Hop] = set()
-    for source, targets in pairs:
-        previous, _ = nx.dijkstra_predecessor_and_distance(network, source)
-        waiting, seen = [*targets], {*targets}
-        while waiting:
-            router = waiting.pop()
-            used.update((min(router, other), max(router, other)) for other in previous[router])
-            waiting += (other for other in previous[router] if other not in seen)
-            seen.update(previous[router])
-        if 2 * len(used) == len(costs):
-            break
-    return frozenset(used)
 
 
 def of_network(network: Tree, subnets: Mapping[str, int]) -> Hierarchy:
@@ -62,32 +42,31 @@ def of_network(network: Tree, subnets: Mapping[str, int]) -> Hierarchy:
         for router in network.routers
         for other, link in network.adjacent(router.name).items()
     )
-    targets = frozenset(subnets)
-    links = links_on_shortest_paths(costs, tuple((source, targets) for source in subnets))
     switches = frozenset(router.name for router in network.routers if router.switch)
-    return _shared_hierarchy(links, tuple(subnets.items()), switches)
+    return _shared_hierarchy(costs, tuple(subnets.items()), switches)
 
 
 @lru_cache(maxsize=8)
 def _shared_hierarchy(
-    links: frozenset[Hop], subnets: tuple[tuple[str, int], ...], switches: Routers
+    costs: tuple[tuple[str, str, int], ...], subnets: tuple[tuple[str, int], ...], switches: Routers
 ) -> Hierarchy:
     """One for all sizes of an experiment, because the choice among 2,000 routers takes seconds."""
-    return Hierarchy(links, dict(subnets), switches)
+    return Hierarchy(on_shortest_paths(costs, subnets), dict(subnets), switches)
 
 
 @dataclass(frozen=True)
 class Hierarchy:
     """The part of a network that carries packets between hosts."""
 
-    links: Collection[Hop]
+    links: Mapping[Hop, float]
+    """The packets on each link in use, if every subnet sends one to every other."""
     subnets: Mapping[str, int]
     """The number of subnets of each router that has hosts."""
     switches: Collection[str] = ()
 
     @cached_property
     def graph(self) -> nx.Graph:
-        graph = nx.Graph(sorted(self.links))
+        graph = nx.Graph((*link, {"packets": self.links[link]}) for link in sorted(self.links))
         graph.add_nodes_from(self.subnets)
         return graph
 
@@ -97,16 +76,18 @@ class Hierarchy:
 
     @cached_property
     def _chosen_core(self) -> Routers:
-        if sum(self.subnets.values()) < 2:
+        if self._total < 2:
             return frozenset()
         backbone = self._without_lan_switches()
         cables = backbone._switches_between_two_routers()
-        links = [link for link in backbone.links if cables.keys().isdisjoint(link)]
-        plain = Hierarchy([*links, *cables.values()], backbone.subnets, self.switches)
+        links = {hop: n for hop, n in backbone.links.items() if cables.keys().isdisjoint(hop)}
+        for switch, (a, b) in cables.items():
+            links[a, b] = links.get((a, b), 0) + backbone.graph[switch][a]["packets"]
+        plain = Hierarchy(links, backbone.subnets, self.switches)
         core = plain._first_fitting_core()
         for switch, ends in cables.items():
-            # In a tree, the switch between the two routers of the centre is the backbone.
-            if {*ends} == plain._centre and nx.is_tree(backbone.graph):
+            # In a tree, the switch between the two routers of the top is the backbone.
+            if {*ends} == plain._top.routers and nx.is_tree(backbone.graph):
                 return frozenset({switch})
         return core | {switch for switch, ends in cables.items() if core >= {*ends}}
 
@@ -138,69 +119,96 @@ class Hierarchy:
     # The choice of the core
 
     def _first_fitting_core(self) -> Routers:
-        rings = [*self._central_rings()]
+        rings = [*self._rings()]
         for ring in rings:
             if ring <= self.subnets.keys() and 2 * len(ring) > len(self.subnets):
                 return ring
         if backbone := self._backbone_switch():
             return frozenset({backbone})
-        layers = sorted(map(self._with_parallel_routers, self._centre), key=self._rank)
-        if self._has_twin_centre():
-            layers.insert(0, self._centre)
-        if self._is_one_layer(self._centre):
-            layers.append(self._centre)
-        return next(
-            (core for core in layers if self._divides(core)), next(iter(rings), frozenset())
-        )
+        first = min(self.graph, key=self._rank)
+        busiest, (top, on_link) = frozenset({first}), self._top
+        if top and (self._are_twins(top) or not on_link) and self._has_levels_below(top, busiest):
+            return top
+        hubs = filter(self._divides, (self._with_parallel_routers(first), busiest))
+        central = (ring for ring in rings if first in ring and self._share(ring) > 1 / 2)
+        pair = busiest | {*sorted(self.graph[first], key=self._rank)[:1]}
+        return next(chain(hubs, central, filter(self._divides, [pair])), frozenset())
 
-    def _rank(self, layer: Routers) -> tuple[object, ...]:
-        """Redundant routers come first, then routers before switches, then more branches."""
-        first = min(layer, key=_natural_order)
-        return -len(layer), first in self.switches, -self._fan_out(first), _natural_order(first)
+    def _share(self, core: Routers) -> float:
+        """The share of the packets between subnets that leave these routers."""
+        border = sum(n for _, end, n in self.graph.edges(core, "packets") if end not in core)
+        own = self._count_subnets(core) * (self._total - 1)
+        return round((border / 2 + own) / (self._total**2 - self._total), 9)  # equal shares tie
+
+    def _rank(self, router: str) -> tuple[object, ...]:
+        """The busiest first, then the top, then routers before switches, then more branches."""
+        place = -self._share(frozenset({router})), router not in self._top.routers
+        return *place, router in self.switches, -self._fan_out(router), _natural_order(router)
 
     def _fan_out(self, router: str) -> int:
-        return len(self.graph[router]) + self.subnets.get(router, 0)
+        below = (self._heights[other] < self._heights[router] for other in self.graph[router])
+        return sum(below) + self.subnets.get(router, 0)
 
-    def _has_twin_centre(self) -> bool:
-        """Whether the centre is two equal routers with several branches each. Either of them alone
-        would miss the packets between the branches of the other."""
-        if len(self._centre) != 2 or not self.graph.has_edge(*self._centre):
-            return False
-        one, other = ((each in self.switches, self._fan_out(each)) for each in self._centre)
-        return one == other and one[1] > 2
+    @cached_property
+    def _top(self) -> Turn:
+        """Routers that only a few subnets need, as those of a long arm, are no top."""
+        turns = count_turns(self.graph, self._edge_routers)
+        shares = {turn: self._share(turn.routers) for turn in turns}
+        ranked = sorted(turns, key=lambda turn: (-turns[turn], turn.on_link, -shares[turn]))
+        fitting = (
+            each for each in ranked if shares[each] > 1 / 2 or not self._is_cut(each.routers)
+        )
+        top = next(fitting, Turn(frozenset(), on_link=False))
+        # Some routes can use only one of two parallel routers.
+        for turn in (each for each in ranked if each.routers > top.routers and not each.on_link):
+            if self.subnets.keys().isdisjoint(turn.routers - top.routers):
+                return turn
+        return top
+
+    def _has_levels_below(self, top: Routers, busiest: Routers) -> bool:
+        """A router below the top may be busier, because it also joins its own branches. That does
+        not count in a network that is built in levels."""
+        depth, share = self._depths(top), self._share(top)
+        has_transit_routers = not top | busiest <= self.subnets.keys()
+        if has_transit_routers and share > 1 / 2:
+            return len(self._branches(self._without_cross_links(depth), top)) > 1
+        is_even = len({depth[router] for router in self._edge_routers - top}) == 1
+        return (is_even or share >= self._share(busiest)) and self._divides(top)
+
+    def _are_twins(self, routers: Routers) -> bool:
+        """Whether most of the traffic passes between two equal routers with several branches each.
+        Either of them alone would miss the packets between the branches of the other."""
+        kinds = {(router in self.switches, self._fan_out(router)) for router in routers}
+        are_equal = len(routers) == 2 and len(kinds) == 1 and min(kinds)[1] > 1
+        between = self.graph.subgraph(routers).size("packets")
+        return are_equal and 2 * between > self._total**2 - self._total
 
     def _backbone_switch(self) -> str | None:
-        total = sum(self.subnets.values())
         for switch in sorted({*self.switches} & {*self.graph}, key=_natural_order):
             if sum(other not in self.switches for other in self.graph[switch]) > 2:
                 branches = self._branches(self.graph, frozenset({switch}))
-                if 2 * max(map(self._count_subnets, branches)) < total:
+                if 2 * max(map(self._count_subnets, branches)) < self._total:
                     return switch
         return None
 
-    def _central_rings(self) -> Iterator[Routers]:
-        """The rings and full meshes that have a router of the centre, the largest first."""
+    def _rings(self) -> Iterator[Routers]:
+        """The rings and full meshes, the largest first."""
         blocks = map(frozenset, nx.biconnected_components(self.graph))
         for block in sorted(blocks, key=lambda block: (-len(block), sorted(block))):
-            if len(block) > 2 and block >= self._centre:
-                degrees = {degree for _, degree in self.graph.subgraph(block).degree}
-                if degrees in ({2}, {len(block) - 1}):
-                    yield block
+            degrees = {len(block.intersection(self.graph[router])) for router in block}
+            if len(block) > 2 and degrees in ({2}, {len(block) - 1}):
+                yield block
 
     def _with_parallel_routers(self, router: str) -> Routers:
         """A parallel router is no nearer to the edge, and shares two neighbours or more with this
         one. In a mesh that happens by chance, so they must be half of its neighbours at least."""
-        below, layer = {*self.graph[router]} - self._centre, {router}
+        below, layer = {*self.graph[router]}, {router}
         for other, height in self._heights.items():
-            own = {*self.graph[other]} - self._centre
+            own = {*self.graph[other]} - {router}
             is_high = height >= max(1, self._heights[router])
             if is_high and len(own & below) >= max(2, len(own) / 2):
                 layer.add(other)
         return frozenset(layer)
-
-    def _is_one_layer(self, routers: Routers) -> bool:
-        """Whether each edge router is equally far from all these routers."""
-        return all(len({hops[each] for each in routers}) == 1 for hops in self._hops.values())
 
     def _divides(self, core: Routers) -> bool:
         """Whether the network is a hierarchy below these routers. In a mesh, they would cut off
@@ -224,7 +232,7 @@ class Hierarchy:
             self._branches(self.graph, core), key=self._count_subnets, default=frozenset()
         )
         tops = sum(depth[router] == 1 for router in largest)
-        return tops < 2 or 2 * self._count_subnets(largest) < sum(self.subnets.values())
+        return tops < 2 or 2 * self._count_subnets(largest) < self._total
 
     def _is_top(self, core: Routers) -> bool:
         """Whether the levels can follow a core that the user has named."""
@@ -254,18 +262,6 @@ class Hierarchy:
     def _heights(self) -> dict[str, int]:
         return self._depths(self._edge_routers)
 
-    @cached_property
-    def _hops(self) -> dict[str, dict[str, int]]:
-        """From each edge router to each router."""
-        shortest = nx.single_source_shortest_path_length
-        return {router: shortest(self.graph, router) for router in self._edge_routers}
-
-    @cached_property
-    def _centre(self) -> Routers:
-        farthest = {each: max(hops[each] for hops in self._hops.values()) for each in self.graph}
-        radius = min(farthest.values())
-        return frozenset(router for router, hops in farthest.items() if hops == radius)
-
     def _depths(self, start: Routers) -> dict[str, int]:
         """The hops of each router from the nearest of these."""
         layers = enumerate(nx.bfs_layers(self.graph, [*start]))
@@ -281,6 +277,10 @@ class Hierarchy:
         parts = map(frozenset, nx.connected_components(graph.subgraph({*graph} - core)))
         return [part for part in parts if self._count_subnets(part)]
 
+    @cached_property
+    def _total(self) -> int:
+        return sum(self.subnets.values())
+
     def _count_subnets(self, routers: Iterable[str]) -> int:
         return sum(self.subnets.get(router, 0) for router in routers)
 
@@ -294,7 +294,7 @@ class Hierarchy:
                 (router,) = gateways
                 subnets[router] = subnets.get(router, 0) + sum(subnets.pop(s, 0) for s in lan)
                 lan_switches |= lan
-        links = [link for link in self.links if lan_switches.isdisjoint(link)]
+        links = {hop: n for hop, n in self.links.items() if lan_switches.isdisjoint(hop)}
         return Hierarchy(links, {name: n for name, n in subnets.items() if n}, self.switches)
 
     def _switches_between_two_routers(self) -> dict[str, Hop]:
@@ -303,7 +303,7 @@ class Hierarchy:
             switch: (ends[0], ends[1])
             for switch in self.switches
             if switch in self.graph and switch not in self.subnets
-            if len(ends := [*self.graph[switch]]) == 2 and {*ends}.isdisjoint(self.switches)
+            if len(ends := sorted(self.graph[switch])) == 2 and {*ends}.isdisjoint(self.switches)
         }
 
 

@@ -136,6 +136,26 @@ def generate(seed: int) -> Made:
     return net
 
 
+def generate_with_outlier(seed: int) -> Made:
+    """A campus, a tree or a fabric of four subnets or more. A chain of up to six routers leads from
+    any of its routers to a distant subnet, and may have a second subnet on its way."""
+    kinds = tree, two_cores, leaf_spine, fat_tree, backbone_switch
+    kind, rng = kinds[seed % len(kinds)], Random(seed)
+    while True:
+        kind(net := Made(kind.__name__, rng))
+        subnets, last = len(net.hosts), rng.choice(net.routers)
+        for _ in range(length := rng.randint(1, 6)):
+            last = net.add(last)
+        net.hosts[last] = 1
+        if length > 2 and subnets > 7:
+            net.hosts[net.routers[-2]] = 1
+        # Where most packets stay in one branch, the top of that branch is the core.
+        pairs = [*permutations(net.hosts, 2)]
+        crossing = sum(not {*net.core}.isdisjoint(net.path(*pair)) for pair in pairs)
+        if subnets > 3 and 2 * crossing > len(pairs):
+            return net
+
+
 def as_csv(net: Made, folder: Path) -> tuple[Path, dict[str, object]]:
     """Each `as_` function returns the file, and the parameters that go with it."""
     rows = (f"{a},{b},{ms}\n" for (a, b), ms in net.links.items())

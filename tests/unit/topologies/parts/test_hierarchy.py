@@ -49,6 +49,19 @@ def test_a_file_has_the_core_groups_and_load_of_its_construction(
     check_generated(seed, write, tmp_path)
 
 
+def check_outlier(seed: int, write: Callable[..., Any], folder: Path) -> None:
+    made = hierarchies.generate_with_outlier(seed)
+    path, parameters = write(made, folder)
+    graph = catalog.build(str(path), **parameters)
+    assert graph.cores == {*made.core}, made
+    assert network_load(graph, "uniform", 2).core == pytest.approx(made.core_load("push", 2))
+
+
+@pytest.mark.parametrize("seed", range(20))
+def test_a_distant_subnet_does_not_move_the_core(seed: int, tmp_path: Path) -> None:
+    check_outlier(seed, hierarchies.as_csv, tmp_path)
+
+
 def from_links(links: str, /, **parameters: Any) -> Graph:
     """Links such as "a-b", or "a-b:50" with a delay. Every router has hosts by default."""
     graph = nx.Graph()
@@ -77,10 +90,24 @@ def group_sizes(graph: Graph) -> set[tuple[int, ...]]:
         ("c1-a1 c1-a2 c1-a3 c2-a1:9 c2-a2:9 c2-a3:9", "c*=0", "c1"),
         ("c1-l1 c1-l2 c1-l3 c2-l1 c2-l2 c2-l3", "", "c1 c2"),
         ("isp-top top-a top-b", "*=0,a=1,b=1", "top"),
+        ("c-a1 c-a2 c-a3 c-firewall firewall-wan wan-a4", "*=0,a*=1", "c"),
+        ("c1-c2 c1-a1 c1-a2 c2-a3 c2-a4 c1-x x-y y-a5", "*=0,a*=1", "c1 c2"),
+        ("c1-c2 c2-c3 c3-c1 c1-a1 c2-a2 c3-a3 c3-x x-y y-z z-a4", "*=0,a*=1", "c1 c2 c3"),
+        ("hub-t1 hub-t2 hub-t3 hub-t4 hub-t5 hub-a a-b b-c c-d d-e", "", "hub"),
+        ("x-y x-a1 a1-a2 a2-y x-b1 b1-b2 b2-y x-c1 c1-c2 c2-c3 c3-y", "", "x y"),
     ],
 )
 def test_the_core_of_a_file(links: str, weights: str, core: str) -> None:
     assert from_links(links, weights=weights).cores == {*core.split()}
+
+
+@pytest.mark.parametrize("per_lan", [1, 2, 40])
+def test_a_distant_office_is_one_more_branch_at_any_size(per_lan: int) -> None:
+    lans = " ".join(f"s0-s{lan} s{lan}-h{lan}x{n}" for lan in (1, 2, 3, 4) for n in range(per_lan))
+    links = " ".join(dict.fromkeys(f"{lans} s0-s5 s5-s6 s6-s7 s7-h1 s7-h2".split()))
+    graph = convert(wired(links), "mine").graph
+    assert graph.cores == {"s0"}
+    assert len({graph.groups(node)[-2] for node in range(graph.nodes)}) == 5
 
 
 def test_all_sizes_of_a_file_have_the_same_core() -> None:
