@@ -30,7 +30,7 @@ from testbed.experiment.faults import Fault
 from testbed.experiment.faults.timeline import Timeline
 from testbed.records.fidelity import multicast_reach
 from topologies.graph import Graph
-from topologies.parts.elements import router_port
+from topologies.parts.elements import bridge_device, router_port
 
 TABLE = "testbed_faults"
 OUT_OF_RANGE = "ip daddr 224.0.0.0/4 oifname . ip saddr != @near"
@@ -168,7 +168,10 @@ class FaultRules:
     def _arranged(self, router: str, faults: Sequence[Fault], timeline: Timeline) -> str:
         """The commands for the sets and rules of every fault."""
         text = [f"add set ip {TABLE} down {{ type ipv4_addr; }}"]
-        text += [f"add rule ip {TABLE} out ip daddr @down goto cut"]
+        text += [  # only the last router knows that a host's link is down
+            f'add rule ip {TABLE} out oifname "{bridge_device(subnet)}" ip daddr @down goto cut'
+            for subnet in self._graph.subnets_of(router)
+        ]
         for place, fault in enumerate(faults):
             text += self._switch_sets(place)
             if fault.sets is not None:
