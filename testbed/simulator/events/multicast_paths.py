@@ -144,14 +144,15 @@ def build_tree(
     here = graph.subnets[home].name
     gateway = graph.subnets[home].router
 
-    def outputs(router: str, came: str) -> Iterator[Branch]:
+    def outputs(router: str, came: str) -> Iterator[Branch | None]:
+        """Yields None for a link that is down. The routers before it still send their copies."""
         for name in (subnet.name for subnet in graph.subnets_of(router)):
             if name in members and name != came and (count := crossing(came, router, name)):
                 yield Branch(router, None, count, spans[name], ())
         for following in graph.neighbours(router):
-            further = () if following == came else tuple(outputs(following, router))
-            if further and (count := crossing(came, router, following)):
-                yield Branch(router, port(router, following), count, range(0), further)
+            if following != came and (onward := [*outputs(following, router)]):
+                count, further = crossing(came, router, following), (*filter(None, onward),)
+                yield count and Branch(router, port(router, following), count, range(0), further)
 
     nodes = spans[here] if here in members else range(0)
-    return Tree(nodes, tuple(outputs(gateway, here)), sender, receiver)
+    return Tree(nodes, (*filter(None, outputs(gateway, here)),), sender, receiver)
