@@ -19,7 +19,7 @@ from topologies.parts import _effects, _tickets
 
 _STEPS = {
     *("kill", "restart", "leave", "drop", "forward", "clock", "flip"),
-    *("cut", "join", "lossy", "clear"),
+    *("cut", "join", "lossy", "clear", "down", "up"),
 }
 """The steps of faults that hosts can do between two events."""
 
@@ -48,6 +48,8 @@ def obstacle(cell: Cell) -> str:
             return f"a link with {name}"
     for fault in cell.faults:
         is_by_chance = 0 < (fault.loss_ratio or 0) < 1
+        if fault.reroute_s is not None:
+            return f"reroute_s in the fault `{fault}`"
         if is_by_chance or not _STEPS.issuperset(fault.record.steps):
             return f"the fault `{fault}`"
     if catalog.load(cell.protocol_source).protocol.GROUPS:

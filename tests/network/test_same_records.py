@@ -116,6 +116,41 @@ def test_each_fault_equals_the_simulator(tmp_path, fault, settings):
     assert not compare(on_ring(tmp_path, *settings, faults=(fault,)), tmp_path).differences
 
 
+OUTAGE = "at_s = 0.25\nfor_s = 0.3"
+PLUG_IN = 'kind = "link_up"\nnodes = "all"\nat_s = 1'
+MULTICAST = ("protocol=srm", "topology=two_subnets", "core_delay_ms=40", *STREAM)
+
+
+@pytest.mark.parametrize(
+    ("faults", "settings"),
+    [
+        ((f'kind = "link_down"\nlink = "r0-r1"\n{OUTAGE}',), ()),
+        ((f'kind = "link_down"\nnodes = 4\n{OUTAGE}',), ()),
+        ((f'kind = "link_down"\nnodes = "all"\n{OUTAGE}',), STREAM),
+        (('kind = "link_down"\nnodes = 3\nat_s = 0', PLUG_IN), ()),
+        (('kind = "link_down"\nlink = "r0-r1"\nat_infected = 0.3',), ("concurrent=1",)),
+        (('kind = "flap"\nlink = "r0-r1"\nat_s = 0\nshare = 0.5\nperiod_s = 0.1',), STREAM),
+        ((f'kind = "link_down"\nnodes = 4\n{OUTAGE}',), ("protocol=push", "retention=rounds")),
+        ((f'kind = "link_down"\nrouter = "r1"\n{OUTAGE}',), MULTICAST),
+        ((f'kind = "link_down"\nnodes = 4\n{OUTAGE}',), MULTICAST),
+    ],
+    ids=["routers", "hosts", "all", "up", "for good", "flap", "quiet", "tree", "members"],
+)
+def test_links_that_go_down_equal_the_simulator(tmp_path, faults, settings):
+    assert not compare(on_ring(tmp_path, *settings, faults=faults), tmp_path).differences
+
+
+def test_a_datagram_under_way_arrives_although_its_link_fails(tmp_path):
+    """The path between the subnets takes 400 ms, and fails for good after 500."""
+    settings = ["topology=two_subnets", "core_delay_ms=200", *STREAM]
+    loaded = on_ring(tmp_path, *settings, faults=('kind = "link_down"\nrouter = "r1"\nat_s = 0.5',))
+    assert not compare(loaded, tmp_path).differences
+    events = on_hosts(loaded, tmp_path).events
+    received = events[events["event"].isin(["receive", "duplicate"])]
+    crossed_ns = received["time_ns"][(received["host"] < 6) != (received["peer"] < 6)]
+    assert 0.5e9 < crossed_ns.max() < 0.9e9
+
+
 def test_every_protocol_equals_the_simulator(tmp_path):
     settings = [f"protocol={','.join(registry.names())}", "topology=two_subnets"]
     settings += ["access=delay_ms=5,jitter_ms=2", "core_delay_ms=20", "loss_ratio=0.1"]

@@ -90,6 +90,8 @@ class SkippingNode(SharedNode):
 
     def send(self, node: int, datagram: bytes) -> int:
         errno = SharedNode.send(self, node, self._stamp(datagram))
+        if not errno:
+            self.crew.last_message_ns = self.crew.now_ns
         receiver = self.crew.members.get(node)
         if receiver is None or not receiver.read():  # mostly the datagram is there already
             self.crew.await_kernel()
@@ -97,6 +99,8 @@ class SkippingNode(SharedNode):
 
     def cast(self, group: int, datagram: bytes, ttl: int | None) -> int:
         errno = SharedNode.cast(self, group, self._stamp(datagram), ttl)
+        if not errno:
+            self.crew.last_message_ns = self.crew.now_ns
         self.crew.await_kernel()
         return errno
 
@@ -105,7 +109,6 @@ class SkippingNode(SharedNode):
         crew, run = self.crew, _run_of(datagram)
         crew.ticket = self.tickets[run]
         crew.serial += 1
-        crew.last_message_ns = crew.now_ns
         self.tickets[run] = _tickets.next_ticket(crew.ticket)
         return _ticket_field.with_ticket(datagram, crew.ticket)
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
+from errno import ENETUNREACH
 from functools import partial
 from heapq import heappush
 from itertools import count
@@ -18,11 +19,11 @@ from agents import _large_messages, groups
 from agents.api import Broadcast, Message, NodeId, Send
 from agents.registry import Plugin
 from agents.runtime.protocol_run import ProtocolError
-from agents.wire import HEADER_BYTES, MAX_BODY, encode
+from agents.wire import HEADER_BYTES, MAX_BODY, Reason, encode
 from testbed.simulator.events.multicast_paths import Forwards
 from testbed.simulator.events.node import Flight, SimulatedNode
 from testbed.simulator.events.queues import Queues, Transfer
-from testbed.simulator.events.trace_recorder import SEND, Recorder
+from testbed.simulator.events.trace_recorder import DROP, SEND, EventFields, Recorder
 from testbed.simulator.events.unicast_paths import Paths, UnicastPath
 
 
@@ -99,12 +100,13 @@ class DatagramTransport:
         if message is not self._validated:
             self._validate(node, message)
         me = node.me
-        self._write((now_ns, me, SEND, to, 0, message))
         if self._tickets is not None:
             self._tickets.issue(me, node.life)
+        if me in self.unplugged and to != me:
+            self._lose_at_sender(me, to, message, now_ns)
+            return
+        self._write((now_ns, me, SEND, to, 0, message))
         if to != me:
-            if me in self.unplugged:
-                return
             if self.paths.queued:
                 chain, size = self.paths.chain(me, to), self.size_of(message)
                 self._queues.send(Transfer(chain, me, message, size, (to,)), now_ns, None)
@@ -147,11 +149,12 @@ class DatagramTransport:
         if message is not self._validated:
             self._validate(node, message)
         peer = groups.peer(group) if isinstance(action, Send) else groups.NEIGHBOURS
-        self._write((now_ns, me, SEND, peer, 0, message))
         if self._tickets is not None:
             self._tickets.issue(me, node.life)
         if me in self.unplugged:
+            self._lose_at_sender(me, peer, message, now_ns)
             return
+        self._write((now_ns, me, SEND, peer, 0, message))
         tree = self.paths.tree(self._home[me], group)
         size, near = self.size_of(message), self.paths.network.graph.near
         if self.paths.queued:
@@ -170,6 +173,15 @@ class DatagramTransport:
                 self._land(now_ns + delay_ns, to, me, message)
             else:
                 self.arrived.append((to, me, message))
+
+    def _lose_at_sender(self, me: NodeId, peer: int, message: Message, now_ns: int) -> None:
+        """Records a send over a link that is down. With tickets, it fails as it does on hosts."""
+        if self._tickets is None:
+            self._write((now_ns, me, SEND, peer, 0, message))
+        else:
+            size, reason = self.size_of(message), int(Reason.send_error)
+            fields = EventFields(message.TYPE, bytes=size, reason=reason, value=ENETUNREACH)
+            self._write((now_ns, me, DROP, peer, 0, fields))
 
     def _land(self, time_ns: int, to: NodeId, sender: NodeId, message: Message) -> None:
         if time_ns > self._loop.now_ns:

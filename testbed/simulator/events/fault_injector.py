@@ -1,7 +1,8 @@
 """Carries out a timeline of faults in a simulated run. Each step happens exactly at its time.
 
-Differences from hosts: a simulated host does not notice if its link is down; on real hosts its
-sends fail. The queue of a slow node never overflows. All routers change their routes at once.
+Differences from hosts in real time: a simulated host does not notice if its link is down; on real
+hosts its sends fail. The queue of a slow node never overflows. All routers change their routes at
+once.
 """
 
 from __future__ import annotations

@@ -38,11 +38,18 @@ def test_hosts_refuse_it_before_they_start(tmp_path, name, setting, words):
 
 
 @pytest.mark.parametrize(
-    "fault", [Fault("pause"), Fault("link_down"), Fault("loss", loss_ratio=0.5)], ids=str
+    "fault", [Fault("pause"), Fault("weather"), Fault("loss", loss_ratio=0.5)], ids=str
 )
 def test_faults_that_need_real_time_are_named(fault):
     cell = replace(loaded("latency").cells[0], faults=(fault,))
     assert _skipping.obstacle(cell) == f"the fault `{fault}`"
+
+
+def test_a_link_may_go_down_unless_routes_go_around_it():
+    cell, down = loaded("latency").cells[0], Fault("link_down", link="r0-r1")
+    assert not _skipping.obstacle(replace(cell, faults=(down, Fault("link_up"))))
+    rerouted = replace(cell, faults=(replace(down, reroute_s=0),))
+    assert _skipping.obstacle(rerouted).startswith("reroute_s in the fault `link_down r0-r1")
 
 
 def test_a_capture_needs_real_time_but_loss_and_dead_hosts_do_not():
