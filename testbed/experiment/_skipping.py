@@ -1,7 +1,8 @@
 """Which cells can run on hosts with `clock = "skip"`.
 
 Only the agents' clock jumps, see `testbed.emulator.hosts._skipping_process`. So nothing else may
-keep time during a run, and nothing but the seed may decide what happens to a datagram.
+keep time during a run, and nothing but the seed may decide what happens to a datagram. Rates and
+queue limits are left out; `testbed.runner.emulation._neglected_limits` checks that afterwards.
 """
 
 from __future__ import annotations
@@ -24,6 +25,10 @@ _STEPS = {
 """The steps of faults that hosts can do between two events."""
 
 
+_LIMITS = {"rate_mbit": "bw", "queue_packets": "max_queue_size"}
+"""The fields of links that hosts can leave out, and their names in a script for Mininet."""
+
+
 def skips(cell: Cell) -> bool:
     return cell.run.clock == "skip"
 
@@ -32,8 +37,19 @@ def with_clock(cell: Cell, clock: str) -> Cell:
     return replace(cell, run=replace(cell.run, clock=clock))
 
 
-def obstacle(cell: Cell) -> str:
-    """The part of a cell that needs real time, such as "a link with rate_mbit"; empty if none."""
+def limits(cell: Cell) -> list[str]:
+    """The limits that the cell's links have, by the names that the user wrote."""
+    is_script, settings = "wait_s" in cell.parameters, str([*cell.parameters.values()])
+    return [
+        word if is_script and name not in settings else name
+        for name, word in _LIMITS.items()
+        if any(getattr(link, name) for link in cell.graph().impairments())
+    ]
+
+
+def obstacle(cell: Cell, *, without_limits: bool = False) -> str:
+    """The part of a cell that needs real time, such as "a link with rate_mbit"; empty if none.
+    Only a user who asks hosts to skip gets runs `without_limits`."""
     run = cell.run
     if catalog.find(cell.protocol_source):
         return f"the program {cell.protocol}"
@@ -43,7 +59,9 @@ def obstacle(cell: Cell) -> str:
         return f"payload_bytes = {run.payload_bytes} (over {MAX_SMALL:,})"
     graph = cell.graph()
     links = set(graph.impairments())
-    for name in (name for name in _effects.FIELDS if name not in _tickets.SUPPORTED):
+    if not without_limits and limits(cell):
+        return f"a link with {limits(cell)[0]}"
+    for name in (name for name in _effects.FIELDS if name not in (*_tickets.SUPPORTED, *_LIMITS)):
         if any(getattr(link, name) != getattr(PERFECT, name) for link in links):
             return f"a link with {name}"
     for fault in cell.faults:
@@ -64,7 +82,7 @@ def obstacle(cell: Cell) -> str:
 def check(cells: Iterable[Cell], *, pcap: bool = False) -> None:
     """Raises `UsageError` for a cell that is to skip, but cannot."""
     for cell in filter(skips, cells):
-        if why := _spelling.option("pcap", True) if pcap else obstacle(cell):
+        if why := _spelling.option("pcap", True) if pcap else obstacle(cell, without_limits=True):
             raise UsageError(
                 f"clock = skip: {why} needs real time; leave that out, or write "
                 f"{_spelling.setting('clock', 'real')}"

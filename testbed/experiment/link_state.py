@@ -9,9 +9,11 @@ from __future__ import annotations
 
 import warnings
 from collections.abc import Sequence
+from itertools import filterfalse
 
 from agents._large_messages import MAX_SMALL
 from testbed.errors import Notice
+from testbed.experiment._skipping import skips
 from testbed.experiment.cells import Cell
 from testbed.experiment.programs import catalog
 from topologies.parts import _effects
@@ -55,7 +57,7 @@ def fixed_concurrency(cell: Cell) -> int | None:
 
 def announce(cells: Sequence[Cell]) -> None:
     """Says once why "auto" makes an experiment on hosts slow."""
-    for cell in cells:
+    for cell in filterfalse(skips, cells):
         if cell.run.concurrent is None and cell.run.kind != "stream" and (shared := states(cell)):
             warnings.warn(
                 f"links have {_listed(shared)}, so runs take place one at a time; concurrent = N "
@@ -72,7 +74,7 @@ def _listed(names: Sequence[str]) -> str:
 
 def warn(cells: Sequence[Cell]) -> None:
     """Warns once if a chosen `concurrent` lets runs change each other's result."""
-    for cell in reversed(cells):
+    for cell in filterfalse(skips, reversed(cells)):
         several = cell.run.repeats > 1 or cell.run.kind == "saturated"
         if several and (cell.run.concurrent or 1) > 1 and (shared := states(cell)):
             warnings.warn(

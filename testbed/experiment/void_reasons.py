@@ -15,6 +15,7 @@ REMEDIES = {
     CUT_SHORT: "to wait for each rumor, without a timeout",
     UNDESCRIBED: "a network that changes only by the commands for loss, links and faults",
     SHARED: "one rumor at a time: wait for each, or stop it, before the next",
+    "link_limits": "real time (--set clock=real)",
     LATE: "a longer round (--set run.round_s=...), fewer datagrams_per_s or nodes, or an idle "
     "machine",
 }

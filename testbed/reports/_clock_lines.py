@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from decimal import ROUND_CEILING, Context
 from typing import Any
 
+from testbed import _spelling
 from testbed.analysis.queries import cell_conditions
+from testbed.analysis.verdicts.assumptions import NEGLIGIBLE
 from testbed.records.tables import RunTables
 
 
@@ -21,7 +24,36 @@ def of_cells(skipping: Sequence[bool], health: Iterable[Mapping[str, Any]]) -> l
         return []
     which = "" if all(skipping) else f" in {sum(skipping)} of {len(skipping)} cells"
     line = f"clock = skip{which}: routes, losses and counts are the kernel's; times are computed"
-    return [line, *fallbacks(health)]
+    health = [*health]
+    return [line, *limits_left_out(health), *fallbacks(health)]
+
+
+def limits_left_out(health: Iterable[Mapping[str, Any]]) -> list[str]:
+    """The line on rates and queues that hosts left out. Cells that came near a limit have no
+    entry, because their runs are void."""
+    cells = [cell for each in health for cell in each.get("limits_left_out", ())]
+    if not cells:
+        return []
+    names = " and ".join(dict.fromkeys(name for cell in cells for name in cell["limits"]))
+    findings = []
+    if neglected_ms := max(cell["neglected_ms"] for cell in cells):
+        busy_percent = 100 * max(cell["busy_ratio"] for cell in cells)
+        findings += [
+            f"a message would take at most {_round_up(neglected_ms)} ms longer",
+            f"no link would be busy for over {_round_up(busy_percent)}% of a round",
+        ]
+    line = f"clock = skip left out {names}: {', '.join([*findings, 'no queue would overflow'])}"
+    if any(cell["neglected_ms"] > 1000 * NEGLIGIBLE * cell["round_s"] for cell in cells):
+        line += (
+            f". That time is over {NEGLIGIBLE:.0%} of a round, so measure times with "
+            f"{_spelling.setting('clock', 'real')}"
+        )
+    return [line]
+
+
+def _round_up(bound: float) -> str:
+    """To two digits: 0.0121 is "0.013"."""
+    return f"{Context(2, ROUND_CEILING).create_decimal(f'{bound:.9g}'):f}"
 
 
 def of_validation(manifest: Mapping[str, Any]) -> list[str]:

@@ -147,9 +147,11 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
 
 def _rates(tables: RunTables) -> dict[int, float]:
     """The rate of a host's link towards its router, in Mbit/s, by cell; infinite if it has no
-    limit."""
-    cells = cell_conditions.of(tables).items()
-    return {index: cell.graph.hosts[0].send.rate_mbit or math.inf for index, cell in cells}
+    limit, or if hosts left it out."""
+    return {
+        index: math.inf if cell.skips_idle_time else cell.graph.hosts[0].send.rate_mbit or math.inf
+        for index, cell in cell_conditions.of(tables).items()
+    }
 
 
 def assess(arm: Arm) -> list[Finding]:
@@ -172,7 +174,7 @@ def assess(arm: Arm) -> list[Finding]:
     ]
     if math.isfinite(arm.rows["link_mbit"].iloc[0]) and not arm.options.get("rate_mbit"):
         return [*findings, _slope(arm)]
-    because = "the sender's link has no rate, or the sender a pace of its own"
+    because = "the sender's link has no rate in effect, or the sender a pace of its own"
     return findings + CLAIM.not_run(LATENCY, because=because)
 
 

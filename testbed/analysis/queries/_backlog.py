@@ -33,7 +33,7 @@ def by_host(tables: RunTables) -> pd.DataFrame:
     rates = {
         (index, host.node): host.send.rate_mbit / 8e3  # bytes a nanosecond
         for index, cell in cell_conditions.of(tables).items()
-        if has_fixed_rates(cell) and not cell.over_tcp
+        if has_fixed_rates(cell) and not (cell.over_tcp or cell.skips_idle_time)
         for host in cell.graph.hosts
         if host.send.rate_mbit
     }

@@ -8,10 +8,12 @@ subnets, and a packet to a group is taken to pass every link.
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from typing import Any
 
 import numpy as np
+import numpy.typing as npt
 import pandas as pd
 
 from agents.wire import MAX_DATAGRAM
@@ -24,6 +26,8 @@ from topologies.parts import _effects
 IP_AND_UDP_BYTES = 28
 ETHERNET_BYTES = 14
 """A rate counts this header, too."""
+
+_COLUMNS = ["run", "time_ns", "host", "peer", "bytes"]
 
 
 @dataclass(frozen=True)
@@ -39,14 +43,25 @@ class LinkUse:
 def measure_link_use(tables: RunTables, cell: int, graph: Graph) -> LinkUse | None:
     """Returns None if the cell has no recorded sends, or no rounds."""
     round_s = float(tables.runs.loc[tables.runs["cell"] == cell, "round_s"].min())
-    if not round_s > 0 or tables.events.empty or (sends := _sends(tables, cell, round_s)).empty:
+    if not round_s > 0 or tables.events.empty:
         return None
+    sends = pd.DataFrame(dict(zip(_COLUMNS, events_of(tables, "send", *_COLUMNS), strict=True)))
+    sends = sends[by_row(of_run(tables, "cell"), sends["run"]) == cell]
+    if sends.empty:
+        return None
+    may_share_links = tables.evidence == "emulated"
+    start_ns = by_row(of_run(tables, "start_ns"), sends["run"]) if may_share_links else None
+    return of_sends(tabulate_sends(sends, round_s, start_ns), round_s, graph)
+
+
+def of_sends(sends: pd.DataFrame, round_s: float, graph: Graph) -> LinkUse:
+    """`sends` are from `tabulate_sends`."""
     busy_s, may_overflow = 0.0, False
     for link, packets, frame_bytes in _peak_loads(sends, graph):
         busy_s = max(busy_s, _transmission_s(link, frame_bytes))
         rounds = math.ceil(1 + _effects.delay_ms(link) / (1000 * round_s))
         may_overflow |= packets * rounds > (link.queue_packets or math.inf)
-    largest = float(sends["frame_bytes"].max())
+    largest = float(sends["frame_bytes"].to_numpy().max(initial=0))
     of_path = DELAY_MS._replace(of_link=lambda link: 1000 * _transmission_s(link, largest))
     return LinkUse(busy_s / round_s, may_overflow, over_paths(graph, of_path)[1])
 
@@ -55,21 +70,62 @@ def _transmission_s(link: Impairment, frame_bytes: float) -> float:
     return 8 * frame_bytes / (1e6 * (link.rate_mbit or math.inf))
 
 
-def _sends(tables: RunTables, cell: int, round_s: float) -> pd.DataFrame:
-    """A row for each send of a cell. Sends that competed for the links have the same `period`."""
-    run, time_ns, host, peer, size = events_of(
-        tables, "send", "run", "time_ns", "host", "peer", "bytes"
-    )
+def tabulate_sends(
+    sends: pd.DataFrame, round_s: float, start_ns: npt.NDArray[Any] | None = None
+) -> pd.DataFrame:
+    """Adds packets and frames to events of the kind "send". Sends that competed for the links
+    have the same `period`. Runs share the links only if each send has the `start_ns` of its run."""
     round_ns = 1e9 * round_s
-    if tables.evidence == "emulated":  # runs on hosts may share the links
-        period = (by_row(of_run(tables, "start_ns"), run) + time_ns) // round_ns
+    if start_ns is None:
+        period = sends["time_ns"] // round_ns + sends["run"] * 2.0**32
     else:
-        period = time_ns // round_ns + run * 2.0**32
-    packets = np.ceil(size / MAX_DATAGRAM)
-    frame_bytes = size + (IP_AND_UDP_BYTES + ETHERNET_BYTES) * packets
-    sends = pd.DataFrame({"period": period, "host": host, "peer": peer, "packets": packets})
-    sends["frame_bytes"] = frame_bytes
-    return sends.take(np.flatnonzero(by_row(of_run(tables, "cell"), run) == cell))
+        period = (start_ns + sends["time_ns"]) // round_ns
+    packets = np.ceil(sends["bytes"] / MAX_DATAGRAM)
+    frame_bytes = sends["bytes"] + (IP_AND_UDP_BYTES + ETHERNET_BYTES) * packets
+    return sends[_COLUMNS].assign(period=period, packets=packets, frame_bytes=frame_bytes)
+
+
+def longest_wait_ms(sends: pd.DataFrame, graph: Graph) -> float:
+    """The sum of the longest waits behind other packets of the same run: on the way out of a
+    host, between routers, and on the way into a host. Packets queue at the times of their sending.
+
+    Ten frames of 125 bytes at once make the last one wait 0.9 ms at 10 Mbit/s.
+    """
+    sends = sends.sort_values(["run", "time_ns"], kind="stable")
+
+    def wait_ms(rows: pd.DataFrame, links: Sequence[Impairment], by: str = "") -> float:
+        """`by` is the column that selects a link; without it, the slowest carries all rows."""
+        byte_s = np.array([_transmission_s(link, 1) for link in links])
+        takes_s = rows["frame_bytes"] * (byte_s[rows[by]] if by else byte_s.max(initial=0))
+        queues = [rows[column] for column in ("run", by) if column]
+        ahead_s = takes_s.groupby(queues).cumsum() - takes_s - rows["time_ns"] / 1e9
+        waits_s = ahead_s - ahead_s.groupby(queues).cummin()  # Lindley's recursion, unrolled
+        return 1000 * float(waits_s.to_numpy().max(initial=0))
+
+    to_group, into_hosts = sends["peer"] < 0, [host.receive for host in graph.hosts]
+    between_routers = [way for link in graph.links for way in (link.up, link.down)]
+    return (
+        wait_ms(sends, [host.send for host in graph.hosts], "host")
+        + wait_ms(sends[_is_routed(sends, graph)], between_routers)
+        + wait_ms(sends[~to_group], into_hosts, "peer")
+        + wait_ms(sends[to_group], into_hosts)
+        + over_paths(graph, DELAY_MS._replace(of_link=_wait_for_order_ms))[1]
+    )
+
+
+def _wait_for_order_ms(link: Impairment) -> float:
+    """A link with a rate keeps the order of its packets, so the least delayed one may wait for the
+    most delayed one. Jitter that is not uniform reaches four times `jitter_ms`."""
+    if not link.rate_mbit:
+        return 0.0
+    reach_ms = link.jitter_ms * (1 if link.jitter_distribution == "uniform" else 4)
+    return reach_ms + (link.delay_ms if link.reorder_ratio else min(link.delay_ms, reach_ms))
+
+
+def _is_routed(sends: pd.DataFrame, graph: Graph) -> pd.Series[bool]:
+    subnet = np.unique([host.subnet for host in graph.hosts], return_inverse=True)[1]
+    peers = sends["peer"].clip(0, graph.nodes - 1)
+    return pd.Series((sends["peer"] < 0) | (subnet[sends["host"]] != subnet[peers]))
 
 
 def _peak_loads(sends: pd.DataFrame, graph: Graph) -> Iterator[tuple[Impairment, float, float]]:
@@ -92,9 +148,7 @@ def _peak_loads(sends: pd.DataFrame, graph: Graph) -> Iterator[tuple[Impairment,
         yield host.send, out[0], out[1]
         yield host.receive, into[0], into[1]
 
-    subnet = np.unique([host.subnet for host in graph.hosts], return_inverse=True)[1]
-    routed = to_group | (subnet[sends["host"]] != subnet[sends["peer"].clip(0, graph.nodes - 1)])
-    packets, frame_bytes = sum_by_round(sends[routed]).max().fillna(0)
+    packets, frame_bytes = sum_by_round(sends[_is_routed(sends, graph)]).max().fillna(0)
     for link in graph.links:
         yield link.up, packets, frame_bytes
         yield link.down, packets, frame_bytes

@@ -88,6 +88,8 @@ def _shared_settings(cells: Sequence[Conditions], but: Collection[str]) -> Itera
             yield f"{info.words} {amount} {info.unit}".strip()
     if any(skipping := [cell.skips_idle_time for cell in cells if cell.evidence == "emulated"]):
         yield f"idle time skipped{'' if all(skipping) else ' in some cells'} (clock = skip)"
+    if any(cell.skips_idle_time and cell.has_queues for cell in cells):
+        yield "rates and queues left out"
 
 
 def find_fixed_settings(cells: Iterable[Conditions]) -> dict[str, str]:

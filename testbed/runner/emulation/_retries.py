@@ -22,6 +22,7 @@ from testbed.experiment.replicates import Replicate, concurrency
 from testbed.progress import Progress
 from testbed.records.fidelity import health
 from testbed.records.fidelity.expected_lateness import without_expected_lateness
+from testbed.runner.emulation import _neglected_limits
 from testbed.runner.emulation._late_runs import PART_S, needs_repeat, select_disturbed
 from testbed.runner.emulation._tables import EmulationTables
 from testbed.runner.emulation._workloads import Workloads
@@ -94,12 +95,14 @@ class Retries:
             has_delayed_datagram = session.skip_failure == OVERTAKEN
             for replicate in replicates if has_delayed_datagram else ():
                 replicate.reasons = [OVERTAKEN]
-            runs, _ = self._void_late_runs(replicates)
+            runs, events = self._void_late_runs(replicates)
             if not has_delayed_datagram or attempt + 1 == ATTEMPTS:
                 break
             self._discard_for_repeat(cell, set(runs["run"]), len(runs))
             session.discard_losses()
-        self._progress.judged(len(runs), int(runs["voided"].sum()))
+        self._tables.pending.limits_left_out += _neglected_limits.check(cell, replicates, events)
+        is_void = runs["voided"] | pd.Series([bool(each.reasons) for each in replicates])
+        self._progress.judged(len(runs), int(is_void.sum()))
 
     def measure_idle_traffic(self, cell: Cell, idle_s: float) -> None:
         """Measures the traffic that an external program sends without multicasts, for at least

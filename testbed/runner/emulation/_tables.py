@@ -6,6 +6,7 @@ import itertools
 from collections import Counter
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import Any
 
 import pandas as pd
 
@@ -39,6 +40,8 @@ class PendingResults:
     """The number of late runs that were discarded and repeated."""
     capture_warnings: list[str] = field(default_factory=list)
     """Warnings about captures in which packets are missing."""
+    limits_left_out: list[dict[str, Any]] = field(default_factory=list)
+    """An entry for each cell whose rates or queue limits `clock = "skip"` has left out."""
     accounting_errors: list[str] = field(default_factory=list)
     """The errors from the final check of each finished network, which compares the packets that
     were sent, received and dropped."""

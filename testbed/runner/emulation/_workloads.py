@@ -246,7 +246,7 @@ class Workloads:
         """Reads the counters of the runs that have just ended, if links have rate limits. A later
         reading would include the packets that still wait in queues. Returns None without rate
         limits, because the caller can then read later."""
-        if not has_rates(self._session.graph):
+        if skips(cell) or not has_rates(self._session.graph):
             return None
         self._session.wait_until(time.monotonic() + crossing_time_s(cell))
         return self._meter.read()

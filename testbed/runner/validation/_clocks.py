@@ -17,6 +17,7 @@ from testbed.experiment import Cell, Experiment, _skipping
 from testbed.experiment._protocol_traits import runs_until_quiet
 from testbed.records.fidelity import health
 from testbed.records.tables import RunTables
+from testbed.reports import _clock_lines
 
 NODES, RUNS, ROUNDS, DATAGRAMS_PER_S = 16, 40, 200, 6000
 """The size and pace of a cell in real time. It takes about a second, and half a processor."""
@@ -153,6 +154,11 @@ def _name_skipping(tables: Sequence[RunTables]) -> list[str]:
 
 def notes(tables: Sequence[RunTables], obstacle: str) -> list[str]:
     """The lines on the clock, for the screen and the page."""
+    left_out = _clock_lines.limits_left_out(each.health for each in tables)
+    return [*_describe_clock(tables, obstacle), *left_out]
+
+
+def _describe_clock(tables: Sequence[RunTables], obstacle: str) -> list[str]:
     if not (comparisons := _real_time.compare(tables)):
         line = f"Hosts did not skip their idle time, because {obstacle} needs real time."
         return [line] if obstacle else _name_skipping(tables)

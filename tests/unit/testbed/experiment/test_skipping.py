@@ -21,7 +21,6 @@ def loaded(name, *settings):
     ("name", "setting", "words"),
     [
         ("latency", "access=duplicate_ratio=0.1", "a link with duplicate_ratio"),
-        ("latency", "access=rate_mbit=10", "a link with rate_mbit"),
         ("latency", "access=loss_ratio=0.1,burst_packets=3", "a link with burst_packets"),
         ("latency", "agents=process", "agents = process"),
         ("latency", "payload_bytes=5000", "payload_bytes = 5000"),
@@ -60,7 +59,14 @@ def test_a_capture_needs_real_time_but_loss_and_dead_hosts_do_not():
 
 
 def test_a_sweep_is_refused_before_its_first_trial():
-    with pytest.raises(UsageError, match="rate_mbit needs real time"):
-        prepare(
-            "latency", over=["nodes=8,16"], settings=["access=rate_mbit=1", "clock=skip"], seed=1
-        )
+    settings = ["access=duplicate_ratio=0.1", "clock=skip"]
+    with pytest.raises(UsageError, match="duplicate_ratio needs real time"):
+        prepare("latency", over=["nodes=8,16"], settings=settings, seed=1)
+
+
+@pytest.mark.filterwarnings("error")
+def test_rates_and_queues_are_left_out_only_if_the_user_asks_hosts_to_skip():
+    cells = loaded("latency", "access=rate_mbit=10,queue_packets=50", "concurrent=4").cells
+    _skipping.check(cells)
+    assert _skipping.limits(cells[0]) == ["rate_mbit", "queue_packets"]
+    assert _skipping.obstacle(cells[0]) == "a link with rate_mbit"

@@ -93,9 +93,11 @@ def test_the_clock_of_an_experiment_file_takes_effect(tmp_path, monkeypatch):
     assert _plans.make(["C1"], "quick", ["nodes=8"], {}).clock == "real"
 
 
-def test_a_validation_that_is_told_to_skip_refuses_rates():
-    with pytest.raises(UsageError, match="rate_mbit needs real time"):
-        _plans.make(["C1"], "quick", ["nodes=8", "clock=skip", "access=rate_mbit=10"], {})
+def test_a_validation_that_is_told_to_skip_takes_rates_but_refuses_copies():
+    settings = ["nodes=8", "clock=skip"]
+    assert _plans.make(["C1"], "quick", [*settings, "access=rate_mbit=10"], {}).clock == "skip"
+    with pytest.raises(UsageError, match="duplicate_ratio needs real time"):
+        _plans.make(["C1"], "quick", [*settings, "access=duplicate_ratio=0.1"], {})
 
 
 @pytest.fixture(scope="module")

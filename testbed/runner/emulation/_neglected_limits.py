@@ -1,0 +1,42 @@
+"""Checks that the runs of a cell with `clock = "skip"` came near no rate or queue of a link.
+
+That clock leaves these limits out. The rule is that of the verdicts, `SPARE_CAPACITY`. Each run is
+taken to have the links to itself, as it has in real time on links with limits.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import asdict, replace
+from typing import Any
+
+import pandas as pd
+
+from testbed.analysis.queries import _link_use
+from testbed.analysis.queries.cell_conditions import from_cell
+from testbed.analysis.verdicts.assumptions import SPARE_CAPACITY
+from testbed.experiment import Cell, _skipping
+from testbed.experiment.replicates import Replicate
+from testbed.experiment.void_reasons import VoidReason
+
+
+def check(
+    cell: Cell, replicates: Sequence[Replicate], events: pd.DataFrame
+) -> list[dict[str, Any]]:
+    """Returns the cell's entry for `limits_left_out` in `health.json`, if its links have limits.
+    If the sends came near a limit, it voids the runs instead."""
+    if not (limits := _skipping.limits(cell)):
+        return []
+    graph, round_s = cell.graph(), replicates[0].order.round_s
+    sends = _link_use.tabulate_sends(events[events["event"] == "send"], round_s)
+    use = _link_use.of_sends(sends, round_s, graph)
+    conditions = replace(from_cell(asdict(cell)), link_use=use)
+    if SPARE_CAPACITY.holds(conditions):
+        neglected_ms = use.transmission_ms + _link_use.longest_wait_ms(sends, graph)
+        figures = {"busy_ratio": use.busy_ratio, "neglected_ms": neglected_ms, "round_s": round_s}
+        return [{"limits": limits, **figures}]
+    assert SPARE_CAPACITY.instead is not None
+    why = f"clock = skip left out {' and '.join(limits)}, but {SPARE_CAPACITY.instead(conditions)}"
+    for replicate in replicates:
+        replicate.reasons.append(VoidReason(why, "link_limits"))
+    return []

@@ -1,0 +1,45 @@
+"""The bound on the time that `clock = skip` neglects, and the line that gives it."""
+
+import pandas as pd
+import pytest
+
+from testbed import experiment
+from testbed.analysis.queries import _link_use
+from testbed.reports import _clock_lines
+
+
+def longest_wait_ms(setting, rows):
+    """Each of the `rows` is (run, time in ms, host, peer) of a frame of 125 bytes."""
+    sends = pd.DataFrame(rows, columns=["run", "time_ns", "host", "peer"], dtype="int64")
+    sends = sends.assign(time_ns=sends["time_ns"] * 10**6, bytes=125 - 42)
+    graph = experiment.load("latency", settings=["nodes=8", setting]).cells[0].graph()
+    return _link_use.longest_wait_ms(_link_use.tabulate_sends(sends, 0.5), graph)
+
+
+@pytest.mark.parametrize(
+    ("setting", "rows", "wait_ms"),
+    [
+        ("access_up=rate_mbit=10", [(1, 0, 0, 1)] * 10, 0.9),
+        ("access_up=rate_mbit=1", [(1, 0, 0, 1)] * 3 + [(1, 2, 0, 1)] * 3, 3),
+        ("access_up=rate_mbit=1", [(1, 0, 0, 1)] + [(1, 50, 0, 1)] * 3, 2),
+        ("access_up=rate_mbit=1", [(1, 0, 0, 1), (2, 0, 0, 1), (1, 0, 2, 1)], 0),
+        ("access=rate_mbit=1", [(1, 0, 0, 3), (1, 0, 1, 3), (1, 0, 2, 3)], 2),
+        ("access=rate_mbit=1", [(1, 0, 0, -2), (1, 0, 1, -2)], 1),
+        ("core=rate_mbit=1", [(1, 0, 0, 4), (1, 0, 1, 5), (1, 0, 2, 3)], 1),
+        ("access_up=rate_mbit=1,delay_ms=5,jitter_ms=2", [], 4),
+    ],
+    ids=["burst", "rest", "idle", "apart", "receiver", "group", "core", "order"],
+)
+def test_packets_wait_behind_those_of_their_own_run_and_link(setting, rows, wait_ms):
+    assert longest_wait_ms(setting, rows) == pytest.approx(wait_ms)
+
+
+def test_the_line_rounds_bounds_up_and_advises_real_time_for_long_waits():
+    cell = {"limits": ["bw"], "busy_ratio": 0.0121, "neglected_ms": 9.01, "round_s": 0.5}
+    (line,) = _clock_lines.limits_left_out([{"limits_left_out": [cell]}, {}])
+    assert line == (
+        "clock = skip left out bw: a message would take at most 9.1 ms longer, no link would be "
+        "busy for over 1.3% of a round, no queue would overflow"
+    )
+    (line,) = _clock_lines.limits_left_out([{"limits_left_out": [cell, cell | {"round_s": 0.1}]}])
+    assert line.endswith("over 2% of a round, so measure times with --set clock=real")
