@@ -167,6 +167,16 @@ def test_the_lines_of_the_diagnosis_make_the_program_work(tmp_path: Path) -> Non
     assert metrics.per_run(tables)["residue"].tolist() == [0]
 
 
+def test_ports_with_gaps_are_named_in_the_first_warning(tmp_path: Path) -> None:
+    words = "127.0.0.1:80{number}0", "127.0.0.1:80{peer_number}0"
+    file = describe(tmp_path / "mine.toml", "udp", *words, "base_port = 8000\nready_s = 14")
+    with (
+        pytest.warns(match="still waiting .* base_port, which needs consecutive ports: 8000, 8001"),
+        pytest.raises(errors.TestbedError, match="needs consecutive ports"),
+    ):
+        play(tmp_path, file, nodes=4)
+
+
 def test_a_description_without_ports_gets_the_lines_too(tmp_path: Path) -> None:
     words = "127.0.0.1:800{number}", "127.0.0.1:800{peer_number}"
     file = describe(tmp_path / "mine.toml", "udp", *words, "ready_s = 14")

@@ -382,9 +382,11 @@ class HostProgram:
         if "ready" in self.program.patterns:
             return f"no line of its output matches the pattern ready ({self._nearest('ready')})"
         closed = ", ".join(map(str, self.closed_ports()))
-        key = "base_port and {port}" if self.group.ports else "ports"
-        opened = {port for _, port in self.sockets()}
-        instead = f", but has {self.open_ports_text()} (see {key})" if opened else ""
+        opened, hint = {port for _, port in self.sockets()}, "see ports"
+        if self.group.ports:
+            first = self.program.port_of(0)
+            hint = f"see base_port, which needs consecutive ports: {first}, {first + 1} and so on"
+        instead = f", but has {self.open_ports_text()} ({hint})" if opened else ""
         prompt = printable(self._lines.unfinished(RECENT_LETTERS))
         may_wait = prompt and opened <= {*self._needed_ports()}  # else a port is wrong
         asks = f" (if {prompt!r} is a prompt, see first_input)" if may_wait else ""
