@@ -10,9 +10,11 @@ import signal
 import subprocess
 import sys
 import time
+import warnings
 from pathlib import Path
 
 import pytest
+from mininet.node import Node
 from mininet.topolib import TreeTopo
 
 import testbed
@@ -43,6 +45,34 @@ class Campus(Topo):
             self.addLink(core, lan)
         for number in range(16):
             self.addLink(self.addHost(f"h{number + 1}"), lans[number % 2])
+
+
+class OwnRouter(Node):
+    def config(self, **params):
+        super().config(**params)
+        self.cmd("echo 1 > /proc/sys/net/ipv4/ip_forward")
+
+
+class Unrouted(Topo):
+    """Two routers in a row, which know nothing of each other's subnet."""
+
+    def build(self) -> None:
+        for n in 1, 2:
+            router = self.addNode(f"r{n}", cls=OwnRouter, ip=f"10.0.{n}.1/24")
+            host = self.addHost(f"h{n}", ip=f"10.0.{n}.2/24", defaultRoute=f"via 10.0.{n}.1")
+            self.addLink(host, router)
+        self.addLink("r1", "r2", params1={"ip": "10.0.9.1/24"}, params2={"ip": "10.0.9.2/24"})
+
+
+def test_missing_routes_are_named_when_gossip_starts(start_network) -> None:
+    net = start_network(Unrouted)
+    with pytest.warns(Notice, match="no route leads from h1 to h2.*add the routes"):
+        net.start_gossip("push", fan_out=1).stop()
+    net["r1"].cmd("ip route add 10.0.2.0/24 via 10.0.9.2")
+    net["r2"].cmd("ip route add 10.0.1.0/24 via 10.0.9.1")
+    with warnings.catch_warnings():
+        warnings.filterwarnings("error", "no route")
+        assert net.start_gossip("push", fan_out=1).multicast("h1").wait().reached == 2
 
 
 @pytest.mark.quiet
