@@ -38,10 +38,10 @@ from testbed.errors import UsageError, suggest_names
 
 GROUPS = {
     "Start here": (validate, doctor, setup),
-    "Experiments": (list_, run, simulate, sweep),
+    "Experiments": (list_, check, run, simulate, sweep),
     "Results": (open_, report, plot, compare),
     "Your own network": (shell, attach),
-    "Teaching": (site, check, assignment, grade),
+    "Teaching": (site, assignment, grade),
     "Machines": (remote,),
 }
 """All commands, under their headings in `--help`."""

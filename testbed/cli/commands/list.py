@@ -49,15 +49,25 @@ def list_(kind: str, as_json: bool, results: Path = Path("results")) -> int:
 
 
 def show(listed: Sequence[dict[str, Any]]) -> None:
-    """Prints entries as text, with their options below them."""
+    """Prints entries as text, with their options below them. Options that all have come once, at
+    the end."""
+    options = [entry.get("options", []) for entry in listed]
+    common = [o for o in options[0] if all(o in each for each in options)] if listed[1:] else []
     width = max((len(entry["name"]) for entry in listed), default=0)
-    for entry in listed:
+    for entry, own in zip(listed, options, strict=True):
         unit = f" ({entry['unit']})" if "unit" in entry else ""
         click.echo(f"{entry['name']:<{width}}  {entry['about']}{unit}")
-        for option in entry.get("options", []):
-            default, unit = option["default"], f" {option['unit']}" if option["unit"] else ""
-            value = "unset" if default is None else '""' if default == "" else f"{default}{unit}"
-            click.echo(f"    {option['name']} = {value}  ({option['domain']})  {option['help']}")
+        _show_options([option for option in own if option not in common])
+    if common:
+        click.echo("\nAll of them also have:")
+        _show_options(common)
+
+
+def _show_options(options: Sequence[dict[str, Any]]) -> None:
+    for option in options:
+        default, unit = option["default"], f" {option['unit']}" if option["unit"] else ""
+        value = "unset" if default is None else '""' if default == "" else f"{default}{unit}"
+        click.echo(f"    {option['name']} = {value}  ({option['domain']})  {option['help']}")
 
 
 def _list_results(folder: Path, as_json: bool) -> None:

@@ -123,6 +123,20 @@ def test_list_shows_options_with_their_domains(capsys: pytest.CaptureFixture[str
     assert "1.." in shown
 
 
+def test_list_shows_the_parameters_of_all_topologies_once(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    assert main(["list", "topologies"]) == 0
+    own, _, common = capsys.readouterr().out.partition("All of them also have:")
+    assert "    subnets = " in own and "    subnets = " not in common
+    assert "core_delay_ms = " not in own and common.count("core_delay_ms = ") == 1
+
+
+def test_the_help_lists_check_beside_the_experiments(capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["--help"]) == 0
+    assert "\n  check " in capsys.readouterr().out.partition("Experiments:")[2].partition("\n\n")[0]
+
+
 def test_claims_may_be_typed_in_lower_case() -> None:
     first = plugin_index.entries("claims")[0]
     assert plugin_index.check_claims([first["id"].lower()]) == (first["id"],)
