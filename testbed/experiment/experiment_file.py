@@ -18,6 +18,7 @@ from math import log
 from pathlib import Path
 from typing import Any
 
+from agents import registry
 from agents.options import TYPE_WORDS, OptionInfo, describe
 from testbed import _spelling
 from testbed.errors import Notice, UsageError, suggest_names
@@ -262,9 +263,9 @@ class Document:
         if key in keys:
             return key
         if owned := re.fullmatch(r"(protocol|topology)\.(.+)\.(\w+)", key):
-            beside = f"{owned[1]}.{_beside(self, owned[2])}.{owned[3]}"
-            if beside in keys:
-                return beside
+            owner = _source_of(owned[1], _beside(self, owned[2]), self.names(owned[1]))
+            if (of_file := f"{owned[1]}.{owner}.{owned[3]}") in keys:
+                return of_file
         short = [known for known in keys if known.count(".") == 1]
         homes = [known for known in short if known.partition(".")[2] == key]
         if len(homes) > 1 and self._yields_its_name(key):
@@ -280,8 +281,20 @@ class Document:
         if homes:
             raise UsageError(f"{self.source}: {key}: could be {' or '.join(homes)}; write which")
         bare = [known.partition(".")[2] for known in short]
-        known = keys if "." in key else bare
-        raise UsageError(f"{self.source}: unknown key {key}; {suggest_names(key, known)}")
+        remedy = self._name_other_owners(key) or suggest_names(key, keys if "." in key else bare)
+        raise UsageError(f"{self.source}: unknown key {key}; {remedy}")
+
+    def _name_other_owners(self, key: str) -> str:
+        """Names the shipped topologies or protocols that have a key which the grid's lack."""
+        table, _, option = key.rpartition(".")
+        for kind, shipped in (("topology", topologies.names()), ("protocol", registry.names())):
+            owners = [n for n in shipped if any(o.name == option for o in describe_owner(kind, n))]
+            if owners and table in ("", kind):
+                return (
+                    f"it is not for {' or '.join(self.names(kind))}, but for {', '.join(owners)}; "
+                    f"choose one, as in {_spelling.setting(kind, owners[0])}"
+                )
+        return ""
 
     def _yields_its_name(self, key: str) -> bool:
         """Whether a Topo's parameter needs the key `topology.NAME` if another setting has its
@@ -351,8 +364,9 @@ def names() -> list[str]:
     return sorted(path.stem for path in FOLDER.glob("*.toml"))
 
 
-def read(name: str, variant: str) -> Document:
-    """Reads an experiment by its name or path, and applies the changes of a variant."""
+def read(name: str, variant: str, protocols: Sequence[str] = ()) -> Document:
+    """Reads an experiment by its name or path, and applies the changes of a variant. The file may
+    also have options for `protocols`, which the caller will put into the grid."""
     path = _find(name)
     source = str(name)
     tables = _parse(source, path)
@@ -372,7 +386,7 @@ def read(name: str, variant: str) -> Document:
     document.protocol = _owners(tables.get("protocol", {}))
     document.topology = _owners(tables.get("topology", {}))
     _find_files(document)
-    _check_owners(document)
+    _check_owners(document, protocols)
     document.pair_lists()
     for kind in VARIANTS:
         changed = kind == variant or (kind, variant) == ("default", "full")
@@ -491,16 +505,33 @@ def _owners(table: Mapping[str, Any]) -> dict[str, dict[str, Any]]:
     return owners
 
 
-def _check_owners(document: Document) -> None:
-    for kind in ("protocol", "topology"):
-        for owner, content in getattr(document, kind).items():
-            used = document.names(kind)
-            if owner not in (DEFAULT, *used):
+def _source_of(kind: str, name: str, sources: Sequence[str]) -> str:
+    """The file of `sources` that results call `name`, such as ./mine.py for "mine". Any other name
+    stays as it is."""
+    if name in (DEFAULT, *sources):
+        return name
+    for source in sources:
+        own = catalog.load(source).name if kind == "protocol" else text.unpacked_name(source).stem
+        if own == name:
+            return source
+    return name
+
+
+def _check_owners(document: Document, protocols: Sequence[str]) -> None:
+    """Checks the tables of options, and files each under the source of its protocol or topology."""
+    for kind, typed in (("protocol", protocols), ("topology", ())):
+        tables: dict[str, dict[str, Any]] = getattr(document, kind)
+        for name, content in [*tables.items()]:
+            used = [*typed, *document.names(kind)]
+            if (owner := _source_of(kind, name, used)) not in (DEFAULT, *used):
                 raise UsageError(
                     f"{document.source}: [{kind}.{owner}] is not in the grid;"
                     f" {suggest_names(owner, (DEFAULT, *used))}"
                 )
-            _known(document.source, f"{kind}.{owner}", content, document.options(kind))
+            options = {info.name for each in used for info in describe_owner(kind, each)}
+            _known(document.source, f"{kind}.{name}", content, options)
+            if owner != name:
+                tables.setdefault(owner, {}).update(tables.pop(name))
 
 
 def _flat(table: Mapping[str, Any], prefix: str = "") -> list[tuple[str, Any]]:

@@ -75,7 +75,7 @@ def load(
     if reread:
         forget_files()
     try:
-        document = experiment_file.read(name, variant)
+        document = experiment_file.read(name, variant, protocols)
     except (OptionError, GraphError) as error:
         raise UsageError(f"{name}: {error}") from error
     shipped_settings = dict(document.run) if document.folder == experiment_file.FOLDER else {}

@@ -214,6 +214,9 @@ def test_a_cell_is_frozen_and_builds_its_network_once(mine: Path) -> None:
         ("protocol=pusj", ["pusj", "did you mean push?"]),
         ("topology=two_subnet", ["two_subnet", "did you mean"]),
         ("repeets=3", ["unknown key repeets", "did you mean repeats"]),
+        ("subnets=3", ["not for two_subnets, but for", "star", "--set topology="]),
+        ("topology.k=4", ["unknown key topology.k", "--set topology=fat_tree"]),
+        ("rto_min_ms=9", ["unknown key rto_min_ms", "--set protocol=centralized"]),
         ("run.repeets=3", ["unknown key run.repeets", "did you mean run.repeats"]),
         ("protocol.push.fanout=3", ["protocol.push.fanout", "protocol.push.fan_out"]),
         ("repeats=0", ["repeats = 0", "from 1"]),
@@ -473,3 +476,18 @@ def test_shared_agents_have_the_conditions_of_runs_under_their_old_name() -> Non
         experiment.load("latency", settings=[f"agents={kind}"]) for kind in ("crew", "shared")
     )
     assert new == old
+
+
+@pytest.mark.parametrize("grid", ["", 'protocol = "./biased.py"'])
+def test_a_users_protocol_takes_options_under_the_name_that_results_give_it(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, grid: str
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    Path("biased.py").write_text(
+        "from agents.protocols.push import Push\n\nclass Biased(Push): ...\n"
+    )
+    Path("mine.toml").write_text(f"[grid]\nnodes = 8\n{grid}\n[protocol.biased]\nfan_out = 3\n")
+    protocols = [] if grid else ["./biased.py"]
+    for settings, fan_out in ([], 3), (["protocol.biased.fan_out=4"], 4):
+        (cell,) = experiment.load("./mine.toml", protocols=protocols, settings=settings).cells
+        assert (cell.protocol, cell.options["fan_out"]) == ("biased", fan_out)
