@@ -38,6 +38,7 @@ RATIOS = ("delivery_ratio", "reach")
 REFERENCE_RUNS, NUMBERS, ROOMY, HALF = 1000, 20, 5, 0.5
 GROUP, LINE = ["variant", "evidence", "nodes"], ["variant", "evidence", "nodes", "loss_ratio"]
 PREDICTED = "predicted mean (independent reference)"
+WIDE, SMALL, GAP, ASIDE, LETTER = 5, 9.5, 0.05, 0.02, 0.0017
 MEMBERSHIP_PANELS = {
     "seconds_to_goodbye": "seconds until all know\nthat a member has left",
     "seconds_to_conviction": "seconds until all know\nof a death",

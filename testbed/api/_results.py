@@ -100,8 +100,8 @@ class _Stored:
         col: str | None = None,
         size: str | None = None,
     ) -> Figure:
-        """Draws the metrics `y` against the setting `x`, or one of `plots` by its name, and returns
-        the matplotlib figure. Without arguments, it draws the first of `plots`.
+        """Draws the metrics `y` against the setting or metric `x`, or one of `plots` by its name,
+        and returns the matplotlib figure. Without arguments, it draws the first of `plots`.
 
         The setting `hue` has a line for each value, and `col` a panel. Roles that are left out are
         chosen from the runs. `beside` adds the runs of other results. `size` is "column" or "page"

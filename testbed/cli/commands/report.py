@@ -14,7 +14,10 @@ from testbed.cli.options import UserPathType, as_json, names_of, results_option,
 @click.argument("run", shell_complete=runs)
 @click.argument("names", nargs=-1, metavar="[PLOT ...]", shell_complete=names_of("plots"))
 @click.option(
-    "--x", default="", metavar="SETTING", help="The setting on the x axis, as --set names it."
+    "--x",
+    default="",
+    metavar="NAME",
+    help="The setting on the x axis, as --set names it, or a metric.",
 )
 @click.option(
     "--y",

@@ -1,4 +1,4 @@
-"""Time, reach and load against the setting that varies, or any metric against any setting."""
+"""Time, reach and load against the setting that varies, or the axes that the user names."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from matplotlib.figure import Figure
 
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _general
-from testbed.reports.plots._general import by_kind, by_router, layout
+from testbed.reports.plots._general import by_kind, by_router, layout, trade_off
 
 TITLE = "time, reach and load against the setting that varies"
 NEEDS = "it needs runs that differ in a setting, or a metric that --y names"
@@ -24,6 +24,8 @@ def draw(tables: Sequence[RunTables], view: _general.View | None = None) -> Figu
 def of_cells(cells: Sequence[_general.Cell], view: _general.View, note: str = "") -> Figure | None:
     """Draws the overview of some cells, and adds `note` to its footnote. Returns None if there is
     nothing to compare, unless `view` holds a choice of the user."""
+    if trade_off.has_metric_as_x(cells, view):
+        return trade_off.draw(cells, view, note)
     cells, view = by_kind.assign_metrics(cells, view)
     is_worth_drawing = view.is_chosen or (len(cells) > 1 and layout.default_metrics(cells)[0])
     return _general.draw(cells, view, note=note) if is_worth_drawing else None

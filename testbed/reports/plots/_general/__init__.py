@@ -3,7 +3,8 @@
 `cells` reads the settings and the summary row of each cell. `layout` assigns each varying setting
 to the x axis, the lines or the panels. `points` computes the values to draw, using `predictions`
 for theory and `censoring` for unfinished runs. `drawing` makes the figure with the help of
-`scales`, `marks` and `labels`. `by_router` splits a cell's load by router. If cells have different
+`scales`, `marks` and `labels`. `trade_off` is the plot with a metric on both axes, whose points
+`point_names` names. `by_router` splits a cell's load by router. If cells have different
 kinds of run, such as streams and single multicasts, `by_kind` decides which kind supplies each
 metric.
 """

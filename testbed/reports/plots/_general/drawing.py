@@ -9,6 +9,7 @@ from functools import cached_property
 from itertools import product
 from typing import Any, NamedTuple
 
+import pandas as pd
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
@@ -50,7 +51,7 @@ class Goal(NamedTuple):
     label: str
 
 
-class _Panel(NamedTuple):
+class Panel(NamedTuple):
     """One pair of axes: its metric, the settings that the metric is plotted against, and its
     cells."""
 
@@ -73,13 +74,13 @@ def draw(
     `note` is added to the footnote. Raises `UsageError` if the view names a metric or setting that
     the cells lack."""
     cells = make_comparable(cells)
-    plot = _Plot(cells, layout.choose_layout(cells, view), predict, goal)
+    plot = Plot(cells, layout.choose_layout(cells, view), predict, goal)
     with _style.style_context():
         return plot.make_figure(title or labels.make_title(cells, plot.layout), claim, note)
 
 
 @dataclass
-class _Plot:
+class Plot:
     """The state of one general plot while it is drawn."""
 
     cells: Sequence[Cell]
@@ -109,9 +110,8 @@ class _Plot:
     @cached_property
     def styles(self) -> Mapping[Cell, marks.Style]:
         hue_settings = self.layout.hue or ("protocol",)
-        styles = marks.choose_styles(
-            self.cells, hue_settings, has_lines=self.layout.kind == "lines"
-        )
+        has_lines = self.layout.kind == "lines" or self.layout.has_curves
+        styles = marks.choose_styles(self.cells, hue_settings, has_lines)
         for name in self.layout.shade:
             shade_values = distinct_values(self.cells, name)
             styles = {
@@ -126,7 +126,7 @@ class _Plot:
         return [*group_cells(self.cells, self.layout.hue).values()]
 
     @cached_property
-    def grid(self) -> Mapping[tuple[int, int], _Panel]:
+    def grid(self) -> Mapping[tuple[int, int], Panel]:
         """Returns the panels by row and column.
 
         Usually each metric has a row of panels. In a dot plot, or if each metric has only one
@@ -137,10 +137,10 @@ class _Plot:
         x_and_cells = [*product([x] if self.is_dot_plot else [(name,) for name in x], cell_groups)]
         max_columns = MAX_PANELS_PER_ROW[_style.paper_size()]
         if self.is_dot_plot or len(x_and_cells) == 1:
-            rows = [[_Panel(name, *pair) for name in y] for pair in x_and_cells]
+            rows = [[Panel(name, *pair) for name in y] for pair in x_and_cells]
             max_columns = min(max_columns, 3)
         else:
-            rows = [[_Panel(name, *pair) for pair in x_and_cells] for name in y]
+            rows = [[Panel(name, *pair) for pair in x_and_cells] for name in y]
             max_columns = max(max_columns, 2)
         rows_per_group = math.ceil(len(rows[0]) / max_columns)
         panels_per_row = math.ceil(len(rows[0]) / rows_per_group)
@@ -166,10 +166,14 @@ class _Plot:
                     pixels / axes.figure.dpi / font_inches for pixels in axes.bbox.size
                 ]
                 self._draw_panel(axes, self.grid[position], user_panel_size)
-        all_points = [*self.points.values()]
         _style.title(figure, claim, title)
         _style.footnote(figure, self._make_footnote(note))
         _frame.legend_above(figure, all_axes, self._make_legend())
+        _numbers.attach(figure, self._make_table())
+        return figure
+
+    def _make_table(self) -> pd.DataFrame:
+        """Returns the numbers for the CSV file."""
         varied_settings = [
             name
             for name in layout.find_varied_settings(self.cells)
@@ -184,8 +188,7 @@ class _Plot:
             *self.layout.x,
             *varied_settings,
         ]
-        _numbers.attach(figure, points.make_table(all_points, [*dict.fromkeys(csv_settings)]))
-        return figure
+        return points.make_table(self.points.values(), [*dict.fromkeys(csv_settings)])
 
     def _cells_showing(self, metric: str) -> list[Cell]:
         return [cell for cell in self.cells if cell.shows(metric)]
@@ -246,20 +249,9 @@ class _Plot:
             for key, (first_cell, *_) in group_cells(self.cells, settings).items()
         }
 
-    def _draw_panel(self, axes: Axes, panel: _Panel, panel_size: Sequence[float]) -> None:
+    def _draw_panel(self, axes: Axes, panel: Panel, panel_size: Sequence[float]) -> None:
         sideways = self.is_dot_plot or not is_numeric(self.cells, panel.x[0])
-        label, unit = labels.describe_axis(panel.metric, self._cells_showing(panel.metric))
-        metric_points = [
-            self.points[panel.metric, cell] for cell in self._cells_showing(panel.metric)
-        ]
-        scale = scales.choose_metric_scale(metric_points, unit == "%")
-        if unit == "ms" and scale.high > LONG_MS:
-            scale, unit = replace(scale, divisor=1e3), "s"
-        if self.goal and self.goal.metric == panel.metric:
-            scale = scale.extend_to(self.goal.value)
-            axes.axhline(self.goal.value, **marks.goal_style())
-        period_label = labels.describe_period(panel.metric, self._cells_showing(panel.metric))
-        _set_axis(axes, "x" if sideways else "y", scale, label, unit, panel_size, period_label)
+        self._set_up_metric_axis(axes, "x" if sideways else "y", panel.metric, panel_size)
         positions = (self._set_up_category_axis if sideways else self._set_up_numeric_axis)(
             axes, panel, panel_size
         )
@@ -294,12 +286,34 @@ class _Plot:
             drawn_points += series_points
         if self.layout.kind != "scatter" and series:
             self.omitted_label_count += pen.write_counts(drawn_points, panel_size, self.styles)
+        self._set_panel_title(axes, panel, panel_size)
+
+    def _set_panel_title(self, axes: Axes, panel: Panel, panel_size: Sequence[float]) -> None:
         if self.layout.col:
             name = labels.describe_group(panel.cells[0], self.layout.col, self.cells)
             axes.set_title(_frame.fold(name, panel_size[0]), fontsize="medium")
 
+    def _choose_scale(self, metric_points: Sequence[Point], percent: bool) -> scales.Scale:
+        return scales.choose_metric_scale(metric_points, percent)
+
+    def _describe_axis(self, metric: str) -> tuple[str, str]:
+        return labels.describe_axis(metric, self._cells_showing(metric))
+
+    def _set_up_metric_axis(
+        self, axes: Axes, axis_name: str, metric: str, panel_size: Sequence[float]
+    ) -> None:
+        cells, (label, unit) = self._cells_showing(metric), self._describe_axis(metric)
+        scale = self._choose_scale([self.points[metric, cell] for cell in cells], unit == "%")
+        if unit == "ms" and scale.high > LONG_MS:
+            scale, unit = replace(scale, divisor=1e3), "s"
+        if self.goal and self.goal.metric == metric:
+            scale = scale.extend_to(self.goal.value)
+            axes.axhline(self.goal.value, **marks.goal_style())
+        period_label = labels.describe_period(metric, cells)
+        _set_axis(axes, axis_name, scale, label, unit, panel_size, period_label)
+
     def _set_up_numeric_axis(
-        self, axes: Axes, panel: _Panel, panel_size: Sequence[float]
+        self, axes: Axes, panel: Panel, panel_size: Sequence[float]
     ) -> dict[Cell, list[float]]:
         """Sets up a numeric x axis, and returns the x positions of each cell. A cell that lacks the
         setting gets both ends of the axis, so that it is drawn as a horizontal line."""
@@ -314,7 +328,7 @@ class _Plot:
         return {cell: [scale.low, scale.high] if x is None else [x] for cell, x in x_values.items()}
 
     def _set_up_category_axis(
-        self, axes: Axes, panel: _Panel, panel_size: Sequence[float]
+        self, axes: Axes, panel: Panel, panel_size: Sequence[float]
     ) -> dict[Cell, list[float]]:
         """Sets up a categorical y axis with a row for each label. Returns the position of each
         cell."""
@@ -422,7 +436,7 @@ class _Plot:
         ):
             sentences.append("A load that was counted once for all runs has no interval.")
         if any(point.unfinished and math.isfinite(point.value) for point in all_points):
-            has_counts = self.layout.kind != "scatter" and any(
+            has_counts = self.layout.kind in ("lines", "dots") and any(
                 point.unfinished and not point.is_stopped for point in all_points
             )
             counts_phrase = '; "k of n" says how many did' * has_counts

@@ -41,7 +41,7 @@ _PRIMARY_SETTINGS = ("evidence", "engine", "protocol", "topology", "faults", "ki
 """The settings that get a role first, because they decide which other settings a cell has."""
 _DERIVED_SETTINGS = ("network", "round_s", "concurrent", "horizon_rounds", REPETITION)
 """The settings that get a role last, because other settings usually determine their values."""
-_ALWAYS_NAMED = ("evidence", "protocol", "topology", "nodes", "loss_ratio")
+ALWAYS_NAMED = ("evidence", "protocol", "topology", "nodes", "loss_ratio")
 """The settings that labels name whenever they vary, even if another setting already tells the same
 cells apart."""
 _LOAD_METRICS = (
@@ -57,7 +57,7 @@ class Layout:
     """The kind of plot, its metrics (`y`), and the settings on the x axis, in the lines (`hue`) and
     in the panels (`col`)."""
 
-    kind: Literal["lines", "dots", "scatter"]
+    kind: Literal["lines", "dots", "scatter", "trade_off"]
     x: tuple[str, ...]
     """The settings on the x axis. A line plot has one, a scatter plot has a panel for each, and a
     dot plot labels its rows with all of them."""
@@ -69,6 +69,8 @@ class Layout:
     because no run missed a host; otherwise ""."""
     shade: tuple[str, ...] = ()
     """A numeric setting with too many values for a legend, which is shown by a colour scale."""
+    has_curves: bool = False
+    """Whether a plot of a trade-off joins the cells of a series along the setting `x`."""
 
 
 def find_varied_settings(cells: Sequence[Cell]) -> list[str]:
@@ -99,11 +101,11 @@ def choose_layout(cells: Sequence[Cell], view: View) -> Layout:
     y, omitted_reach = default_metrics(cells)
     if view.y or not y:
         y, omitted_reach = (
-            [*dict.fromkeys(_resolve_metric(cells, name) for name in view.y or ["residue"])],
+            [*dict.fromkeys(resolve_metric(cells, name) for name in view.y or ["residue"])],
             "",
         )
-    unassigned = _find_distinguishing_settings(cells, [*x, *hue, *col])
-    random_settings = [name for key in view.random for name in _match_settings(cells, key)[:1]]
+    unassigned = find_distinguishing_settings(cells, [*x, *hue, *col])
+    random_settings = [name for key in view.random for name in match_settings(cells, key)[:1]]
     kind, *settings_by_role = _assign_roles(
         cells, unassigned, x, hue, col, one_panel=view.panels == 1
     )
@@ -142,7 +144,7 @@ def _select_legend_settings(cells: Sequence[Cell], hue: Sequence[str]) -> list[s
     return [name for name in hue if name not in with_many_values[:1]]
 
 
-def _find_distinguishing_settings(cells: Sequence[Cell], assigned: Sequence[str]) -> list[str]:
+def find_distinguishing_settings(cells: Sequence[Cell], assigned: Sequence[str]) -> list[str]:
     """Returns the settings that are needed, besides those already `assigned`, to tell all cells
     apart. An option with one value per protocol is not needed."""
     needed_settings = [*assigned]
@@ -183,7 +185,7 @@ def _assign_roles(
             col = [*col, name]
         else:
             hue = [*hue, name]
-    for name in _ALWAYS_NAMED:
+    for name in ALWAYS_NAMED:
         if name not in (*x, *hue, *col) and count_combinations(cells, [name]) > 1:
             for role_settings in (hue, col) if has_lines else (hue, col, x):
                 if count_combinations(cells, [*role_settings, name]) == count_combinations(
@@ -326,7 +328,7 @@ def _covers_all_runs(row: figures.Row, metric: str) -> bool:
     )
 
 
-def _match_settings(cells: Sequence[Cell], name: str) -> list[str]:
+def match_settings(cells: Sequence[Cell], name: str) -> list[str]:
     """Returns the settings that a name typed by the user may refer to. The name may be any key of
     `--set` or `--over`."""
     setting_names = [*dict.fromkeys(setting for cell in cells for setting in cell.settings)]
@@ -368,7 +370,7 @@ def _resolve_setting(cells: Sequence[Cell], role: str, name: str) -> str:
     """Returns the setting that the user means by `name`. Raises `UsageError` if none or several
     match."""
     matches = [
-        setting for setting in _match_settings(cells, name) if distinct_values(cells, setting)
+        setting for setting in match_settings(cells, name) if distinct_values(cells, setting)
     ]
     varied_settings = [
         setting
@@ -385,17 +387,18 @@ def _resolve_setting(cells: Sequence[Cell], role: str, name: str) -> str:
     suggestion = (
         f" did you mean {' or '.join(prefix_matches)}?"
         if prefix_matches
-        else _suggest_name(name, [*setting_names])
+        else _suggest_name(name, [*setting_names, *(metrics.names() if role == "x" else ())])
     )
     problem = f"these runs have no such setting;{suggestion}"
     if name in metrics.names():
-        problem = f"that is a metric, which only {option('y')} takes;"
+        problem = f"that is a metric, which only {option('x')} and {option('y')} take;"
     raise UsageError(
         f"{option(role, name)}: {problem} the runs vary {', '.join(varied_settings) or 'nothing'}"
     )
 
 
-def _resolve_metric(cells: Sequence[Cell], name: str) -> str:
+def resolve_metric(cells: Sequence[Cell], name: str, role: str = "y") -> str:
+    """Returns the name if some cell has this metric, and otherwise raises `UsageError`."""
     measured_metrics = [
         metric for metric in metrics.names() if any(metric in cell.row for cell in cells)
     ]
@@ -403,11 +406,11 @@ def _resolve_metric(cells: Sequence[Cell], name: str) -> str:
         return name
     if any(_equal_terms.is_unmeasurable(name, cell.row) for cell in cells):
         reason, *_ = _equal_terms.unmeasurable_loads([cell.row for cell in cells])
-        raise UsageError(f"{option('y', name)}: {reason}")
+        raise UsageError(f"{option(role, name)}: {reason}")
     if not measured_metrics:
         raise UsageError("all runs are void, so there is nothing to draw; run the experiment again")
     raise UsageError(
-        f"{option('y', name)}: these runs have no such metric;"
+        f"{option(role, name)}: these runs have no such metric;"
         f"{_suggest_name(name, measured_metrics)} they have {', '.join(measured_metrics)}"
     )
 

@@ -11,11 +11,10 @@ import pandas as pd
 import pytest
 from matplotlib.figure import Figure
 
-from testbed.analysis.summaries.figures import Mean
 from testbed.errors import UsageError
 from testbed.records.tables import RunTables
 from testbed.reports import plots
-from testbed.reports.plots import _lines, _style, choice
+from testbed.reports.plots import _lines, _style
 from testbed.simulator.oracles.reference import draw
 from tests import synthetic
 from tests.unit.testbed.analysis.claims import test_naks as naks
@@ -214,14 +213,6 @@ def test_plots_are_written_as_png_and_svg_and_all_text_can_be_read(
     assert ("third_approach" in names) == ("third_approach_core" in names)
     with _style.style_context():
         assert [fault for figure in drawn.values() for fault in legibility.faults(figure)] == []
-
-
-def test_where_many_protocols_are_alike_some_stay_without_a_name() -> None:
-    one = Mean(4.0, 3.9, 4.1, 20)
-    ways = [choice._Way(f"push {n}", {"protocol": "push"}, 1.0, one, one) for n in range(30)]
-    _, axes = _style.canvas()
-    choice._draw(axes, ways, ways, [4.0] * len(ways))
-    assert 1 < len(axes.texts) < len(ways)
 
 
 def test_lines_are_named_where_they_end_and_the_seventh_is_grey() -> None:

@@ -314,7 +314,7 @@ def test_each_panel_of_the_choice_ranks_its_own_cost(runs: Runs) -> None:
     """Plumtree is slower than the flood, but needs far fewer copies."""
     settings = ("protocol=plumtree,hyparview,push", "nodes=16", "access_delay_ms=5", "repeats=2")
     figure = drawn("choice", runs("latency", *settings, *STREAM))
-    chosen = {text.get_text() for text in figure.axes[1].texts if text.get_fontweight() == "bold"}
+    chosen = {text.get_text() for text in figure.axes[-1].texts if text.get_fontweight() == "bold"}
     assert "plumtree" in chosen
     assert not legibility.faults(figure)
 

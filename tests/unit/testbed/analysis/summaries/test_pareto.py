@@ -1,0 +1,42 @@
+"""Which cells no rival beats, on means that are given by hand."""
+
+import math
+
+import pytest
+
+from testbed.analysis.summaries._pareto import Rival, direction, find_unbeaten
+from testbed.analysis.summaries.figures import Mean
+
+TIME, COST = "rounds_to_all", "traffic"
+
+
+def rival(time, cost, *, width=0.1, bounds=(), until="", **further):
+    values = {TIME: time, COST: cost, **further}
+    means = {name: Mean(value, value - width, value + width, 20) for name, value in values.items()}
+    return Rival({COST: {}, "cost_until": until}, means, frozenset(bounds))
+
+
+CASES = {
+    "each is better in one": ([rival(3, 9), rival(5, 2)], [True, True]),
+    "one is better in both": ([rival(3, 2), rival(5, 9), rival(2, 9)], [True, False, True]),
+    "equal time, and clearly cheaper": ([rival(3, 2), rival(3, 9)], [True, False]),
+    "better only by chance": ([rival(3, 2, width=1), rival(3.1, 2.1, width=1)], [True, True]),
+    "single runs": ([rival(3, 2, width=math.nan), rival(5, 9, width=math.nan)], [True, True]),
+    "a lower bound beats nothing": ([rival(3, 2, bounds=[TIME]), rival(5, 9)], [True, True]),
+    "a lower bound can lose": ([rival(3, 2), rival(5, 9, bounds=[TIME])], [True, False]),
+    "no run finished": ([rival(3, 2), rival(math.inf, 2, bounds=[TIME])], [True, False]),
+    "a partial cost beats no total": ([rival(3, 2, until="early"), rival(5, 9)], [True, True]),
+    "fast by delivering less": ([rival(3, 2, reach=0.5), rival(5, 9, reach=1)], [True, True]),
+    "delivers more": ([rival(3, 2, reach=0.5), rival(3, 2, reach=1)], [False, True]),
+}
+
+
+@pytest.mark.parametrize("case", CASES)
+def test_a_cell_is_beaten_only_by_a_clear_and_fair_advantage(case):
+    rivals, unbeaten = CASES[case]
+    assert find_unbeaten(rivals) == unbeaten
+
+
+def test_a_metric_that_is_neither_cost_nor_success_has_no_direction():
+    names = ("core_mbit_per_second", "residue", "delivery_ratio", "hosts_dead", "member_throughput")
+    assert [*map(direction, names)] == [1, 1, -1, 0, 0]

@@ -1,0 +1,112 @@
+"""A metric on the x axis, and the plot of which one to choose."""
+
+import pytest
+
+from testbed.analysis.summaries import cell_summary
+from testbed.errors import UsageError
+from testbed.reports.plots import _numbers, _style, choice, overview
+from testbed.reports.plots._general import point_names
+from testbed.reports.plots._view import View
+from tests.unit.testbed.reports.plots import legibility
+from tests.unit.testbed.reports.plots.small_runs import Runs
+
+pytestmark = pytest.mark.long
+
+LOAD, TIME = "core_packets_per_round", "rounds_to_all"
+FAN_OUTS = ("latency", "nodes=32", "fan_out=1,2,4", "repeats=15")
+LOSSES = ("latency", "nodes=16", "protocol=push", "loss_ratio=0,0.3,0.6", "repeats=5")
+
+
+@pytest.fixture(scope="module")
+def runs(tmp_path_factory):
+    return Runs(tmp_path_factory.mktemp("trade_off"))
+
+
+def lines(axes, gid):
+    return [[*map(tuple, line.get_xydata())] for line in axes.lines if line.get_gid() == gid]
+
+
+def point(row):
+    return row[LOAD]["mean"], row[TIME]["mean"]
+
+
+def test_each_cell_is_a_point_with_both_intervals_on_a_labelled_curve(runs):
+    tables = runs(*FAN_OUTS)
+    rows = sorted(cell_summary.rows(tables), key=lambda row: (row["protocol"], row["fan_out"]))
+    figure = overview.draw([tables], View(x=LOAD))
+    (axes,) = figure.axes
+    assert lines(axes, "curve") == [[*map(point, rows[:3])], [*map(point, rows[3:])]]
+    bars = {(*each.flat,) for group in axes.collections for each in group.get_segments()}
+    for row in rows:
+        load, time = point(row)
+        assert (row[LOAD]["low"], time, row[LOAD]["high"], time) in bars
+        assert (load, row[TIME]["low"], load, row[TIME]["high"]) in bars
+    names = {text.xy: text.get_text() for text in axes.texts if text.get_text()}
+    assert [names[point(row)][-1] for row in rows] == [*"124124"]
+    assert "fan" in names[point(rows[0])]
+    with _style.style_context():
+        assert legibility.faults(figure) == []
+
+
+def test_rings_and_the_csv_file_mark_the_cells_that_no_rival_beats(runs):
+    """Topology-aware gossip with fan-out 4 is faster than push with 1 or 2, with less load."""
+    figure = overview.draw([runs(*FAN_OUTS)], View(x=LOAD))
+    table = _numbers.of(figure)
+    marked = table[table["unbeaten"] & (table["metric"] == LOAD)]
+    assert {*zip(marked["protocol"], marked["fan_out"], strict=True)} == {
+        *(("topology_aware", fan_out) for fan_out in (1, 2, 4)),
+        ("push", 4),
+    }
+    assert {x for x, _ in lines(figure.axes[0], "unbeaten")[0]} == {*marked["mean"]}
+
+
+def test_cells_under_different_conditions_are_no_rivals(runs):
+    figure = overview.draw([runs(*LOSSES)], View(x="traffic"))
+    assert len(lines(figure.axes[0], "curve")[0]) == 3
+    assert not _numbers.of(figure)["unbeaten"].any()
+    assert choice.draw([runs(*LOSSES)]) is None
+
+
+@pytest.mark.parametrize(
+    ("view", "words"),
+    [
+        (View(x=LOAD, y=(LOAD,)), "name another metric"),
+        (View(x="t_last_s"), "no such setting"),
+        (View(x="core_packets_per_rond"), f"did you mean {LOAD}"),
+        (View(x="false_convictions"), "these runs have no such metric"),
+        (View(hue=LOAD), "that is a metric"),
+    ],
+)
+def test_axes_that_cannot_be_drawn_are_refused(runs, view, words):
+    with pytest.raises(UsageError, match=words):
+        overview.draw([runs(*LOSSES)], view)
+
+
+def test_the_choice_begins_with_the_core_and_greys_only_a_loser_of_all_panels(runs):
+    """Push with fan-out 4 is faster than pull with 1, and cheaper at the core and at the hosts.
+    Topology-aware gossip costs the hosts more than push, but spares the core."""
+    settings = ("nodes=32", "protocol=push,pull,topology_aware", "fan_out=1,4", "repeats=15")
+    figure = choice.draw([runs("latency", *settings)])
+    assert figure.axes[0].get_xlabel().startswith("core load")
+    table = _numbers.of(figure)
+    is_chosen = table.groupby("series")["unbeaten"].any()
+    assert is_chosen.filter(like="topology_aware").all()
+    assert not table.query("panel == 2 and series.str.startswith('topology')")["unbeaten"].all()
+    assert [*is_chosen.filter(regex="pull.*fan_out = 1")] == [False]
+    beaten = table[(table["panel"] == 1) & ~table["series"].map(is_chosen)]
+    grey = [line for line in figure.axes[0].lines if line.get_color() == _style.GREY]
+    assert {x for line in grey for x in line.get_xdata()} == {*beaten["x"]}
+
+
+def test_the_variants_of_one_protocol_get_a_choice(runs):
+    figure = choice.draw([runs(*FAN_OUTS, "protocol=push")])
+    assert "of 3?" in figure.get_suptitle()
+
+
+def test_where_many_points_coincide_some_stay_without_a_name():
+    names = [point_names.Name(f"push {n}", (0.5, 0.5), "black", False) for n in range(30)]
+    figure, axes = _style.canvas()
+    with _style.style_context():
+        omitted_count = point_names.write_names(axes, names, (35, 22))
+        assert legibility.faults(figure) == []
+    assert 0 < omitted_count == 30 - sum(bool(text.get_text()) for text in axes.texts) < 29
