@@ -31,3 +31,19 @@ def test_the_tables_agree_with_plain_sums(law):
         plain = target_laws._fit(drawn % NODES, np.sum(chances, axis=0))
         assert fits[name].chi_square == pytest.approx(plain.chi_square), name
     assert fits["targets"].impossible == (0 if law == "any" else (senders == targets).sum())
+
+
+def test_only_a_few_laws_are_computed_for_each_pool():
+    rng, asked = np.random.default_rng(1), []
+    subnets = range(300), range(300, 301), range(301, 1000)
+
+    def law(me):
+        asked.append(me)
+        own = next(subnet for subnet in subnets if me in subnet)
+        return target_laws.chances("nested", me, [own, range(1000)])
+
+    draws = np.sort(rng.integers(0, 1000, 9000)), rng.integers(0, 1000, 9000), np.arange(0)
+    pools = np.repeat(range(3), [*map(len, subnets)])
+    with_pools = target_laws.fits(law, *draws, pools)
+    assert len(asked) < 10
+    assert with_pools == target_laws.fits(law, *draws)
