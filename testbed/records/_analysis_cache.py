@@ -1,4 +1,4 @@
-"""Keeps what a run has computed from its tables, so that `testbed plot` need not do it again.
+"""Keeps what a run has computed from its tables, so that `plot` and `report` need not do it again.
 
 The file is only a cache. It is ignored if it is damaged, or if the tables or any of the testbed's
 code have changed since, and it may be deleted. It is JSON, because run directories are passed on.
@@ -16,7 +16,7 @@ from typing import Any
 
 import numpy as np
 
-from testbed.records import _computed, atomic_files
+from testbed.records import _computed, atomic_files, run_directory
 from testbed.records.tables import RunTables
 
 FILE = ".analysis-cache.json"
@@ -39,14 +39,17 @@ def save(run_dir: Path, tables: RunTables) -> None:
         atomic_files.write_atomically(run_dir / FILE, f"{_checksum(run_dir, text)}\n{text}")
 
 
-def restore(run_dir: Path, tables: RunTables) -> None:
-    """Reads what `save` wrote, if it is still valid. `tables` are those of the directory."""
+def load_tables(run_dir: Path) -> RunTables:
+    """Returns the tables, with the summary and the predictions that `save` wrote, if these are
+    still valid."""
+    tables = run_directory.load(run_dir)
     with suppress(OSError, ValueError):
         checksum, _, text = (run_dir / FILE).read_text("utf-8").partition("\n")
         if checksum == _checksum(run_dir, text):
             content = json.loads(text, object_hook=_decode)
             _computed.results[tables] = content["results"] | _computed.results.get(tables, {})
             _computed.predictions.update(content["predictions"])
+    return tables
 
 
 def _encode(value: Any) -> Any:

@@ -12,6 +12,7 @@ from testbed.analysis.summaries import cell_summary
 from testbed.analysis.verdicts import rules
 from testbed.records import _analysis_cache, _computed, run_directory
 from testbed.reports import redraw
+from testbed.reports.html import content
 
 pytestmark = pytest.mark.long
 
@@ -45,6 +46,13 @@ def test_plots_are_redrawn_alike_without_sampling_the_reference(tmp_path, monkey
     redraw.redraw(run_dir, ["overview", "dissemination_time", "infection_curve"], formats=["svg"])
     assert b"predicted" in before[run_dir / "plots" / "infection_curve.csv"]
     assert {path: path.read_bytes() for path in before} == before
+
+
+def test_the_page_uses_the_stored_results(run_dir, monkeypatch) -> None:
+    monkeypatch.delattr(cell_summary, "_compute_rows")
+    monkeypatch.delattr(metrics._registry, "_compute_metrics")
+    page, _ = content.of(run_dir)
+    assert len(page.experiments) == 1
 
 
 def metrics_of(frame) -> list[str]:
