@@ -1,5 +1,5 @@
-"""A progress bar with the time left, on stderr. Nothing is shown when that is not a terminal.
-A notebook gets a bar below its cell.
+"""A progress bar with the time left, on stderr. Without a terminal, a line says the same once a
+minute. A notebook gets a bar below its cell.
 
 A run on another machine writes its progress down instead (`RemoteProgress`), and `relay_progress`
 shows it here.
@@ -9,16 +9,22 @@ from __future__ import annotations
 
 import html
 import json
+import os
 import sys
 import textwrap
+import threading
 import time
 from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from rich.console import Console
     from rich.progress import Progress as Bar
+
+
+_LINE_INTERVAL_S = 60.0
+"""The time between two lines of progress in a log. A shorter command prints none."""
 
 
 class Progress:
@@ -77,8 +83,39 @@ class BarProgress(Progress):
 class Plain(Progress):
     """Only prints lines, for a log. `RemoteProgress` does that for another machine."""
 
+    _total = _done = 0.0
+    _text = "starting"
+
+    def expect(self, seconds: float) -> None:
+        self._total += seconds
+
+    def advance(self, seconds: float) -> None:
+        self._done += seconds
+
+    def note(self, text: str) -> None:
+        self._text = text
+
     def say(self, text: str) -> None:
         print(text, file=sys.stderr, flush=True)
+
+    def _estimate(self, elapsed_s: float) -> tuple[float, str]:
+        """Returns the share of the work that is done, and the present step with the time left."""
+        share = min(1.0, self._done / self._total) if self._total else 0.0
+        if not 0 < share < 1 or self._text.endswith(" s"):  # a sweep names its own time
+            return share, self._text
+        left_s = elapsed_s * (1 / share - 1)
+        left = f"{left_s:.0f} s" if left_s < 120 else f"{left_s / 60:.0f} min"
+        return share, f"{self._text}; about {left} left"
+
+    def _write_lines(self, finished: threading.Event) -> None:
+        """Runs in a thread, so that a single long step is not silent either."""
+        began = time.monotonic()
+        while not finished.wait(_LINE_INTERVAL_S):
+            share, text = self._estimate(time.monotonic() - began)
+            done = f"{int(100 * share)}% done" if 0 < share < 1 else "still working"
+            # Not through sys.stderr: a fork meanwhile would leave its lock held in the child.
+            with suppress(OSError):
+                os.write(2, f"{done}: {text}\n".encode(errors="replace"))
 
 
 class NotebookProgress(Plain):
@@ -88,14 +125,9 @@ class NotebookProgress(Plain):
     """The least time between two pictures. Jupyter drops messages that come too fast."""
 
     def __init__(self) -> None:
-        self._total = self._done = 0.0
-        self._text = "starting"
         self._began = self._drawn = time.monotonic()
         display = sys.modules["IPython.display"].display
         self._place: Any = display(self._bundle(), raw=True, display_id=True)
-
-    def expect(self, seconds: float) -> None:
-        self._total += seconds
 
     def advance(self, seconds: float) -> None:
         self._done += seconds
@@ -109,10 +141,7 @@ class NotebookProgress(Plain):
             self._place.update(self._bundle(), raw=True)
 
     def _bundle(self) -> dict[str, str]:
-        share = min(1.0, self._done / self._total) if self._total else 0.0
-        text = self._text
-        if 0 < share < 1 and not text.endswith(" s"):  # a sweep names its own time
-            text += f"; {(time.monotonic() - self._began) * (1 / share - 1):.0f} s left"
+        share, text = self._estimate(time.monotonic() - self._began)
         return {
             "text/html": f'<progress value="{share:.3f}"></progress> {html.escape(text)}',
             "text/plain": f"{share:.0%} {text}",
@@ -172,7 +201,13 @@ def progress_bar() -> Iterator[Progress]:
             yield shown
         return
     if not sys.stderr.isatty():
-        yield Plain()
+        log, finished = Plain(), threading.Event()
+        with suppress(RuntimeError):  # the machine allows no further thread
+            threading.Thread(target=log._write_lines, args=(finished,), daemon=True).start()
+        try:
+            yield log
+        finally:
+            finished.set()
         return
     from rich.console import Console
 

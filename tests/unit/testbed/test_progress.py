@@ -1,7 +1,14 @@
-"""Lines that stay above the progress bar."""
+"""Lines that stay above the progress bar, and lines with the time left in a log."""
 
+from __future__ import annotations
+
+import os
+import re
 from io import StringIO
+from types import SimpleNamespace
+from typing import Any
 
+import pytest
 from rich.console import Console
 
 from testbed import progress
@@ -12,3 +19,39 @@ def test_a_long_line_breaks_between_words():
     bar = progress.BarProgress(progress.bar(Console(file=shown, width=20)))
     bar.say("twice the rounds (the kernel dropped 50%)")
     assert shown.getvalue().splitlines() == ["twice the rounds", "(the kernel dropped", "50%)"]
+
+
+@pytest.mark.parametrize(
+    ("done", "line"),
+    [
+        (0, "still working: push, 32 nodes"),
+        (10, "10% done: push, 32 nodes; about 9 min left"),
+        (75, "75% done: push, 32 nodes; about 20 s left"),
+        (100, "still working: push, 32 nodes"),
+    ],
+)
+def test_a_line_after_a_minute_has_the_step_and_the_time_left(monkeypatch, capfd, done, line):
+    monkeypatch.setattr(progress, "time", SimpleNamespace(monotonic=iter([0, 60]).__next__))
+    log, is_finished = progress.Plain(), iter([False, True])
+    log.expect(100)
+    log.advance(done)
+    log.note("push, 32 nodes")
+    finished: Any = SimpleNamespace(wait=lambda _: next(is_finished))
+    log._write_lines(finished)
+    assert capfd.readouterr() == ("", f"{line}\n")
+
+
+def test_lines_come_while_a_single_step_blocks(monkeypatch):
+    read_end, write_end = os.pipe()
+    pipe = SimpleNamespace(write=lambda _, line: os.write(write_end, line))
+    monkeypatch.setattr(progress, "os", pipe)
+    monkeypatch.setattr(progress, "_LINE_INTERVAL_S", 0.01)
+    monkeypatch.setattr("sys.stderr.isatty", lambda: False)
+    with progress.progress_bar():
+        assert re.match(b"still working: starting\n", os.read(read_end, 100))
+
+
+def test_short_work_is_silent(capfd):
+    with progress.progress_bar() as log:
+        log.note("push, 32 nodes")
+    assert capfd.readouterr() == ("", "")
