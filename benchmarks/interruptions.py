@@ -2,9 +2,10 @@
 
     python benchmarks/interruptions.py --number 100 [--seed 1] [--commands simulate,sweep] [--json]
 
-`run`, `simulate`, `sweep` and `validate` are interrupted in turn: by Ctrl-C, SIGTERM, SIGKILL, a
-full disk, or a limit of memory. Then the same command continues. A cell counts as finished when the
-command says that it begins the next one. So the check does not rely on the files that it examines.
+`run`, `simulate`, `sweep`, `validate` and a `run` with networks side by side (`skip`) are
+interrupted in turn: by Ctrl-C, SIGTERM, SIGKILL, a full disk, or a limit of memory. Then the same
+command continues. A cell counts as finished when the command says that its network begins the next
+one. So the check does not rely on the files that it examines.
 After the interruption, the rows of every finished cell must be in a results folder, and they must
 be the same rows in the run directories at the end. An interruption that comes after the end of its
 command is repeated earlier.
@@ -28,7 +29,6 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import asdict, dataclass
-from itertools import pairwise
 from pathlib import Path
 from random import Random
 
@@ -53,8 +53,13 @@ COMMANDS = {
         *("--set", "protocol=push,pull,push_pull", "--set", "nodes=8"),
     ),
     "validate": ("validate", "C11", "--quick", "--set=rounds=20", "--set=round_s=0.1", *SIZES),
+    "skip": (
+        *("run", "latency", "--repeats", "20", "--set", "clock=skip"),
+        *("--set", "protocol=push,pull,push_pull", "--set", "nodes=8,12"),
+    ),
 }
-"""Each with three cells, which take some seconds together. Those of `run` share a network."""
+"""Each with three cells, which take some seconds together. Those of `run` share a network, and
+`skip` has two such networks."""
 
 TRIALS, CELLS = 3, 3
 DISK = "64m"
@@ -172,8 +177,8 @@ def finished(steps: Path) -> int:
     text = steps.read_text() if steps.exists() else ""
     if left := re.findall(r"(\d+) trials to go", text):
         return (TRIALS - int(left[-1])) * CELLS
-    cells = re.findall(r"(\w+, \d+) nodes", text)
-    return sum(cell != later for cell, later in pairwise(cells))
+    cells = set(re.findall(r"(network \d+: )?(\w+, \d+) nodes", text))
+    return len(cells) - len({network for network, _ in cells})
 
 
 def one(

@@ -211,8 +211,8 @@ def sweep(
     """Runs an experiment at each combination of the values in `over`, or at `random` many points.
 
     `over` is a dict such as `{"fan_out": [1, 2, 4], "loss_ratio": "0..0.5/6"}`; the string is a
-    range of six points. `workers` trials run at a time: by default one on hosts, and one for each
-    core with `simulate=True`. The same call continues an interrupted sweep, and `resume=True`
+    range of six points. `workers` trials run at a time: by default one on hosts in real time, and
+    otherwise one for each core. The same call continues an interrupted sweep, and `resume=True`
     refuses to begin a new one. The other arguments are those of `run` and `validate`.
     """
     machine.refuse_windows()

@@ -5,6 +5,9 @@ Each checkpoint, or *part*, adds rows to some tables, and metadata (*facts*). Th
 part is atomic: bytes beyond the last recorded size belong to a part that was being written when the
 command ended. They are never read, and the next part overwrites them.
 
+Parts are read in the order of their fact `run`, the number of their last run, because networks that
+run side by side finish in any order. A part without that fact follows the part before it.
+
 A table's file is a sequence of Arrow streams, each prefixed by its length. `save` copies the tables
 into Parquet files, in chunks that do not depend on the parts. So an interruption leaves no trace in
 them.
@@ -83,11 +86,17 @@ class Checkpoints:
         """
         self._write_or_move(lambda: self._append_part(tables, facts))
 
-    def replace(self, parts: int, tables: Mapping[str, pd.DataFrame]) -> None:
-        """Atomically replaces the rows that the last `parts` checkpoints added to these tables."""
-        sizes = [part["sizes"] for part in self._parts[:-parts]]
-        starts = {name: sizes[-1].get(name, 0) if sizes else 0 for name in tables}
-        self._write_or_move(lambda: self._append_part(tables, {}, starts))
+    def replace(
+        self, parts: int, tables: Mapping[str, pd.DataFrame], run: int | None = None
+    ) -> None:
+        """Atomically replaces the rows that the last `parts` checkpoints added to these tables.
+        With `run`, the last of them is the checkpoint that has this fact."""
+        end, facts = len(self), {} if run is None else {"run": run}
+        if facts:
+            end = [part["facts"].get("run") for part in self._parts].index(run) + 1
+        before, after = self._get_table_sizes(end - parts), self._get_table_sizes(end)
+        ranges = {name: [before.get(name, 0), after.get(name, 0)] for name in tables}
+        self._write_or_move(lambda: self._append_part(tables, facts, ranges))
 
     def add_file(self, name: str, text: bytes) -> None:
         """Adds a file, such as a log, for the run directory. `name` is a relative path."""
@@ -108,13 +117,14 @@ class Checkpoints:
 
     def joined(self, fact: str) -> list[Any]:
         """Concatenates the lists that all checkpoints have stored under the name `fact`."""
-        return [each for part in self._parts for each in part["facts"].get(fact, ())]
+        facts = (self._parts[index]["facts"] for index in self._sort_parts())
+        return [each for known in facts for each in known.get(fact, ())]
 
     def last(self, fact: str, default: int) -> int:
         """Returns the latest number that a checkpoint has stored under the name `fact`, or
         `default`."""
-        values = (part["facts"][fact] for part in reversed(self._parts) if fact in part["facts"])
-        return int(next(values, default))
+        facts = (self._parts[index]["facts"] for index in reversed(self._sort_parts()))
+        return int(next((known[fact] for known in facts if fact in known), default))
 
     def table(self, name: str) -> pd.DataFrame:
         """Reads a whole table into memory."""
@@ -146,14 +156,11 @@ class Checkpoints:
         self,
         tables: Mapping[str, pd.DataFrame],
         facts: Mapping[str, Any],
-        starts: Mapping[str, int] | None = None,
+        replaced_ranges: Mapping[str, list[int]] | None = None,
     ) -> None:
-        """Appends a checkpoint. `starts` has, by table, the file offset from which earlier rows are
-        replaced."""
-        sizes = self._get_table_sizes()
-        replaced_ranges = {
-            name: [start, sizes.get(name, 0)] for name, start in (starts or {}).items()
-        }
+        """Appends a checkpoint. `replaced_ranges` has, by table, the two file offsets between which
+        earlier rows are replaced."""
+        sizes = self._get_table_sizes(len(self))
         for name, table in tables.items():
             if name in sizes and table.empty:
                 continue
@@ -175,9 +182,16 @@ class Checkpoints:
             self._sync(LINES)
             self._last_sync_s = time.monotonic()
 
-    def _get_table_sizes(self) -> dict[str, int]:
-        """Returns the size of each table's file at the last checkpoint."""
-        return dict(self._parts[-1]["sizes"]) if self._parts else {}
+    def _get_table_sizes(self, parts: int) -> dict[str, int]:
+        """Returns the size of each table's file after so many checkpoints."""
+        return dict(self._parts[parts - 1]["sizes"]) if parts > 0 else {}
+
+    def _sort_parts(self) -> list[int]:
+        """Returns the indices of the checkpoints in the order of their runs."""
+        runs = [0]
+        for part in self._parts:
+            runs.append(part["facts"].get("run", runs[-1]))
+        return sorted(range(len(self)), key=lambda index: runs[index + 1])
 
     def _append_index_line(self, line: Mapping[str, Any]) -> None:
         text = json.dumps(line, default=str).encode() + b"\n"
@@ -215,19 +229,22 @@ class Checkpoints:
 
     def _read_streams(self, name: str) -> Iterator[pa.Table]:
         """Yields the Arrow streams in a table's file, except replaced streams."""
-        import pyarrow as pa
-
-        position, end = 0, self._get_table_sizes().get(name, 0)
         replaced_ranges = [
             part["void"][name] for part in self._parts if name in part.get("void", ())
         ]
+        for index in self._sort_parts():
+            start, end = (self._get_table_sizes(parts).get(name, 0) for parts in (index, index + 1))
+            if not any(first <= start < stop for first, stop in replaced_ranges):
+                yield from self._read_range(name, start, end)
+
+    def _read_range(self, name: str, position: int, end: int) -> Iterator[pa.Table]:
+        """Yields the Arrow streams between two offsets of a table's file."""
+        import pyarrow as pa
+
         while position < end:
             file = self._get_file(name).fileno()
             length = int.from_bytes(os.pread(file, _LENGTH_PREFIX_BYTES, position), "little")
-            replaced = any(start <= position < stop for start, stop in replaced_ranges)
             position += _LENGTH_PREFIX_BYTES + length
-            if replaced:
-                continue
             try:
                 if position > end:
                     raise pa.ArrowInvalid("a stream is longer than the file")

@@ -7,6 +7,7 @@ experiment at many points, and `remote/` sends experiments to other machines.
 
 `tasks` is what the command and the Python functions call.
 `preflight` tries users' protocols before a long run. `background` does a task on a second
-processor and `_process_pool` many tasks on all, each in a forked process.
+processor and `_process_pool` many tasks on all, each in a forked process. The workers of
+`_work_queue` take task after task, and report while they work.
 `fast_imports` loads the large libraries, and `_plugin_exit` makes an error of `sys.exit`.
 """

@@ -9,6 +9,8 @@ error, and the command ends.
 
 from __future__ import annotations
 
+import os
+import pickle
 import signal
 import time
 import traceback
@@ -18,9 +20,10 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from functools import partial
 from multiprocessing.connection import wait
-from typing import Any, Generic, Self, TypeVar
+from typing import Any, Generic, Self, TypeVar, cast
 
 from testbed import _spelling, machine
+from testbed.emulator import lab
 from testbed.emulator.kernel._child_process import ChildProcess, NoAnswer
 from testbed.emulator.lab import GRACE_S
 from testbed.errors import TestbedError
@@ -28,6 +31,7 @@ from testbed.records import atomic_files
 from testbed.runner import _plugin_exit
 
 Task = TypeVar("Task")
+Result = TypeVar("Result")
 
 
 @dataclass
@@ -143,6 +147,32 @@ def run_parallel(
             answers[answer.task] = answer.value
             done(answer.task, len(waiting) + len(busy))
     return answers
+
+
+def call_in_lab(name: str, work: Callable[[], Result]) -> Result:
+    """Calls `work` in a new lab. Raises its `TestbedError` unchanged, for the user to read. The
+    result must be small enough for a pipe's buffer."""
+    read_end, write_end = os.pipe()
+
+    def work_and_send_result() -> int:
+        try:
+            os.write(write_end, pickle.dumps((None, work())))
+        except TestbedError as error:
+            os.write(write_end, pickle.dumps((error, None)))
+        return 0
+
+    status = lab.run(work_and_send_result)
+    os.close(write_end)
+    with open(read_end, "rb") as pipe:
+        pickled_result = pipe.read()
+    if status in (129, 130, 143):  # ended by SIGHUP, SIGINT or SIGTERM
+        raise KeyboardInterrupt
+    if not pickled_result:
+        raise TestbedError(f"{name}: its lab ended with status {status}")
+    error, result = pickle.loads(pickled_result)
+    if error is not None:
+        raise error
+    return cast(Result, result)
 
 
 def ending(status: int) -> str:

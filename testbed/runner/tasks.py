@@ -225,9 +225,12 @@ def sweep(
     if workers and (cluster or remote):
         option = _spelling.option("workers")
         raise UsageError(f"{option}: the other machines have their own; leave it out")
-    worker_count = workers or (machine.processors() if simulated else 1)
 
     def work(progress: Progress) -> Sweep:
+        from testbed.runner.emulation._side_by_side import count_workers
+
+        cells = [cell for trial in plan.trials for cell in trial.experiment.cells]
+        worker_count = workers or (machine.processors() if simulated else count_workers(cells))
         return sweeps.run(
             plan,
             folder=results,

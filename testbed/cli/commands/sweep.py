@@ -34,7 +34,7 @@ KEPT = "finished trials are kept; the same command continues the sweep"
     "--workers",
     type=click.IntRange(1),
     metavar="N",
-    help="Trials at the same time. [default: 1 on hosts; in simulations, one per core]",
+    help="Trials at the same time. [default: 1 on hosts in real time; otherwise one per core]",
 )
 @cluster_options
 @click.option(

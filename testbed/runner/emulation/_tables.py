@@ -55,8 +55,8 @@ class NetworkResults:
     """The state that lasts across the checkpoints of one network. Each network gets a new
     instance."""
 
-    checkpointed_tables: list[dict[str, pd.DataFrame]] = field(default_factory=list)
-    """The tables `runs` and `batches` of each checkpoint of this network."""
+    checkpointed_tables: dict[int, dict[str, pd.DataFrame]] = field(default_factory=dict)
+    """The tables `runs` and `batches` of each checkpoint of this network, by its last run."""
     has_reports: bool = False
     """Whether any host has reported a delivery. It is also true for a program that only detects
     failures, and so delivers nothing."""
@@ -80,12 +80,19 @@ class EmulationTables(RunTableBuffer):
         self.discarded_runs: Counter[int] = Counter()
         """The number of late runs that were discarded and repeated, by cell. The manifest needs it,
         because an external program's own statistics still include those runs."""
+        self.planned_runs = 0
+        """The highest run number that is planned for networks side by side; otherwise 0."""
+
+    def continue_after(self, run: int) -> None:
+        """Numbers the next runs and batches as if `run` runs had come before. With a clock that
+        skips, each run is a batch. Runs count from 1, and batches from 0."""
+        self.run_numbers, self._last_checkpointed_batch = itertools.count(run + 1), run - 1
 
     def read_events(self, trace: Path, boot: int) -> pd.DataFrame:
         """Reads, buffers and returns the events that agents have written since the last call.
         `trace` is the folder of their trace files, and `boot` is the number of their network."""
         buffered_rows = [replicate.row() for replicate in self.replicates if replicate.boot == boot]
-        checkpointed_runs = (tables["runs"] for tables in self.network.checkpointed_tables)
+        checkpointed_runs = (tables["runs"] for tables in self.network.checkpointed_tables.values())
         runs = pd.concat([*checkpointed_runs, pd.DataFrame(buffered_rows)])
         events, torn_records = collector.read_events(trace, runs, self.network.trace_offsets)
         self.network.has_reports |= has_reports(events)
@@ -108,6 +115,8 @@ class EmulationTables(RunTableBuffer):
         self.pending.repeated_cells += 1
         self.pending.repeated_runs += len(runs)
         self.discarded_runs[cell.index] += len(runs)
+        if self.planned_runs:  # the next numbers belong to another network
+            self.continue_after(min(runs) - 1 + self.planned_runs)
 
 
 def has_reports(events: pd.DataFrame) -> bool:

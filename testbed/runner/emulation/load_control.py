@@ -113,6 +113,9 @@ class LoadController:
         """The shortest round that agents can keep up with at present."""
         self.crews_per_core = 1
         """The number of agent processes per core for the next network."""
+        self.delay_s = 0.0
+        """The time that late runs have added to all experiments with this controller."""
+        self.is_delay_reported = False
         self._cells_on_time = _MIN_CELLS_BETWEEN_PAUSES
         """The number of cells since the last late one."""
         self._limits_before_pause: tuple[float, float, float] | None = None
@@ -125,6 +128,11 @@ class LoadController:
         self._last_run_kind: str | None = None
         self._is_round_auto = True
         """Whether the current cell has `round_s = "auto"`."""
+
+    @property
+    def is_throttled(self) -> bool:
+        """Whether late runs have capped the sending rate, or lengthened the rounds."""
+        return self.most < inf or self.round_s > ROOMY_S
 
     def set(self, cell: Cell) -> Cell:
         """Returns a copy of the cell whose sending rate is limited to the rate that the machine can

@@ -26,9 +26,9 @@ from testbed.records.tables import RunTables
 from testbed.reports import plots
 from testbed.runner import background
 from testbed.runner._process_pool import run_parallel
+from testbed.runner._work_queue import WorkQueue
 from testbed.runner.validation import _clocks
 from testbed.runner.validation._plans import Plan
-from testbed.runner.validation._work_queue import WorkQueue
 
 ON_RUNS, PLOTS = "on runs", "plots"
 

@@ -25,27 +25,20 @@ from testbed.records.atomic_files import ResultsError
 from testbed.records.fidelity import health
 from testbed.records.tables import RunTables
 from testbed.reports.outcome import Outcome
-from testbed.runner import emulation, simulation
+from testbed.runner import _work_queue, emulation, simulation
 from testbed.runner._process_pool import Workers, run_parallel
 from testbed.runner._repetition import keep_for_command
+from testbed.runner._work_queue import Task, WorkQueue
 from testbed.runner.emulation.load_control import LoadController
 from testbed.runner.preflight import preflight_check
 from testbed.runner.remote.dask_cluster import Cluster, ClusterWorkers
 from testbed.runner.remote.job import Job
-from testbed.runner.validation import (
-    _clocks,
-    _early_verdicts,
-    _judging,
-    _plans,
-    _resumption,
-    _work_queue,
-)
+from testbed.runner.validation import _clocks, _early_verdicts, _judging, _plans, _resumption
 from testbed.runner.validation._early_verdicts import EarlyVerdicts
 from testbed.runner.validation._idle_work import IdleWork
 from testbed.runner.validation._judging import Family, Sampled
 from testbed.runner.validation._plans import Plan, Step
 from testbed.runner.validation._resumption import NAME, ResumeLog
-from testbed.runner.validation._work_queue import Task, WorkQueue
 
 LIGHT_PER_CORE = 2
 """Light experiments that run at once for each processor. More would leave it idle as well, but
@@ -472,6 +465,7 @@ class PlanExecutor:
             progress=self.progress,
             pace=self.pace,
             resume=self.ledger.resumed,
+            processes=self._workers,
         )
         self.ledger.add(step.name, path, late)
 

@@ -50,6 +50,15 @@ def test_rows_of_the_last_parts_are_replaced_in_their_place(tmp_path: Path) -> N
     assert list(made.table("runs")["run"]) == [0]
 
 
+def test_parts_are_read_in_the_order_of_their_runs_and_one_of_them_is_replaced() -> None:
+    made = Checkpoints()
+    for first in (7, 1, 10, 4):
+        made.add(rows(first), run=first + 2, names=[first])
+    made.replace(1, rows(20, 1), run=3)
+    assert list(made.table("runs")["run"]) == [20, *range(4, 13)]
+    assert (made.joined("names"), made.last("run", 0)) == ([1, 4, 7, 10], 12)
+
+
 def test_a_column_may_be_empty_in_one_part_and_have_numbers_or_lists_in_the_next() -> None:
     made = Checkpoints()
     made.add(rows(1, 1, fan_out=None, faulty=[[]]))

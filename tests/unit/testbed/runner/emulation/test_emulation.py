@@ -17,8 +17,9 @@ from testbed.experiment.batches import Batch
 from testbed.experiment.faults.timeline import Timeline
 from testbed.experiment.orders import SessionReport
 from testbed.experiment.replicates import Replicate, replicates
-from testbed.progress import Progress
+from testbed.progress import Plain, Progress
 from testbed.runner.emulation._workloads import Workloads
+from testbed.runner.emulation.duration import playing_s
 from testbed.runner.emulation.load_control import ATTEMPTS
 from testbed.runner.emulation.networks import Emulation
 
@@ -69,6 +70,20 @@ def test_an_agent_that_stood_still_voids_the_runs_that_it_spoilt_and_no_other() 
     assert [each.reasons for each in mine.replicates] == [[], ["the agent of h3 was stopped"]]
     mine._void_reported_runs(0, SessionReport(["a datagram is unexplained", "another"], {}))
     assert [each.reasons[-1] for each in mine.replicates] == ["a datagram is unexplained"] * 2
+
+
+def test_a_long_delay_by_late_runs_is_reported_once_for_all_experiments(capsys) -> None:
+    first, cell = Emulation(LATENCY, 1, Plain(), 0), LATENCY.cells[0]
+    second = Emulation(LATENCY, 1, Plain(), 0, first.pace)
+    first._report_delay(cell, 600)  # slow, but no run was late
+    first.discard(cell, {1})
+    first._report_delay(cell, playing_s(cell) + 100)
+    assert capsys.readouterr().err == ""
+    second.pace.learn(1.0, 0.1, 1.0)
+    for _ in range(2):
+        second._report_delay(cell, playing_s(cell) + 80)
+    (line,) = capsys.readouterr().err.splitlines()
+    assert line.endswith("has cost 3 minutes so far. With --set clock=skip, no run is late.")
 
 
 class Played:

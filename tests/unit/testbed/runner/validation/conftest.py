@@ -7,17 +7,8 @@ from typing import Any
 
 import pytest
 
-from testbed import machine
 from testbed.experiment import Experiment
-from testbed.runner import emulation, simulation
-from testbed.runner.validation import _work_queue
-from testbed.simulator import memory_limit
-
-
-@pytest.fixture
-def two_workers(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(machine, "processors", lambda: 2)
-    monkeypatch.setattr(memory_limit, "free_bytes", lambda: 10**10)
+from testbed.runner import _work_queue, emulation, simulation
 
 
 @pytest.fixture

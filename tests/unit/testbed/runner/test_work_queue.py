@@ -11,8 +11,8 @@ import pytest
 
 from testbed import errors, machine
 from testbed.progress import Progress
-from testbed.runner.validation import _work_queue
-from testbed.runner.validation._work_queue import WorkQueue
+from testbed.runner import _work_queue
+from testbed.runner._work_queue import WorkQueue
 from testbed.simulator import memory_limit
 
 pytestmark = pytest.mark.usefixtures("two_workers")

@@ -1,4 +1,4 @@
-"""Works through tasks in their order on all processors, while the caller judges.
+"""Works through tasks in their order on all processors, while the caller does other work.
 
 A worker does many tasks, because a new process would have to load SciPy and Numba again. It takes
 the next task itself, and a thread of the caller receives its progress. So neither the work nor the
@@ -25,7 +25,7 @@ from testbed.progress import Progress, RemoteProgress
 from testbed.runner._process_pool import attempt, ending
 from testbed.simulator import memory_limit
 
-Task = Callable[[Progress], Any]
+Task = Callable[["WorkerProgress"], Any]
 """Its result must be picklable."""
 
 PROCESS_BYTES = 500_000_000
@@ -35,16 +35,19 @@ validation with two workers have 1.0 GB in all; the rest is for the kernel and f
 _INDEX = Struct("H")
 
 
-def workers() -> int:
-    """The number of workers for which this machine has processors and free memory."""
-    return max(1, min(machine.processors(), memory_limit.free_bytes() // PROCESS_BYTES - 1))
+def workers(further_bytes: int = 0) -> int:
+    """The number of workers for which this machine has processors and free memory, if each needs
+    `further_bytes` beyond `PROCESS_BYTES`."""
+    fitting = memory_limit.free_bytes() // (PROCESS_BYTES + further_bytes) - 1
+    return max(1, min(machine.processors(), fitting))
 
 
 class WorkQueue:
     """A context manager. Tasks that still run at its end are interrupted as by Ctrl-C."""
 
-    def __init__(self, progress: Progress) -> None:
-        self._progress = progress
+    def __init__(self, progress: Progress, receive: Callable[[Any], None] = lambda _: None) -> None:
+        """`receive` gets each value that a task passes to `WorkerProgress.send`, one at a time."""
+        self._progress, self._receive = progress, receive
         self._names: set[str] = set()
         self._queues: list[int] = []
         """Pipes with the indices of the tasks that no worker has taken yet."""
@@ -73,18 +76,21 @@ class WorkQueue:
     def __contains__(self, name: str) -> bool:
         return name in self._names
 
-    def begin(self, tasks: Mapping[str, Task]) -> None:
-        """Starts workers for these tasks. The workers of an earlier call go on beside them."""
+    def begin(self, tasks: Mapping[str, Task], count: int | None = None) -> None:
+        """Starts `count` workers for these tasks, by default `workers()`. The workers of an earlier
+        call go on beside them."""
         queue, write = os.pipe()
         self._queues.append(queue)
         with open(write, "wb") as indices:
             indices.write(b"".join(map(_INDEX.pack, range(len(tasks)))))
         self._names.update(tasks)
-        for _ in range(min(workers(), len(tasks))):
+        started = []
+        for _ in range(min(count or workers(), len(tasks))):
             receiver, sender = Pipe(duplex=False)
             with sender:
-                worker = ChildProcess(partial(_work, tasks, queue, sender))
-                self._workers.append(worker)
+                self._workers.append(ChildProcess(partial(_work, tasks, queue, sender)))
+            started.append((self._workers[-1], receiver))
+        for worker, receiver in started:  # only now, because a fork copies a thread's held locks
             listener = threading.Thread(target=self._listen, args=(worker, receiver), daemon=True)
             listener.start()
             self._listeners.append(listener)
@@ -112,30 +118,34 @@ class WorkQueue:
         return self._results.copy()
 
     def _listen(self, worker: ChildProcess[None], receiver: Connection) -> None:
-        name = "validation"
+        name = "a worker"
         try:
-            with receiver:
-                for kind, value in iter(receiver.recv, None):
-                    with self._changed:
-                        if kind == "begun":
-                            name = value
-                        elif kind == "result":
-                            self._results[name] = value
-                            self._changed.notify()
-                        elif kind == "error":
-                            raise value
-                        else:
-                            with suppress(OSError):  # the terminal is gone
-                                getattr(self._progress, kind)(value)
+            for kind, value in iter(receiver.recv, None):
+                with self._changed:
+                    if kind == "begun":
+                        name = value
+                    elif kind == "result":
+                        self._results[name] = value
+                        self._changed.notify()
+                    elif kind == "error":
+                        raise value
+                    elif kind == "value":
+                        self._receive(value)
+                    else:
+                        with suppress(OSError):  # the terminal is gone
+                            getattr(self._progress, kind)(value)
         except (EOFError, OSError):
             self._dead.append((name, worker))
         except BaseException as error:
             self._errors.append(error)
         with self._changed:
             self._changed.notify()
+        with receiver, suppress(EOFError, OSError):
+            while True:
+                receiver.recv_bytes()  # a worker that waits for room in the pipe cannot end
 
 
-class _WorkerProgress(RemoteProgress):
+class WorkerProgress(RemoteProgress):
     """Sends the progress of a task to the caller, also out of a lab."""
 
     def __init__(self, name: str, sender: Connection) -> None:
@@ -143,6 +153,10 @@ class _WorkerProgress(RemoteProgress):
 
     def note(self, text: str) -> None:
         super().note(f"{self._name}: {text}")
+
+    def send(self, value: Any) -> None:
+        """Passes a picklable value to the queue's `receive`, while the task goes on."""
+        self._sender.send(("value", value))
 
     def _tell(self, step: str, value: float | str) -> None:
         self._sender.send((step, value))
@@ -154,7 +168,7 @@ def _work(tasks: Mapping[str, Task], queue: int, sender: Connection) -> None:
         sender.send(("begun", name))
         error: BaseException | None
         try:
-            error, result = attempt(lambda name: tasks[name](_WorkerProgress(name, sender)), name)
+            error, result = attempt(lambda name: tasks[name](WorkerProgress(name, sender)), name)
         except KeyboardInterrupt as stop:  # the caller is not to report a dead worker
             error = stop
         if error is not None:
