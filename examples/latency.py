@@ -9,5 +9,5 @@ for nodes in SIZES:
         gossip = net.start_gossip("push", fan_out=2, round_s=0.2)
         rounds = [spread.rounds for spread in gossip.measure_spread(REPEATS, "h1")]
         print(f"{nodes} hosts: {min(rounds):.1f} to {max(rounds):.1f} rounds")
-    gossip.save("my_latency", plots=False)  # each size joins the same result
+    gossip.save("my_latency", claims=["C1"], plots=False)  # each size joins the same result
 gossip.save("my_latency").show()  # now with the plots

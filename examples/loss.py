@@ -10,5 +10,5 @@ with testbed.Network("hierarchy", nodes=32, depth=2) as net:
         net.set_loss(loss)
         for spread in gossip.measure_spread(REPEATS, "h1"):
             print(f"{loss:.0%} loss: {spread}")
-        gossip.save("my_loss", plots=False)  # each run is stored with the loss that it had
+        gossip.save("my_loss", claims=["C5"], plots=False)  # each run keeps the loss that it had
 gossip.save("my_loss").show()  # now with the plots

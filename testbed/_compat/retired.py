@@ -15,6 +15,9 @@ if TYPE_CHECKING:
 CODE = ("agents", "testbed", "topologies")
 """The packages whose files decide what a run does."""
 
+ABOUT = "~"
+"""Tables put this before a mean whose confidence interval was wider than the mean."""
+
 STRETCH_S = 1.0
 """The shortest time for which a program's packets were counted."""
 

@@ -265,21 +265,27 @@ class Result(_Judged):
 
     def show(self) -> None:
         """Prints the headline, the table, the verdicts and the paths, as `testbed run` does."""
+        from testbed.analysis.summaries import wording
         from testbed.reports import figures
         from testbed.reports.outcome import Outcome
 
         manifest, health = self.tables.manifest, dict(self.tables.health)
         drawn = {path.stem: path for path in (self.run_dir / "plots").glob("*.png")}
         ranked = figures.ranked(drawn, self._tables(), self.verdicts) if drawn else []
+        script, verdicts, notes = manifest.get("script"), self.verdicts, [*self.notes]
+        if script and script.get("claims") is None:  # the save chose its claims by itself
+            if verdicts and script.get("shows_open"):
+                notes.append(f"{wording.sum_up(verdicts)} `testbed report` shows the verdicts.")
+            verdicts = []
         Outcome(
             run_dir=self.run_dir,
             experiment=manifest["experiment"]["name"],
             seed=manifest["seed"],
             health=health | {"reasons": _in_python_terms(health["reasons"])},
             summary=self.summary,
-            verdicts=self.verdicts,
+            verdicts=verdicts,
             plots={name: drawn[name] for name in ranked},
-            notes=tuple(_in_python_terms(self.notes)),
+            notes=tuple(_in_python_terms(notes)),
             shows_open=bool(manifest.get("script", {}).get("shows_open")),
         ).show()
 

@@ -57,7 +57,7 @@ def describe_looks(manifest: Mapping[str, Any]) -> list[str]:
         return []
     looks = len(manifest["arguments"])
     return [
-        f"This is look {looks} at these runs. If you added runs because of an earlier result, a "
+        f"These runs were made in {looks} steps. If you added runs because of an earlier result, a "
         f"verdict errs in up to {min(5 * looks, 100)}% of such cases, not 5%. For a result to "
         "quote, fix the runs beforehand and take a new seed."
     ]

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+import math
+import re
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
@@ -11,7 +13,15 @@ from rich.box import SIMPLE_HEAD
 from rich.table import Table
 
 from testbed.analysis.claims import _registry
-from testbed.analysis.summaries import _answer, _claim_lines, _kinds, _settings, headline, wording
+from testbed.analysis.summaries import (
+    _answer,
+    _claim_lines,
+    _kinds,
+    _settings,
+    figures,
+    headline,
+    wording,
+)
 from testbed.analysis.verdicts.verdict import BOUND, NOT_RUN, REFUTED, Verdict
 from testbed.reports import _validation_screen, text_tables
 from testbed.reports.terminal import Terminal
@@ -22,6 +32,9 @@ BOUNDS = "expected by the experiment"
 """The title of the table of verdicts on the bounds in `[expect]`."""
 HOSTS, MODEL = "claims, on hosts", "claims, in simulation"
 """The titles of the tables of verdicts on claims: from runs on hosts, and from simulations."""
+_MOST_REASONS = 3
+"""Of the reasons why an experiment is not healthy, so many are printed."""
+_REMEDY = "; the remedy is "
 
 
 @dataclass(frozen=True)
@@ -111,6 +124,8 @@ class Outcome:
             if line := _settings.fixed_line(self.summary):
                 console.say(line, indent=2)
             for kind, rows in _kinds.divided(self.summary).items():
+                if not any(map(figures.healthy, rows)):  # the reasons below name these cells
+                    continue
                 if kind:
                     console.say(f"\n{kind}:", style="bold")
                 replace(self, summary=[*map(dict, rows)])._show_cell_table(console)
@@ -132,11 +147,8 @@ class Outcome:
                 for row in rows:
                     table.add_row(*row)
                 console.print(table)
-        reasons = self.health["reasons"]
-        for reason in reasons[: 1 if is_compact else None]:
-            console.say(f"not healthy: {reason}", style="yellow")
-        if is_compact and len(reasons) > 1:
-            console.say(f"not healthy: {len(reasons) - 1} more, in health.json", style="yellow")
+        for line in self._describe_health():
+            console.say(f"not healthy: {line}", style="yellow", indent=2)
         for remark in () if is_compact else text_tables.health_remarks(self.health):
             console.say(remark)
         if self.brief and self.details and (missing_parts := wording.missing(self.verdicts)):
@@ -155,6 +167,17 @@ class Outcome:
         if self.brief:  # the tables are longer than a screen
             console.say(self.headline, style="bold")
 
+    def _describe_health(self) -> Iterator[str]:
+        """Yields the first reasons why runs cannot be trusted, and each of their remedies once."""
+        reasons, remedies = self.health["reasons"], set()
+        shown = reasons[: None if self.details else 1 if self.brief else _MOST_REASONS]
+        for reason in shown:
+            problem, _, remedy = reason.partition(_REMEDY)
+            yield problem if remedy in remedies else reason
+            remedies.add(remedy)
+        if len(reasons) > len(shown):
+            yield f"{len(reasons) - len(shown)} more, in health.json"
+
     def _show_verdict_tables(self, console: Terminal) -> None:
         shown_rows = self._shown_verdicts
         open_claims = [] if self.brief or self.shows_open else wording.undecided_claims(shown_rows)
@@ -162,6 +185,8 @@ class Outcome:
             row for row in shown_rows if row.claim == BOUND or row.claim not in open_claims
         ]
         judged_rows = _drop_repeated_checks([row for row in decided_rows if row.verdict != NOT_RUN])
+        if not self.brief:
+            judged_rows = [_with_plain_part(row) for row in judged_rows if _is_informative(row)]
         bounds = [row for row in judged_rows if row.claim == BOUND]
         emulated_rows = [
             row for row in judged_rows if row.evidence == "emulated" and row not in bounds
@@ -197,6 +222,20 @@ class Outcome:
         if len(rows) < len(self.summary):
             hidden_count = len(self.summary) - len(rows)
             console.say(f"{hidden_count} more rows are in the page that `testbed report` makes")
+
+
+def _is_informative(row: Verdict) -> bool:
+    """Returns whether an experiment's table has a row for a verdict. A check that passed has none,
+    and neither has a part of a claim without a figure."""
+    has_passed = row.check and row.verdict in wording.HELD
+    return row.claim == BOUND or not (has_passed or math.isnan(row.measured))
+
+
+def _with_plain_part(row: Verdict) -> Verdict:
+    """Replaces "form" in the name of a part by what it judges: how a figure grows with the number
+    of hosts, or else whether it follows the claim's formula."""
+    words = "growth with N" if len(row.conditions.get("sizes", ())) > 1 else "formula"
+    return replace(row, part=re.sub(r"\bform$", words, row.part))
 
 
 def _drop_repeated_checks(rows: Sequence[Verdict]) -> list[Verdict]:

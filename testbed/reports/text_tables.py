@@ -41,9 +41,6 @@ from testbed.analysis.verdicts.verdict import Verdict
 from testbed.errors import UsageError
 from testbed.records.fidelity._balance import NOT_CHECKED
 
-ABOUT = "~"
-"""The prefix of a mean whose confidence interval is too wide to print: its half width exceeds the
-mean."""
 _MORE_THAN, _NOT_YET = ">", "not yet"
 """The marks for a time that is unknown because runs ended before the event."""
 _PER_HOST_COSTS = ("traffic", "sent_bytes")
@@ -116,7 +113,7 @@ def of_cells(rows: Sequence[Row], among: Sequence[Row] = ()) -> list[Column]:
     other_losses = " and ".join(
         dict.fromkeys(t for row in rows for t in row.get("other_losses", ()))
     )
-    notes = [f"+ stands for further loss by {other_losses}"] if other_losses else []
+    notes = [f"more packets are lost by {other_losses}"] if other_losses else []
     if any("weather" in row.get("fault_kinds", ()) and row.get("path_loss") for row in rows):
         notes.append("a weather may also lower the loss of links")
     note = "; ".join(notes)
@@ -276,11 +273,10 @@ def of_verdicts(title: str, rows: Sequence[Verdict]) -> list[Column]:
 
 
 def loss(row: Mapping[str, Any]) -> str:
-    """Formats the packet loss between two hosts, as a range if it differs between pairs of hosts. A
-    "+" marks further causes of loss."""
+    """Formats the packet loss of the links between two hosts, as a range if it differs between
+    pairs of hosts."""
     loss_range = row.get("path_loss") or [row["loss_ratio"]]
-    text = "-".join(dict.fromkeys(f"{round(each, 3):g}" for each in loss_range))
-    return f"{text}+" if row.get("other_losses") else text
+    return "-".join(dict.fromkeys(f"{round(each, 3):g}" for each in loss_range))
 
 
 def of_trials(rows: Sequence[Row], keys: Sequence[str], among: Sequence[Row] = ()) -> list[Column]:
@@ -318,7 +314,7 @@ def measured(rows: Sequence[Row], among: Sequence[Row] = ()) -> list[Column]:
     for figure in _cheapest.bound_figures(among or rows):
         shown.setdefault(figure.metric, figure)
     for figure in shown.values():
-        if any(cells := [_format_entry(figure, row) for row in rows]):
+        if any(cells := _format_entries(figure, rows)):
             lacks_deliveries = figure.metric in _TIMES_TO_LAST and any(
                 figures.figure("delivery_ratio").mean(row).value < 1 for row in rows
             )
@@ -417,7 +413,14 @@ def _choose_figures(rows: Sequence[Row]) -> list[Figure]:
     return figures.columns(rows, shown)
 
 
-def _format_entry(figure: Figure, row: Row) -> str:
+def _format_entries(figure: Figure, rows: Sequence[Row]) -> list[str]:
+    """Formats one metric of all rows, with the decimals of the most precise one."""
+    means = (_format_entry(figure, row).partition("±") for row in rows)
+    decimals = max((len(text.partition(".")[2]) for text, sign, _ in means if sign), default=0)
+    return [_format_entry(figure, row, decimals) for row in rows]
+
+
+def _format_entry(figure: Figure, row: Row, decimals: int = 0) -> str:
     """Formats one metric of one row: its mean and interval, or a word such as "never"."""
     if _equal_terms.is_unmeasurable(figure.metric, row):
         return _added_load.NOT_MEASURABLE
@@ -433,7 +436,7 @@ def _format_entry(figure: Figure, row: Row) -> str:
         interval = (
             {"low": estimate.low, "high": estimate.high} if estimate.low <= estimate.high else {}
         )
-        text = mean({"mean": estimate.value, "low": None, "high": None, **interval})
+        text = mean({"mean": estimate.value, "low": None, "high": None, **interval}, decimals)
         if _equal_terms.is_lower_bound(figure.metric, row):
             text = _MORE_THAN + figures.number(estimate.value).replace(",", "")
         lacks_runs = (
@@ -490,30 +493,29 @@ def repeated(health: Mapping[str, Any]) -> list[str]:
     return []
 
 
-def mean(cell: Mapping[str, float | None] | None) -> str:
-    """Formats a mean with the half width of its 95% confidence interval, as in "5.2±0.3"."""
+def mean(cell: Mapping[str, float | None] | None, decimals: int = 0) -> str:
+    """Formats a mean with the half width of its 95% confidence interval, as in "5.2±0.3". It gets
+    at least the `decimals` of its column, unless the half width would then have three digits."""
     if cell is None:
         return ""
     value, low, high = cell["mean"], cell["low"], cell["high"]
     if value is None:
         return "never"
     half_width = 0.0 if low is None or high is None else (high - low) / 2
-    if half_width > abs(value) > 0:  # the runs are too few for an interval that says something
-        return f"{ABOUT}{figures.number(float(f'{value:.2g}')).replace(',', '')}"
-    is_almost_one = 0.99 < value < 1  # a share that must not look whole
+    # A share just below 1 must not look whole.
+    share_decimals = len(figures.part_of(value, 1)) - 2 if 0.99 < value < 1 else 0
     if half_width <= EXACT * abs(value):
-        digits = max(3, len(figures.part_of(value, 1)) - 2) if is_almost_one else 3
-        return figures.number(value, digits).replace(",", "")
-    # Only as many decimals as show one digit of the half width, because a line has 80 characters.
-    decimals = max(0, min(4, -math.floor(math.log10(half_width))))
-    decimals = max(decimals, len(figures.part_of(value, 1)) - 2) if is_almost_one else decimals
+        return figures.number(value, max(3, share_decimals)).replace(",", "")
+    first_digit = -math.floor(math.log10(half_width))
+    least = share_decimals if first_digit > 1 else 1 if abs(value) < 10 else 0
+    wanted = max(decimals, min(4, first_digit), least)
+    decimals = max(0, min(wanted, first_digit + 1))
     return f"{value:.{decimals}f}±{half_width:.{decimals}f}"
 
 
 def explained(columns: Sequence[Column]) -> str:
     """Returns a legend for the symbols in these columns, with their notes; "" if there are none."""
     meanings = {
-        ABOUT: "stands for about: these runs are too few for an interval",
         _MORE_THAN: "stands for more than: runs were stopped at that point",
         _NOT_YET: "means that runs ended before it happened",
     }
@@ -525,7 +527,7 @@ def explained(columns: Sequence[Column]) -> str:
     ):
         legend.append(f"{example} stands for {example.replace('/', ' of ')} runs")
     if example := next((cell for cell in cells if re.fullmatch(r"\d+ of \d+ runs", cell)), ""):
-        legend.append(f"{example} means that only so many got that far")
+        legend.append(f"{example} got that far, and the others did not")
     notes = [*(each.note for each in columns), *(each.terms for each in columns)]
     return "; ".join([*legend, *dict.fromkeys(filter(None, notes))])
 

@@ -94,6 +94,18 @@ def check_cells(screen: Screen, cells: Sequence[Cell], goes_on: GoesOn) -> None:
         require(counts or not unreached, f"the table hides hosts that are dead or cut off: {cell}")
     require(len(keys) == len(cells), "two rows have the same name, size and loss")
     check_differences_named(cells, texts)
+    _check_further_loss(cells, screen.below)
+
+
+def _check_further_loss(cells: Sequence[Cell], legend: str) -> None:
+    """A note says so if packets are lost by more than the loss of links."""
+    ways = [way for cell in cells for way in cell.graph.impairments()]
+    kinds = {fault["kind"] for cell in cells for fault in cell.faults}
+    lossy = any(way.corrupt_ratio for way in ways)
+    lossy |= bool(kinds & {"loss", "drop", "partition", "link_down", "flap"})
+    # A queue counts only if the runs may have filled it.
+    may_lose = lossy or "weather" in kinds or any(way.queue_packets for way in ways)
+    require(lossy <= ("more packets are lost by" in legend) <= may_lose, f"further loss: {lossy}")
 
 
 def fixed_settings(screen: Screen, cell: Cell) -> list[str]:
@@ -244,13 +256,7 @@ def _check_column(head: str, text: str, cell: Cell, goes_on: GoesOn) -> None:
     if head == "nodes":
         require(text == str(cell.nodes), f"it has {cell.nodes}")
     elif head == "loss":
-        ends = text.removesuffix("+").split("-")
-        ways, kinds = cell.graph.impairments(), {fault["kind"] for fault in cell.faults}
-        lossy = any(way.corrupt_ratio for way in ways)
-        lossy |= bool(kinds & {"loss", "drop", "partition", "link_down", "flap"})
-        # A queue counts only if the runs may have filled it.
-        may_lose = lossy or "weather" in kinds or any(way.queue_packets for way in ways)
-        require(lossy <= text.endswith("+") <= may_lose, f"further loss: {lossy}")
+        ends = text.split("-")
         pairs = zip((ends[0], ends[-1]), cell.path_loss, strict=True)
         require(all(shows(end, loss, 5e-4) for end, loss in pairs), f"it has {cell.path_loss}")
     elif head == "runs":
@@ -292,7 +298,7 @@ def _check_mean(text: str, metric: str, factor: float, cell: Cell, label: str = 
         require(not text, "no run has a value")
         return
     value = fmean(values)
-    found = re.fullmatch(rf"([~>]?)({NUMBER})(?:±({NUMBER}))?(?: \(n=(\d+)\))?", text)
+    found = re.fullmatch(rf"(>?)({NUMBER})(?:±({NUMBER}))?(?: \(n=(\d+)\))?", text)
     if not found:
         raise Untrue(f"not understood; the mean is {value:.5g}")
     about, mean, half, count = found.groups()

@@ -9,7 +9,6 @@ from pathlib import Path
 import pytest
 
 from testbed.cli import main
-from testbed.reports.text_tables import ABOUT
 
 pytestmark = [pytest.mark.long, pytest.mark.network]
 
@@ -26,5 +25,4 @@ def test_the_protocol_of_the_lecture_runs_on_hosts(
     assert main(shlex.split(command)) == 0
     said = capfd.readouterr().out
     assert "in all rows: nodes 16, loss 0, runs 5" in said
-    # Whisper takes milliseconds. One slow run makes their mean rough.
-    assert re.search(rf"^ whisper +{ABOUT}?\d", said, re.M)
+    assert re.search(r"^ whisper +\d", said, re.M)

@@ -164,6 +164,11 @@ def names(settings: Sequence[Settings], but: Collection[str] = ()) -> list[str]:
     ]
 
 
+def name_arms(arms: Sequence[Arm]) -> list[str]:
+    """The name of each arm: its protocol, and how it differs from the others."""
+    return [*map(label, (arm.protocol for arm in arms), variants(arms))]
+
+
 def variants(arms: Sequence[Arm]) -> list[str]:
     """For each arm, the `phrases` of the settings that were varied, with its loss if arms differ in
     it. Arms are compared at the sizes that all have."""

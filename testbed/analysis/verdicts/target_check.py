@@ -129,7 +129,7 @@ def _finding(claim: Claim, rows: pd.DataFrame, evidence: str, among: int) -> Fin
         evidence=evidence,
         predicted=0.0,
         measured=max(deviations, key=lambda each: each.value),
-        unit=f"deviation from the law {worst['law']!r} of receivers",
+        unit=f"how far the targets are from {worst['law']} choice",
         p_support=max(each.p_below(PART.margin.high) for each in deviations),
         p_refute=min(1.0, SURE * among * p),
         refutation=f"the claim assumes {worst['law']} choice, but at N={worst['nodes']} {meaning}",

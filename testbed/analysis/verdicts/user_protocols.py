@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+import math
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 
 import numpy as np
@@ -61,28 +62,39 @@ def like_push(arm: Arm) -> Arm:
     return replace(arm, conditions={**arm.conditions, **USUAL, **stated})
 
 
-def compared(tables: Sequence[RunTables]) -> Iterator[str]:
-    """A sentence on each of them: whether it reaches everybody, and how fast, beside push."""
+def compared(
+    tables: Sequence[RunTables],
+    name_arms: Callable[[Sequence[Arm]], Sequence[str]] | None = None,
+    max_variants: float = math.inf,
+) -> Iterator[str]:
+    """A sentence on each variant of these protocols, in the order of the cells: whether it reaches
+    everybody, and how fast, beside push. `name_arms` gives the names of a protocol's variants. A
+    protocol with more than `max_variants` gets no sentence."""
     for protocol in protocols(tables):
-        for arm in map(like_push, dissemination(tables, protocol)):
+        arms = dissemination(tables, protocol)
+        arms.sort(key=lambda arm: (arm.rows["directory"].min(), arm.rows["cell"].min()))
+        if len(arms) > max_variants or unchecked(tables, protocol):
+            continue
+        names = name_arms(arms) if name_arms else [protocol] * len(arms)
+        for arm, name in zip(map(like_push, arms), names, strict=True):
             usual = arm.meets(assume.FREE_TIMING, assume.NO_FAULTS, assume.CONNECTED)
-            if usual and len(arm.healthy) and not unchecked(tables, protocol):
-                yield _compared(arm)
+            if usual and len(arm.healthy):
+                yield _compared(arm, name)
 
 
-def _compared(arm: Arm) -> str:
+def _compared(arm: Arm, name: str) -> str:
     times = [time for nodes in arm.sizes for time in arm.values("rounds_to_all", nodes)]
     missed = int(np.isinf(times).sum())
     if missed and not assume.hold([assume.LONG_HORIZON], arm.unfinished_cells):
-        return f"{missed} of {len(times)} runs of your {arm.protocol} were stopped at the horizon"
+        return f"{missed} of {len(times)} runs of your {name} were stopped at the horizon"
     if missed:
-        return f"your {arm.protocol} misses a host in {missed} of {len(times)} runs"
+        return f"your {name} misses a host in {missed} of {len(times)} runs"
 
     def expected(nodes: int) -> estimates.Estimate:
         sample = rules.reference_sample(nodes, arm.conditions, topology_aware=False)
         return estimates.mean(sample.rounds_to_all)
 
-    reaches = f"your {arm.protocol} reaches everybody"
+    reaches = f"your {name} reaches everybody"
     if why := assume.unmet(assume.LOSS_RATIO_ONLY, arm.cells):
         return f"{reaches}; the comparison with the lecture's push {why}"
     comparison = rules.against_oracle(arm, "rounds_to_all", expected)

@@ -16,6 +16,7 @@ distinguish good runs from bad ones, while lateness did.
 
 from __future__ import annotations
 
+import json
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from errno import EAGAIN, errorcode
@@ -29,6 +30,7 @@ from agents.wire import Reason
 from testbed.experiment import void_reasons
 from testbed.experiment.void_reasons import VoidReason
 from testbed.records.fidelity._balance import NOT_CHECKED
+from testbed.records.tables import CELL
 
 MAX_LATE_SHARE = 0.10
 """The lateness that voids a run, as a share of its round. A tenth of a round shifts a dissemination
@@ -257,7 +259,6 @@ def summarize(
     for _, cell in runs.groupby("cell"):
         share = cell["voided"].mean()
         if share > MAX_VOIDED_SHARE:
-            first = cell.iloc[0]
             void_example = cell[cell["reasons"] != ""].iloc[0]
             why = void_example["reasons"]
             failed = void_reasons.FAILED in void_example.get(
@@ -270,7 +271,7 @@ def summarize(
             if could_skip and void_example.get("causes") == void_reasons.LATE:
                 remedy += "; no run is late if hosts skip idle time (--set clock=skip)"
             reasons.append(
-                f"{first['protocol']}, {first['nodes']} nodes, loss {first['loss_ratio']}: "
+                f"{_name_cell(cell.iloc[0], runs)}: "
                 f"{share:.0%} of {len(cell)} runs voided, e.g. {first_reasons(why)}; "
                 f"the remedy is {remedy}"
             )
@@ -283,6 +284,24 @@ def summarize(
         **{name: float(runs[name].max()) for name in GATES},
         **notes,
     }
+
+
+def _name_cell(run: pd.Series[Any], runs: pd.DataFrame) -> str:
+    """Names the cell of a run by the settings in which its protocol's runs differ:
+    `push (fan_out = 2), 8 nodes`."""
+    siblings = runs[runs["protocol"] == run["protocol"]].drop_duplicates("cell")
+    own, *others = (
+        {name: each[name] for name in CELL if name in each and not pd.isna(each[name])}
+        for each in (run, *siblings.to_dict("records"))
+    )
+    for settings in own, *others:
+        settings |= json.loads(settings.pop("options", "{}"))
+    varied = ", ".join(
+        f"{name} = {value:g}" if isinstance(value, float) else f"{name} = {value}"
+        for name, value in own.items()
+        if name != "nodes" and value != "" and any(other.get(name) != value for other in others)
+    )
+    return f"{run['protocol']}{f' ({varied})' if varied else ''}, {run['nodes']} nodes"
 
 
 def first_reasons(reasons: str) -> str:

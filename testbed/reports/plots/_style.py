@@ -39,8 +39,6 @@ from numpy.typing import ArrayLike
 from testbed.analysis import metrics
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate
-from testbed.analysis.summaries import _settings
-from testbed.analysis.verdicts.selection import Arm
 from testbed.reports.plots._view import COLOURS, FORMATS, PROTOCOL_ORDER, WIDTHS
 from testbed.reports.plots._view import INK as INK
 
@@ -175,11 +173,6 @@ def glyph(letter: str) -> Outline:
 
 HOLLOW = (Line2D([], [], color=GREY, marker="o", mfc="white", lw=0.9), "hollow: simulated")
 """The entry of a legend that explains hollow markers."""
-
-
-def names(arms: Sequence[Arm]) -> list[str]:
-    """The name of each arm: its protocol, and how it differs from the others."""
-    return [*map(_settings.label, (arm.protocol for arm in arms), _settings.variants(arms))]
 
 
 def evidence_label(evidence: str, every: Iterable[str]) -> str:

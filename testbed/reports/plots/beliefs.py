@@ -15,6 +15,7 @@ from matplotlib.patches import Patch
 from testbed.analysis import metrics
 from testbed.analysis.queries import membership
 from testbed.analysis.queries.membership import Belief
+from testbed.analysis.summaries import _settings
 from testbed.analysis.verdicts import proportions
 from testbed.analysis.verdicts.selection import Arm
 from testbed.records.tables import RunTables
@@ -51,7 +52,9 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         rows=len(shown), width=9.6, height=1.3 + 3.2 * len(shown), shared=False
     )
     colours: set[str] = set()
-    for axes, arm, name in zip(np.atleast_1d(panels), shown, _style.names(shown), strict=True):
+    for axes, arm, name in zip(
+        np.atleast_1d(panels), shown, _settings.name_arms(shown), strict=True
+    ):
         colours |= _draw(axes, tables, arm, name)
     meanings = {TRUE: "out of reach", BELIEVED: "taken for dead"}
     entries = [(Patch(color=each), text) for each, text in meanings.items() if each in colours]

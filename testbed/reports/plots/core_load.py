@@ -18,6 +18,7 @@ from matplotlib.ticker import FuncFormatter, NullLocator
 
 from testbed.analysis.queries import _added_load, program_runs
 from testbed.analysis.stats import estimates
+from testbed.analysis.summaries import _settings
 from testbed.analysis.summaries.figures import LOAD
 from testbed.analysis.verdicts import _predicted_load
 from testbed.analysis.verdicts import assumptions as assume
@@ -63,7 +64,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         view = _general.View(y=_selection.measured(cells, [LOAD]))
         return _general.draw(cells, view) if view.y else None
     figure, axes = _style.canvas()
-    entries, names = [], _style.names(arms)
+    entries, names = [], _settings.name_arms(arms)
     styles = _style.variant_styles(
         [(arm.protocol, name) for arm, name in zip(arms, names, strict=True)]
     )

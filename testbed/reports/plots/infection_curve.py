@@ -18,6 +18,7 @@ from matplotlib.ticker import FuncFormatter
 from numpy.typing import NDArray
 
 from testbed.analysis.queries.spread import delays, of_correct
+from testbed.analysis.summaries import _settings
 from testbed.analysis.theory import logistic
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules
@@ -75,7 +76,9 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     finite = [c[np.isfinite(c)] for c in curves]
     end = 1.1 * max(float(np.quantile(c, 0.999)) for c in finite) or 1.0
     entries: dict[str, Any] = {}
-    for panel, arm, curve, name in zip(panels, arms, curves, _style.names(arms), strict=True):
+    for panel, arm, curve, name in zip(
+        panels, arms, curves, _settings.name_arms(arms), strict=True
+    ):
         style = _style.protocol_style(arm.protocol, protocols)
         for label, artist in _draw_panel(panel, arm, curve, nodes, end, style).items():
             artist.set_label(label)

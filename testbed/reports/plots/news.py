@@ -11,6 +11,7 @@ from matplotlib.ticker import FuncFormatter
 
 from testbed.analysis.claims.usenet import ASKING, INN
 from testbed.analysis.queries import streams
+from testbed.analysis.summaries import _settings
 from testbed.analysis.verdicts import proportions
 from testbed.analysis.verdicts.selection import Arm
 from testbed.records.tables import RunTables
@@ -29,7 +30,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     if len({arm.cells[0].path_loss for arm in arms}) < 2:
         return None
     figure, axes = _style.canvas()
-    for place, (arm, name) in enumerate(zip(arms, _style.names(arms), strict=True)):
+    for place, (arm, name) in enumerate(zip(arms, _settings.name_arms(arms), strict=True)):
         style = _style.nth_style(place)
         at = np.sort(np.maximum(_rows(tables, arm, streams.pairs)["delay_s"], 1e-3))
         share = np.arange(1, len(at) + 1) / _rows(tables, arm, streams.wanted)["hosts"].sum()

@@ -111,7 +111,7 @@ def _check_model(cell: Cell, engine: str) -> None:
     exchange, ends = (cell.options.get(name) for name in ("exchange", "termination"))
     wrong = (
         (source not in known, f"protocol {source}", f"choose {', '.join(known)}"),
-        (cell.timing != "sync", f"timing {cell.timing}", _write("timing", "sync")),
+        (cell.timing != "sync", f"timing = {cell.timing}", _write("timing", "sync")),
         (cell.run.payload_bytes > MOST_PAYLOAD, "large messages", "leave payload_bytes out"),
         (bool(cell.faults), "faults", "leave them out"),
         (

@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 from testbed import _spelling, machine
 from testbed.analysis import claims as claim_registry
 from testbed.analysis.queries._same_records import TWINS_SKIP
-from testbed.analysis.summaries import cell_summary
+from testbed.analysis.summaries import _settings, cell_summary
 from testbed.analysis.verdicts import _larger_sizes, user_protocols
 from testbed.experiment import _skipping, replicates
 from testbed.progress import Progress
@@ -197,7 +197,9 @@ def _conclude(
         tables=claim_registry.tables(verdicts),
         notes=(
             *work._early.notes(verdicts),
-            *user_protocols.compared(_larger_sizes.without(_clocks.judged(tables))),
+            *user_protocols.compared(
+                _larger_sizes.without(_clocks.judged(tables)), _settings.name_arms
+            ),
             *clock_notes,
             *_notes(plan, ledger),
         ),

@@ -143,9 +143,9 @@ def test_two_protocols_at_three_losses_get_a_headline_about_loss(simulate: Simul
     assert re.match(r"From 0% to 40% loss, [^.]*push_pull.* pull ", text)
 
 
-def test_the_table_marks_the_loss_of_a_fault(simulate: Simulate) -> None:
+def test_the_table_names_the_loss_of_a_fault(simulate: Simulate) -> None:
     result = simulate('[[faults]]\nkind = "loss"\nnodes = "all"\nloss_ratio = 0.1\nat_s = 0')
-    assert column(result, "loss") == ["0+"]
+    assert column(result, "loss") == ["0"]
     assert "by the fault loss" in text_tables.explained(text_tables.of_cells(result.summary))
 
 

@@ -126,5 +126,38 @@ def test_an_experiment_shows_the_claims_that_its_runs_can_judge(
     Outcome(Path("results"), "latency", 1, {"ok": True, "reasons": []}, summary, rows).show()
     text = capsys.readouterr().out
     assert "C2 is still open: " in text and "1 [0.9, 1.1]; some 20 more runs would decide\n" in text
-    assert "C5 form" in text and "C1" not in text
+    assert "C5 formula" in text and "C1" not in text
     assert shown(rows, capsys).count("1.1] open") == 2
+
+
+def of_experiment(capsys: pytest.CaptureFixture[str], rows, verdicts=(), reasons=()) -> str:
+    health = {"ok": not reasons, "reasons": [*reasons]}
+    Outcome(Path("results"), "latency", 1, health, rows, verdicts).show()
+    return " ".join(capsys.readouterr().out.split())
+
+
+def test_an_experiment_shows_parts_in_plain_words_and_no_check_that_passed(capsys) -> None:
+    rows = [
+        verdict(claim="C11", evidence="simulated", conditions={"sizes": [8, 16, 32, 64, 128]}),
+        verdict(claim="C11", evidence="simulated", part="check: targets", check=True),
+    ]
+    text = of_experiment(capsys, [summary_row()], rows)
+    assert "C11 growth with N" in text and "check: targets" not in text
+
+
+def test_void_cells_have_no_table_and_their_remedy_stands_once(capsys) -> None:
+    reasons = [f"push, {n} nodes: all runs voided; the remedy is a longer round" for n in range(5)]
+    text = of_experiment(capsys, [summary_row(voided=20)], reasons=reasons)
+    assert "protocol" not in text and text.count("a longer round") == 1
+    assert "push, 2 nodes" in text and "2 more, in health.json" in text
+
+
+def test_options_in_which_protocols_differ_stand_once_above_the_table(capsys) -> None:
+    mean = {"mean": 5.123, "sd": 1.0, "low": 4.891, "high": 5.355}
+    rows = [
+        summary_row(protocol=protocol, fan_out=fan_out, nodes=nodes, rounds_to_all=mean)
+        for protocol, fan_out in (("push", 2), ("pull", 1))
+        for nodes in (8, 16)
+    ]
+    above, _, table = of_experiment(capsys, rows).partition("in all rows")
+    assert "settings: fan_out = 2 for push, 1 for pull" in above and "fan_out" not in table

@@ -61,11 +61,29 @@ def test_a_table_has_the_columns_that_differ() -> None:
     assert text_tables.common(one, 80) == (one, "")
 
 
-def test_a_mean_of_too_few_runs_is_about_a_number() -> None:
-    few = {"mean": 23.2, "sd": 10.0, "low": -69.8, "high": 116.2}
-    assert text_tables.mean(few) == "~23"
-    assert "too few" in text_tables.explained([Column("traffic", ["~23"])])
-    assert text_tables.explained([Column("traffic", ["23±2"])]) == ""
+def estimate(mean: float, half_width: float) -> dict[str, float | None]:
+    return {"mean": mean, "sd": 1.0, "low": mean - half_width, "high": mean + half_width, "n": 5}
+
+
+@pytest.mark.parametrize(
+    ("value", "half_width", "text"),
+    [
+        (23.2, 93, "23±93"),
+        (7.26, 1.24, "7.3±1.2"),
+        (0.998, 0.246, "1.0±0.2"),
+        (0.9996, 0.005, "0.9996±0.0050"),
+    ],
+)
+def test_a_mean_has_the_digits_that_its_interval_allows(value, half_width, text) -> None:
+    assert text_tables.mean(estimate(value, half_width)) == text
+    assert text_tables.explained([Column("traffic", [text])]) == ""
+
+
+def test_the_means_of_a_column_have_the_same_decimals() -> None:
+    means = estimate(4.91, 0.62), estimate(11.23, 2.14), estimate(252.4, 16.2)
+    rows = [{"nodes": 8, "runs": 5, "voided": 0, "traffic": each} for each in means]
+    (column,) = (each for each in text_tables.measured(rows) if each.head == "traffic")
+    assert column.cells == ["4.9±0.6", "11.2±2.1", "252±16"]
 
 
 def test_a_column_that_repeats_another_makes_room_too() -> None:

@@ -11,6 +11,7 @@ import pytest
 
 import testbed
 from testbed.analysis import claims
+from testbed.analysis.summaries import _settings
 from testbed.analysis.verdicts.selection import (
     dissemination,
     distinguishing_conditions,
@@ -18,7 +19,6 @@ from testbed.analysis.verdicts.selection import (
     undisturbed,
 )
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _style
 from tests import synthetic
 
 pytestmark = pytest.mark.long
@@ -61,7 +61,7 @@ def test_runs_on_another_network_are_another_arm_and_match_no_more(tables: RunTa
     near, far = dissemination([on(10), on(50), on(10)], "push")
     assert (near.runs, far.runs) == (80, 40)
     assert not near.matches(far)
-    assert _style.names([near, far]) == [
+    assert _settings.name_arms([near, far]) == [
         "push (core_delay_ms = 10)",
         "push (core_delay_ms = 50)",
     ]
@@ -72,7 +72,7 @@ def test_arms_of_several_protocols_say_what_their_conditions_do_not_share(
 ) -> None:
     (push,) = dissemination([tables], "push")
     (aware,) = dissemination([with_runs(tables, loss_ratio=0.1)], "topology_aware")
-    assert _style.names([push, aware]) == [
+    assert _settings.name_arms([push, aware]) == [
         "push (loss 0%)",
         "topology_aware (loss 10%)",
     ]

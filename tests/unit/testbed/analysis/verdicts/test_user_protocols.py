@@ -8,7 +8,7 @@ import pytest
 
 from testbed import experiment
 from testbed.analysis import claims
-from testbed.analysis.summaries import wording
+from testbed.analysis.summaries import _settings, wording
 from testbed.analysis.verdicts import user_protocols
 from testbed.progress import Progress
 from testbed.records import run_directory
@@ -83,3 +83,16 @@ def test_a_protocol_whose_runs_all_failed_is_not_compared(tmp_path: Path) -> Non
     few = experiment.load("latency", protocols=(str(file),), settings=("nodes=8",), repeats=2)
     path = simulation.simulate(few, seed=1, folder=tmp_path, progress=Progress())
     assert [*user_protocols.compared([run_directory.load(path)])] == []
+
+
+def test_each_line_names_its_cell_and_they_have_the_order_of_the_table(tmp_path: Path) -> None:
+    file = tmp_path / "mine.py"
+    file.write_text(PUSH)
+    settings = ("nodes=8", "fan_out=3,1")
+    two = experiment.load("latency", protocols=(str(file),), settings=settings, repeats=2)
+    path = simulation.simulate(two, seed=1, folder=tmp_path, progress=Progress())
+    tables = [run_directory.load(path)]
+    lines = user_protocols.compared(tables, _settings.name_arms)
+    names = [line.partition(" reaches")[0] for line in lines]
+    assert names == ["your mine (fan_out = 3)", "your mine (fan_out = 1)"]
+    assert [*user_protocols.compared(tables, max_variants=1)] == []

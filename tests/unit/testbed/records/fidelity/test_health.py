@@ -229,3 +229,10 @@ def test_what_started_before_a_busy_moment_is_disturbed_however_long_it_took() -
     late = events((2, "tick", 0.02e9), time_ns=int(2.1e9))
     assert health.disturbed(frame, pd.concat([*ticks, late])) == {3, 4}
     assert health.disturbed(frame, pd.concat(ticks)) == set()
+
+
+def test_a_reason_names_its_cell_by_what_differs() -> None:
+    cells = [runs(cell).assign(cell=cell, options=f'{{"p": {cell}, "k": 2}}') for cell in (1, 2)]
+    table = pd.concat(cells).assign(**ON_TIME, voided=True, reasons="late")
+    reasons = health.summarize(table, [], {})["reasons"]
+    assert [reason.partition(", ")[0] for reason in reasons] == ["push (p = 1)", "push (p = 2)"]

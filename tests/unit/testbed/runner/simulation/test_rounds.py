@@ -77,7 +77,7 @@ def test_the_same_seed_gives_the_same_runs(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("engine", "settings", "words"),
     [
-        ("rounds", ("timing=free",), ["timing free", "--set timing=sync"]),
+        ("rounds", ("timing=free",), ["timing = free", "--set timing=sync"]),
         ("counts", ("retention=coin",), ["retention coin", "retention=forever"]),
         ("rounds", ("kind=saturated",), ["kind = saturated", "--set kind=dissemination"]),
         ("counts", ("protocol=topology_aware",), ["protocol topology_aware", "push, pull"]),
