@@ -147,8 +147,8 @@ class Outcome:
                 for row in rows:
                     table.add_row(*row)
                 console.print(table)
-        for line in self._describe_health():
-            console.say(f"not healthy: {line}", style="yellow", indent=2)
+        for reason in self._describe_health():
+            console.say(f"not healthy: {reason}", style="yellow", indent=2)
         for remark in () if is_compact else text_tables.health_remarks(self.health):
             console.say(remark)
         if self.brief and self.details and (missing_parts := wording.missing(self.verdicts)):
