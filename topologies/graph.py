@@ -247,7 +247,7 @@ def _with_hierarchy(
     chosen: tuple[str, ...] = ()
     if not (network.cores or is_table_of_regions):
         is_rooted = mesh.root and hierarchy.is_tree_below(mesh.root)
-        chosen = (str(mesh.root),) if is_rooted else tuple(sorted(hierarchy.choose_core()))
+        chosen = (str(mesh.root),) if is_rooted else tuple(sorted(hierarchy.chosen_core))
 
     def with_chosen_core(tree: Tree) -> Tree:
         return replace(tree, core_routers=chosen, chosen_core=frozenset(chosen)) if chosen else tree

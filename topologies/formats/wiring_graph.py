@@ -142,9 +142,7 @@ class _Layout:
         for a, b in used.links:
             if switch := self._cables.get(frozenset((old[a], old[b]))):
                 links[a, switch] = links[b, switch] = links.pop((a, b))
-        core = Hierarchy(
-            links, used.subnets, {*used.switches, *self._cables.values()}
-        ).choose_core()
+        core = Hierarchy(links, used.subnets, {*used.switches, *self._cables.values()}).chosen_core
         if any(self.names.get(f"{host}.sw") in core for host in self._hosts):
             return self  # the switches that stand for hosts with several links are no core
         if core and core.isdisjoint(old):
@@ -160,7 +158,7 @@ class _Layout:
         used = self._hierarchy
         if not core or len(used.graph) == len(self._backbone):
             return core
-        whole = replace(used, links=self._shortest_traffic(used.subnets, "delay")).choose_core()
+        whole = replace(used, links=self._shortest_traffic(used.subnets, "delay")).chosen_core
         return whole if whole & {*used.graph} == core else core
 
     @cached_property

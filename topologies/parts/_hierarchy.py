@@ -70,12 +70,9 @@ class Hierarchy:
         graph.add_nodes_from(self.subnets)
         return graph
 
-    def choose_core(self) -> Routers:
-        """Empty if the network has no sensible core, or only one subnet."""
-        return self._chosen_core
-
     @cached_property
-    def _chosen_core(self) -> Routers:
+    def chosen_core(self) -> Routers:
+        """Empty if the network has no sensible core, or only one subnet."""
         if self._total < 2:
             return frozenset()
         backbone = self._without_lan_switches()
@@ -93,10 +90,10 @@ class Hierarchy:
 
     def groups(self, core: Routers) -> list[Routers]:
         """The routers of each group, a group before the groups inside it. If `core` does not
-        divide the network, the groups are those of the core that `choose_core` finds."""
+        divide the network, the groups are those of `chosen_core`."""
         core = frozenset(router for router in core if router in self.graph)
         if not (core and self._is_top(core)):
-            core = self.choose_core()
+            core = self.chosen_core
         if not core:
             return []
         depth = self._depths(core)
@@ -127,7 +124,7 @@ class Hierarchy:
             return frozenset({backbone})
         first = min(self.graph, key=self._rank)
         busiest, (top, on_link) = frozenset({first}), self._top
-        if top and (self._are_twins(top) or not on_link) and self._has_levels_below(top, busiest):
+        if top and (not on_link or self._are_twins(top)) and self._has_levels_below(top, busiest):
             return top
         hubs = filter(self._divides, (self._with_parallel_routers(first), busiest))
         central = (ring for ring in rings if first in ring and self._share(ring) > 1 / 2)
@@ -146,24 +143,20 @@ class Hierarchy:
         return *place, router in self.switches, -self._fan_out(router), _natural_order(router)
 
     def _fan_out(self, router: str) -> int:
-        below = (self._heights[other] < self._heights[router] for other in self.graph[router])
-        return sum(below) + self.subnets.get(router, 0)
+        return len(self.graph[router]) + self.subnets.get(router, 0)
 
     @cached_property
     def _top(self) -> Turn:
         """Routers that only a few subnets need, as those of a long arm, are no top."""
         turns = count_turns(self.graph, self._edge_routers)
         shares = {turn: self._share(turn.routers) for turn in turns}
-        ranked = sorted(turns, key=lambda turn: (-turns[turn], turn.on_link, -shares[turn]))
-        fitting = (
-            each for each in ranked if shares[each] > 1 / 2 or not self._is_cut(each.routers)
-        )
+        minor = {turn for turn in turns if turn.on_link and not self._is_trunk(turn.routers)}
+        ranked = sorted(turns, key=lambda t: (-turns[t], t in minor, -shares[t], t.on_link))
+        fitting = (t for t in ranked if shares[t] > 1 / 2 or not self._is_cut(t.routers))
         top = next(fitting, Turn(frozenset(), on_link=False))
         # Some routes can use only one of two parallel routers.
-        for turn in (each for each in ranked if each.routers > top.routers and not each.on_link):
-            if self.subnets.keys().isdisjoint(turn.routers - top.routers):
-                return turn
-        return top
+        wider = (t for t in ranked if t.routers > top.routers and not t.on_link)
+        return next((t for t in wider if not self._count_subnets(t.routers - top.routers)), top)
 
     def _has_levels_below(self, top: Routers, busiest: Routers) -> bool:
         """A router below the top may be busier, because it also joins its own branches. That does
@@ -175,13 +168,17 @@ class Hierarchy:
         is_even = len({depth[router] for router in self._edge_routers - top}) == 1
         return (is_even or share >= self._share(busiest)) and self._divides(top)
 
-    def _are_twins(self, routers: Routers) -> bool:
-        """Whether most of the traffic passes between two equal routers with several branches each.
-        Either of them alone would miss the packets between the branches of the other."""
-        kinds = {(router in self.switches, self._fan_out(router)) for router in routers}
-        are_equal = len(routers) == 2 and len(kinds) == 1 and min(kinds)[1] > 1
-        between = self.graph.subgraph(routers).size("packets")
-        return are_equal and 2 * between > self._total**2 - self._total
+    def _are_twins(self, ends: Routers) -> bool:
+        """Whether a trunk joins two equal routers with several branches each. Either of them alone
+        would miss the packets between the branches of the other. Long arms may differ."""
+        heights, fan_outs = self._heights, [*map(self._fan_out, ends)]
+        arms = [sum(heights[other] >= heights[end] for other in self.graph[end]) for end in ends]
+        is_even = fan_outs[0] - fan_outs[1] in (0, arms[0] - arms[1]) and min(fan_outs) > 2
+        return is_even and len(ends - {*self.switches}) != 1 and self._is_trunk(ends)
+
+    def _is_trunk(self, ends: Routers) -> bool:
+        """Whether most of the traffic takes the link between two routers."""
+        return bool(2 * self.graph.subgraph(ends).size("packets") > self._total**2 - self._total)
 
     def _backbone_switch(self) -> str | None:
         for switch in sorted({*self.switches} & {*self.graph}, key=_natural_order):

@@ -22,7 +22,7 @@ class Turn(NamedTuple):
 
     routers: frozenset[str]
     on_link: bool
-    """Whether the number of hops is odd. `routers` then has both ends of the middle links."""
+    """Whether the number of hops is odd. `routers` then has both ends of the middle link."""
 
 
 @lru_cache(maxsize=32)
@@ -79,7 +79,7 @@ def count_turns(graph: nx.Graph, ends: Iterable[str]) -> dict[Turn, int]:
     """The most frequent turns, each with its number of pairs of `ends`.
 
     A hierarchy has fewer turns than routers, but a mesh may have millions. The routers of a turn
-    must be one layer: most of the `ends` are equally far from them all.
+    must be the ends of one link, or a layer: most of the `ends` are equally far from them all.
     """
     # Sets of routers are the bits of a number, because there may be two million pairs.
     bits = {router: 1 << number for number, router in enumerate(graph)}
@@ -97,6 +97,6 @@ def count_turns(graph: nx.Graph, ends: Iterable[str]) -> dict[Turn, int]:
     for (middle, on_link), pairs in turns.most_common(len(bits)):
         routers = [router for router, bit in bits.items() if bit & middle]
         equally_far = sum(middle & ~around[end][hops[end][routers[0]]] == 0 for end in around)
-        if on_link or 2 * equally_far > len(around):
+        if len(routers) == 2 if on_link else 2 * equally_far > len(around):
             frequent[Turn(frozenset(routers), on_link)] = pairs
     return frequent
