@@ -31,6 +31,7 @@ from testbed.experiment import (
     link_state,
     plugin_index,
 )
+from testbed.experiment._node_numbers import warn_of_moved_nodes
 from testbed.experiment._sources import collect_sources
 from testbed.experiment.cells import Cell, Experiment, build_graph
 from testbed.experiment.experiment_file import DEFAULT, Document, as_list
@@ -668,6 +669,7 @@ def _make_cell(
             concurrent=cell.run.concurrent,
             length_key="duration_s" if cell.run.duration_s else "horizon_rounds",
         )
+        warn_of_moved_nodes(cell, graph)
     return cell
 
 

@@ -2,7 +2,8 @@
 
 Protocols know a group as a range of nodes, and nodes are numbered along the spanning tree. If the
 usual tree splits a group, the network is laid out again on a tree that keeps the groups together.
-A network without cycles keeps its root, because users name a link by the router below it.
+Subnets and hosts keep their names, so only node numbers and addresses change. A network without
+cycles keeps its root, because users name a link by the router below it.
 """
 
 from __future__ import annotations
@@ -30,9 +31,10 @@ def with_groups(
         return with_subnets_as_groups(network)
     if None in _node_ranges(network, groups):
         if network.has_cycles:
-            network = _with_impairments_of(network, lay_out(_spanning_tree(network, groups)))
+            routers = _spanning_tree(network, groups)
         else:
-            network = lay_out(_with_core_last(network, {*hierarchy.graph}.difference(*groups)))
+            routers = _with_core_last(network, {*hierarchy.graph}.difference(*groups))
+        network = _with_names_and_impairments_of(network, lay_out(routers))
     ranges = _node_ranges(network, groups)
     if split := [min(group) for group, nodes in zip(groups, ranges, strict=True) if nodes is None]:
         remark = (
@@ -79,14 +81,32 @@ def _with_core_last(tree: Tree, core: Iterable[str]) -> list[Router]:
     return sorted(tree.routers, key=lambda router: (router.level, router.name in on_the_way))
 
 
-def _with_impairments_of(usual: Tree, network: Network) -> Network:
-    """On another spanning tree, a setting such as `core_up` would mean other directions."""
+def _with_names_and_impairments_of(usual: Tree, network: Network) -> Network:
+    """On another spanning tree, `s2`, `h3` and `core_up` would mean other places."""
+    names = {
+        subnet.name: same.name
+        for router in network.numbers
+        for subnet, same in zip(network.subnets_of(router), usual.subnets_of(router), strict=True)
+    }
+    subnets = (replace(subnet, name=names[subnet.name]) for subnet in network.subnets)
+    former = [host for subnet in network.subnets for host in usual.hosts_of(names[subnet.name])]
+    hosts = (
+        replace(same, node=host.node, address=host.address, mac=host.mac)
+        for host, same in zip(network.hosts, former, strict=True)
+    )
     links = (
         replace(link, down=same.leaving(link.upper), up=same.leaving(link.lower))
         for link in network.links
         for same in [usual.link(link.upper, link.lower)]
     )
-    return replace(network, links=tuple(links))
+    return replace(
+        network,
+        subnets=tuple(subnets),
+        hosts=tuple(hosts),
+        links=tuple(links),
+        overrides=usual.overrides,
+        ungrouped_nodes=tuple(host.node for host in former),
+    )
 
 
 def _spanning_tree(network: Tree, groups: Sequence[Routers]) -> list[Router]:

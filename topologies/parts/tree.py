@@ -53,6 +53,9 @@ class Tree:
     group_ranges: tuple[tuple[int, int], ...] | None = None
     """(start, stop) of the nodes of each group between the subnets and the whole network.
     None: the groups follow the spanning tree, and a network with cycles has no levels."""
+    ungrouped_nodes: tuple[int, ...] = field(default=(), compare=False, repr=False)
+    """For each node, the number that it has with `grouping=subnets`. Empty if the groups have
+    changed no number."""
 
     @property
     def nodes(self) -> int:

@@ -54,9 +54,31 @@ def of_cells(cells: Iterable[Mapping[str, Any]], engine: str = "") -> list[str]:
         lines.append(f"network {name}{faults}: {_describe(graphs)}")
         if name != "two_subnets" or own[0].get("network"):  # the lecture's network needs none
             lines += hierarchy_lines((name, graph) for graph in graphs)
+        if places := _subnets_of_faults(own):
+            lines.append(f"faults on {name}: {places}")
         if left_out := dict.fromkeys(part for cell in own for part in cell.get("left_out", ())):
             lines.append(f"left out of {name}: {'; '.join(left_out)}")
     return lines + _transport(cells)
+
+
+def _subnets_of_faults(cells: Sequence[Mapping[str, Any]]) -> str:
+    """Where the subnets of a user's network lie that faults name: "s5 is the subnet at e". With few
+    hosts some routers have no subnet, so the place may depend on the size."""
+    sizes: defaultdict[str, defaultdict[str, set[int]]] = defaultdict(lambda: defaultdict(set))
+    for cell in (cell for cell in cells if cell.get("network") and cell.get("faults")):
+        graph = networks.graph(cell)
+        for fault in cell["faults"]:
+            named = fault.get("nodes"), fault.get("within"), *(fault.get("sets") or ())
+            for subnet in (each for each in graph.subnets if each.name in named):
+                sizes[subnet.name][graph.router(subnet.router).title].add(graph.nodes)
+    return "; ".join(
+        f"{subnet} is the subnet at "
+        + ", and at ".join(
+            f"{router} with {', '.join(map(str, sorted(nodes)))} hosts" if len(own) > 1 else router
+            for router, nodes in own.items()
+        )
+        for subnet, own in sizes.items()
+    )
 
 
 def _transport(cells: Sequence[Mapping[str, Any]]) -> list[str]:

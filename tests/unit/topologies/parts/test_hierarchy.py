@@ -93,6 +93,7 @@ def group_sizes(graph: Graph) -> set[tuple[int, ...]]:
         ("c-a1 c-a2 c-a3 c-firewall firewall-wan wan-a4", "*=0,a*=1", "c"),
         ("c1-c2 c1-a1 c1-a2 c2-a3 c2-a4 c1-x x-y y-a5", "*=0,a*=1", "c1 c2"),
         ("c1-c2 c2-c3 c3-c1 c1-a1 c2-a2 c3-a3 c3-x x-y y-z z-a4", "*=0,a*=1", "c1 c2 c3"),
+        ("c-a1 c-x x-a2 c-y y-z z-a3", "*=0,a*=1", "c"),
         ("hub-t1 hub-t2 hub-t3 hub-t4 hub-t5 hub-a a-b b-c c-d d-e", "", "hub"),
         ("x-y x-a1 a1-a2 a2-y x-b1 b1-b2 b2-y x-c1 c1-c2 c2-c3 c3-y", "", "x y"),
     ],
@@ -174,6 +175,25 @@ def test_each_core_of_a_tree_has_its_branches_as_groups(seed: int) -> None:
         found = {frozenset(graph.router_of(graph.hosts[n]).name for n in top) for top in tops}
         branches = nx.connected_components(tree.subgraph({*tree} - {core}))
         assert (found, graph.left_out) == ({frozenset({core}), *map(frozenset, branches)}, ())
+
+
+@pytest.mark.parametrize("seed", range(12))
+def test_groups_move_neither_names_nor_the_settings_of_hosts(seed: int) -> None:
+    def places(grouping: str) -> set[object]:
+        settings = {"links": "h3 loss_ratio=0.3", "host_classes": "30% delay_ms=3"}
+        graph = build(hosts=20, core=f"r{seed % 9}", grouping=grouping, **settings)
+        return {(h.name, h.subnet, graph.router_of(h).name, h.send, h.receive) for h in graph.hosts}
+
+    network = nx.random_labeled_tree(9, seed=seed)
+    network.add_edges_from([(0, 8)] * (seed % 2))
+    build = of_networkx(nx.relabel_nodes(network, "r{}".format))
+    assert places("levels") == places("subnets")
+
+
+def test_the_root_of_a_network_of_mininet_does_not_follow_its_core() -> None:
+    links = "r0-r1 r0-r2 r0-r3 r1-h1 r2-h2 r3-h3 r0-r4 r4-r5 r5-r6 r6-h4"
+    graph = convert(wired(links), "mine").graph
+    assert (graph.cores, graph.core.name) == ({"r0"}, "r4")
 
 
 def test_levels_do_not_turn_the_direction_of_core_up() -> None:
