@@ -86,8 +86,7 @@ def load(
         )
         if grid_protocols:
             _set_grid_protocols(document, grid_protocols)
-        for setting in settings:
-            document.assign_user_setting(*_parse_setting(document, setting))
+        _assign_settings(document, settings)
         if repeats is not None:
             document.assign("run.repeats", repeats)
         user_settings = {
@@ -358,6 +357,18 @@ def without(loaded: Experiment, protocols: Collection[str], why: str) -> Experim
 def names() -> list[str]:
     """Returns the sorted names of the experiments that come with the testbed."""
     return experiment_file.names()
+
+
+def _assign_settings(document: Document, settings: Sequence[str]) -> None:
+    """Assigns the settings in their order. A key may come before the protocol or topology that has
+    it."""
+    for place, setting in enumerate(settings):
+        try:
+            document.assign_user_setting(*_parse_setting(document, setting))
+        except UsageError:
+            chooses_owner = re.compile(r"\s*(grid\.)?(protocol|topology)\s*=").match
+            for each in (*filter(chooses_owner, settings[place + 1 :]), setting):
+                document.assign_user_setting(*_parse_setting(document, each))
 
 
 def _add_baseline_protocol(protocols: Sequence[str], baseline: str) -> Sequence[str]:

@@ -491,3 +491,10 @@ def test_a_users_protocol_takes_options_under_the_name_that_results_give_it(
     for settings, fan_out in ([], 3), (["protocol.biased.fan_out=4"], 4):
         (cell,) = experiment.load("./mine.toml", protocols=protocols, settings=settings).cells
         assert (cell.protocol, cell.options["fan_out"]) == ("biased", fan_out)
+
+
+@pytest.mark.parametrize(("later", "subnets"), [([], 3), (["subnets=4"], 4)])
+def test_a_parameter_may_come_before_its_topology(later: list[str], subnets: int) -> None:
+    settings = ["subnets=3", "topology=star", "nodes=12", *later]
+    cells = experiment.load("latency", settings=settings).cells
+    assert {len(cell.graph().subnets) for cell in cells} == {subnets}
