@@ -22,8 +22,11 @@ _CLEARLY_MORE = 0.05
 def crossings(tables: RunTables) -> pd.DataFrame:
     """By run, the datagrams sent to another subnet: in `all`, and `to_last` infection."""
     run, time_ns, host, peer = events_of(tables, "send", "run", "time_ns", "host", "peer")
-    subnet_of, boot = _map_nodes_to_subnets(tables), by_row(of_run(tables, "boot"), run).astype(int)
-    crosses = (peer >= 0) & (subnet_of[boot, host] != subnet_of[boot, np.maximum(peer, 0)])
+    boot = by_row(of_run(tables, "boot"), run)
+    is_counted = (peer >= 0) & ~np.isnan(boot)  # the caller may have selected some runs
+    run, time_ns, host, peer = (column[is_counted] for column in (run, time_ns, host, peer))
+    subnet_of, boots = _map_nodes_to_subnets(tables), boot[is_counted].astype(int)
+    crosses = subnet_of[boots, host] != subnet_of[boots, peer]
     is_early = time_ns <= by_row(last_infection_ns(tables), run)
     selections = {"all": crosses, "to_last": crosses & is_early}
     return pd.DataFrame({name: count_per_run(tables, run[s]) for name, s in selections.items()})
@@ -62,20 +65,22 @@ def busier_than_core(tables: RunTables, cell: int, graph: Graph) -> str:
     """The label of the router that carried most packets between subnets, if these are clearly more
     than the core's; otherwise "".
 
-    If LANs are routed, a router's count includes the packets within them. Then only its links to
-    other routers count, in the busier direction, which is a lower bound.
+    If LANs are routed, a router's count includes the packets within them. Then it counts only as
+    far as the router's links to other routers carried as many, in their busier direction.
     """
     routers, links = (
         frame[frame["cell"] == cell] for frame in (loads.routers(tables), loads.links(tables))
     )
-    routers = routers[~routers["router"].isin(graph.cores)].set_index("router")
-    packets = routers["packets"].astype(float)
+    routers = routers[~routers["router"].isin(graph.cores)]
+    packets = routers["packets"].to_numpy(float)
     if graph.lan == "routed":
-        ends = (links.groupby(end)["packets"].sum() for end in ("source", "target"))
-        packets = np.maximum(*(each.reindex(routers.index, fill_value=0) for each in ends))
+        sums = (links.groupby(end)["packets"].sum() for end in ("source", "target"))
+        on_links = [routers["router"].map(each).fillna(0).to_numpy(float) for each in sums]
+        packets = np.minimum(packets, np.maximum(*on_links))
     is_left_out = program_runs.idle(tables) | program_runs._tails(tables)
     batches = tables.batches[~is_left_out & ~tables.batches["voided"].astype(bool)]
     core_packets = batches["core_packets"][batches["cell"] == cell].sum()
     # Counts of a few packets differ by chance: by about the root of their sum.
-    margin = max(_CLEARLY_MORE * core_packets, 2 * (packets.max() + core_packets) ** 0.5)
-    return str(routers["label"][packets.idxmax()]) if packets.max() > core_packets + margin else ""
+    most = packets.max(initial=0)
+    margin = max(_CLEARLY_MORE * core_packets, 2 * (most + core_packets) ** 0.5)
+    return str(routers["label"].iloc[packets.argmax()]) if most > core_packets + margin else ""

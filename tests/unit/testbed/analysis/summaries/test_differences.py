@@ -135,9 +135,16 @@ def test_a_default_core_is_compared_by_its_routers(tmp_path, core, changed) -> N
     assert (found.changed, len(found.rows)) == (changed, 1)
 
 
+def pool_batches(tables):
+    """One batch for all runs of a cell, as older run directories have."""
+    amounts = {"runs": "sum", "core_packets": "sum", "core_bytes": "sum", "rounds": "mean"}
+    columns = dict.fromkeys(tables.batches, "first") | amounts
+    return tables.batches.groupby("cell").agg(columns).reset_index(drop=True)
+
+
 def test_one_count_for_all_runs_is_shown_without_a_test(tmp_path: Path) -> None:
     tables = simulated(tmp_path)
-    together = tables.batches.drop_duplicates("cell").assign(runs=6).reset_index(drop=True)
+    together = pool_batches(tables)
     comparison = of_protocols(dataclasses.replace(tables, batches=together))
     *_, core, link = comparison.rows
     assert core.verdict == differences.LOWER
@@ -148,7 +155,7 @@ def test_one_count_for_all_runs_is_shown_without_a_test(tmp_path: Path) -> None:
 
 def test_figures_without_a_test_are_counted_in_the_headline(tmp_path: Path) -> None:
     tables = simulated(tmp_path, hosts_per_subnet=[[16, 16], [24, 8]])
-    together = tables.batches.drop_duplicates("cell").assign(runs=6).reset_index(drop=True)
+    together = pool_batches(tables)
     comparison = of_protocols(dataclasses.replace(tables, batches=together))
     assert "hosts_per_subnet = [" in comparison.headline
     assert "2 have no test." in " ".join([comparison.headline, *comparison.remarks])

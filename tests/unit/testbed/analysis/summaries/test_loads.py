@@ -1,0 +1,86 @@
+"""Which figure is the load, and when the busiest router stands beside the core."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+import testbed
+from testbed.analysis.summaries import _loads, cell_summary
+
+pytestmark = pytest.mark.long
+
+CAMPUS = """
+from mininet.topo import Topo
+
+class Campus(Topo):
+    def build(self):
+        hub = self.addSwitch("hub0")
+        for number, floors in enumerate((6, 6, 6), 1):
+            self.addLink(hub, building := self.addSwitch(f"b{number}"))
+            for floor in range(floors):
+                self.addLink(building, switch := self.addSwitch(f"f{number}{floor}"))
+                for host in range(2):
+                    self.addLink(switch, self.addHost(f"h{number}{floor}{host}"))
+"""
+CUT = """
+[grid]
+protocol = "push"
+topology = "./campus.py"
+[run]
+kind = "saturated"
+sources = "all"
+rounds = 20
+[[faults]]
+kind = "link_down"
+link = "hub0-b2"
+at_s = 0
+[[faults]]
+kind = "link_down"
+link = "hub0-b3"
+at_s = 0
+"""
+
+
+def simulate(folder: Path, experiment: str = "latency", **settings: Any) -> testbed.Result:
+    return testbed.simulate(experiment, seed=1, results=folder, plots=False, **settings)
+
+
+def test_traces_are_the_load_only_if_the_core_counted_them(tmp_path: Path) -> None:
+    (tmp_path / "two.toml").write_text('[grid]\nprotocol = ["push", "pull"]\nnodes = 8')
+    tables = simulate(tmp_path, str(tmp_path / "two.toml"), repeats=3).tables
+    assert _loads.core(cell_summary.rows(tables)).metric == _loads.CROSSINGS
+    # The errors of two runs cancel in the sum of their cell.
+    batches = tables.batches.copy()
+    batches.loc[batches.index[:2], "core_packets"] += [3, -3]
+    rows = cell_summary.rows(replace(tables, batches=batches))
+    assert _loads.core(rows).metric == "core_packets_per_round"
+
+
+@pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
+def test_a_router_that_carries_more_than_the_chosen_core_is_named(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    Path("campus.py").write_text(CAMPUS)
+    Path("cut.toml").write_text(CUT)
+    Path("whole.toml").write_text(CUT.partition("[[faults]]")[0])
+    whole, cut = (simulate(tmp_path, f"./{name}.toml") for name in ("whole", "cut"))
+    assert [load.head for load in _loads.of(whole.summary)] == ["core load"]
+    assert not _loads.notes(whole.summary)
+    busiest = cut.routers.loc[cut.routers["packets"].idxmax()]
+    _, load = _loads.of(cut.summary)
+    assert load.head == f"load of {busiest['label']}" != "load of hub0"
+    assert load.mean(cut.summary[0]).value == pytest.approx(busiest["packets_per_round"])
+    assert f"in doubt: {busiest['label']} carried more" in _loads.notes(cut.summary)[0]
+
+
+def test_without_a_core_the_busiest_router_has_the_load(tmp_path: Path) -> None:
+    regions = tmp_path / "regions.csv"
+    regions.write_text("rtt_ms,r1,r2,r3\nr1,2,20,40\nr2,20,2,30\nr3,40,30,4\n")
+    rows = simulate(tmp_path, protocol="push", topology=str(regions), nodes=12, repeats=3).summary
+    assert [load.metric for load in _loads.of(rows)] == ["busiest_router_packets_per_round"]
+    assert _loads.notes(rows)[0].startswith("there is no core; the busiest router is r")
