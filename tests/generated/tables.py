@@ -160,9 +160,9 @@ def has(cell: Cell, setting: str) -> bool:
 def _values(cell: Cell, key: str) -> list[Any]:
     """The values that a key may mean: `fan_out`, `topology.fan_out`, `kill at_s`, or a field of an
     impairment such as `access rate_mbit`."""
-    if key == "loss":  # verdicts shorten this key, and `fan_out` to `b`
+    if key == "loss":  # verdicts shorten this key
         return [cell.stated["loss_ratio"], *(v for name, v in cell.settings if name == key)]
-    first, *_, last = re.split(r"[. ]", "fan_out" if key == "b" else key) * 2
+    first, *_, last = re.split(r"[. ]", key) * 2
     if of_faults := [f[last] for f in cell.faults if f["kind"] == first and last in f]:
         return of_faults
     first = first if " " in key or "." in key else last

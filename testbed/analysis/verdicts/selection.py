@@ -438,7 +438,7 @@ def distinguishing_conditions(
     already differ.
     """
     # `subnets` is both a condition and a parameter, with one meaning.
-    taken = {*SHORT, *mine, *(mine.get("options") or ())} - {"subnets"}
+    taken = {"fan_out", *SHORT, *mine, *(mine.get("options") or ())} - {"subnets"}
     own, parameters = _flat(mine, taken), _flat({"parameters": mine.get("parameters")}, taken)
     others = [{**parameters, **_flat(each, taken)} for each in all_of_them]
     return ", ".join(
@@ -449,8 +449,8 @@ def distinguishing_conditions(
 
 
 NESTED = ("options", "parameters")
-SHORT = {"fan_out": "b", "loss_ratio": "loss"}
-"""The lecture's names for these options."""
+SHORT = {"loss_ratio": "loss"}
+"""The settings that tables head with a shorter name."""
 
 
 def _flat(nested: Mapping[str, Any], taken: Collection[str]) -> dict[str, Any]:

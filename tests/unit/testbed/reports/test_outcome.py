@@ -37,7 +37,7 @@ def test_rows_of_one_part_name_what_tells_them_apart(capsys: pytest.CaptureFixtu
     ]
     rows.append(verdict(claim="C2", part="constant", evidence="simulated", reasons=("why",)))
     text = shown(rows, capsys)
-    assert "C2 form (b = 1), C2 form (b = 2), C2 constant: why" in text
+    assert "C2 form (fan_out = 1), C2 form (fan_out = 2), C2 constant: why" in text
 
 
 def test_a_check_that_several_claims_have_stands_once(capsys: pytest.CaptureFixture[str]) -> None:

@@ -137,7 +137,7 @@ def test_an_arm_matches_one_that_lacks_its_options_not_one_that_differs(tables: 
 def test_what_tells_conditions_apart_is_worded() -> None:
     one = {"fan_out": 2, "timing": "free", "options": {"k": 2, "c": 1.0}}
     other = {"fan_out": 1, "timing": "sync", "options": {"k": 3, "c": 1.0}}
-    assert distinguishing_conditions(one, [one, other]) == "b = 2, free, k = 2"
+    assert distinguishing_conditions(one, [one, other]) == "fan_out = 2, free, k = 2"
     assert distinguishing_conditions(one, [one]) == ""
 
 

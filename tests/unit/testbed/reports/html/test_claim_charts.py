@@ -46,7 +46,10 @@ def test_parts_without_a_verdict_are_counted_with_the_runs_that_they_need():
 def test_hosts_and_models_have_charts_of_their_own_and_conditions_name_the_curves():
     rows = [verdict(curves=through(8, 16), conditions={"fan_out": b}) for b in (2, 3)]
     hosts, model = _claim_charts.of([*rows, verdict(curves=through(8, 16), **MODEL)])
-    assert [each["name"] for each in hosts.curves] == ["measured (b = 2)", "measured (b = 3)"]
+    assert [each["name"] for each in hosts.curves] == [
+        "measured (fan_out = 2)",
+        "measured (fan_out = 3)",
+    ]
     assert len(model.curves) == 1 and len({*hosts.colours}) == 2
 
 

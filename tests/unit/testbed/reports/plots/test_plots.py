@@ -156,7 +156,7 @@ def figure_of(name: str, tables: list[RunTables]) -> Figure:
 def test_a_plot_says_what_it_shows(name: str, said: list[str], tables: list[RunTables]) -> None:
     words = words_of(figure_of(name, tables))
     assert [text for text in said if text not in words] == []
-    assert re.search("timing:? free", words) and re.search("fan-out (b = )?2", words)
+    assert "unsynchronized rounds" in words and re.search("fan-out (b = )?2", words)
 
 
 def test_a_curve_under_faults_names_them_and_no_model_that_knows_none(
