@@ -16,7 +16,7 @@ from testbed.experiment.settings import RunSettings
 from topologies import catalog
 from topologies.formats import manifest_json
 from topologies.graph import Graph
-from topologies.parts import _rule_version
+from topologies.parts import _effects, _rule_version
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,10 +73,7 @@ class Cell:
                 weather = Weather(self.graph(), fault.profile)
                 for row in range(len(fault.profile)):
                     impairments |= {*weather.take(row).values()}
-        loss_ratios = {
-            impairment.loss_ratio + (1 - impairment.loss_ratio) * impairment.corrupt_ratio
-            for impairment in impairments
-        }
+        loss_ratios = set(map(_effects.loss_ratio, impairments))
         return (loss_ratios | {fault.loss_ratio or 0.0 for fault in self.faults}) - {0.0}
 
 

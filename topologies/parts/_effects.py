@@ -48,6 +48,15 @@ def only(*supported: str) -> Callable[[Impairment], bool]:
     return _lacks(tuple(name for name in FIELDS if name not in supported))
 
 
+def loss_ratio(way: Impairment) -> float:
+    """The share of the packets that the fields which lose some, such as loss and corruption, lose
+    together. Each such field is a ratio."""
+    lost = 0.0
+    for name in fields("loses"):
+        lost += (1 - lost) * getattr(way, name)
+    return lost
+
+
 def delay_ms(way: Impairment) -> float:
     """The sum of the fields that delay a packet, such as delay and jitter."""
     return float(sum(getattr(way, name) for name in fields("delays")))
