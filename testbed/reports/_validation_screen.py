@@ -40,6 +40,7 @@ class Line(NamedTuple):
 
 BLANK = Line("")
 _ON_HOSTS = "These hold on N emulated hosts: real packets through Linux routers"
+_SKIPPING = "These hold on N emulated hosts: real packets, but computed times (clock = skip)"
 _SIMULATED = "These hold in simulation: the protocols' code, without a real network"
 _IN_PART = "Of these claims, the runs show only this much"
 _MODELLED = "Only a model of the protocol shows these: the figures are not from its code"
@@ -55,6 +56,8 @@ def lines(verdicts: Sequence[Verdict], *, explain_not_run: bool) -> list[Line]:
     in_part = [each for each in passed if not each.holds and each not in modelled]
     held = [each for each in passed if each.holds and each not in modelled]
     on_hosts = [each for each in held if wording.on_hosts(each.held)]
+    clocks = {row.clock for each in on_hosts for row in wording.on_hosts(each.held)}
+    heading = _SKIPPING if clocks == {"skip"} else _ON_HOSTS
     simulated = [each for each in held if each not in on_hosts]
     not_run = [each for each in standings if each.word == _standing.WAS_NOT_RUN]
     is_short = len(standings) <= wording.NAMED
@@ -65,7 +68,7 @@ def lines(verdicts: Sequence[Verdict], *, explain_not_run: bool) -> list[Line]:
     ]
     for only_named in range(4):
         screen = [
-            *_held(_ON_HOSTS, on_hosts, named=only_named >= 2, details=is_short),
+            *_held(heading, on_hosts, named=only_named >= 2, details=is_short),
             *_held(_SIMULATED, simulated, named=only_named >= 1, details=is_short),
             *_in_part(in_part, named=only_named >= 1),
             *_held(_MODELLED, modelled, named=only_named >= 1, details=False),
@@ -186,7 +189,8 @@ def _held(heading: str, held: Sequence[Standing], *, named: bool, details: bool)
             whole = [_claim_lines.title(each)] if each.holds else _claim_lines.shown_in_part(each)
             others.append(_label(each, "; ".join(whole)))
         if details and not each.own:
-            findings += [_label(each, text) for text in _claim_lines.details(each)]
+            texts = filter(None, [*_claim_lines.details(each), _claim_lines.reach_limit(each)])
+            findings += [_label(each, text) for text in texts]
         for text, row in summaries.items():
             quantity = each.claim.parts[row.part].by_size if each.claim else ""
             if quantity and (means := wording.by_size(row)):

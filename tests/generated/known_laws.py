@@ -38,6 +38,13 @@ LEAVES = {
 """By the law of the core's load: a target lies outside a group of g hosts with this factor over g.
 With None, all hosts are equally likely."""
 
+DEAF = ("rng.random() < 1 / 3000", "n > 500 and rng.random() < 0.3 / n", "view.me == 100")
+"""Whether a host ignores the multicast. With 1,024 hosts, 26% of the runs or more miss one."""
+
+FORWARDS = ("1", "0.25")
+"""The chance that a host sends its first copy at once to any host. Saturated rounds have no first
+copies, so only the load while the multicast spreads grows."""
+
 PROTOCOL = '''"""Push with a time like {time}, and a load of the core like {load}."""
 
 import math
@@ -65,6 +72,7 @@ class Known(Protocol):
         super().__init__(view, options, rng)
         n, self.copy = view.nodes, None
         self.wait_s, self.leaves = view.round_s * ({wait}), {leaves}
+        self.is_deaf, self.forwards = {deaf}, {forwards}
         self.groups = [range(view.me, view.me + 1)]
         for group in [range(n)] if self.leaves is None else view.groups:
             if len(group) > len(self.groups[-1]):
@@ -79,10 +87,14 @@ class Known(Protocol):
         return [Deliver(id)]
 
     def on_message(self, message, sender, now):
-        if self.copy:
+        if self.copy or self.is_deaf:
             return ()
         delivery = self.hold(message.id, message.body, now)
-        return [SetTimer("deliver", now + self.wait_s)] if self.wait_s else delivery
+        actions = [SetTimer("deliver", now + self.wait_s)] if self.wait_s else delivery
+        if self.forwards and self.rng.random() < self.forwards:
+            anyone = (self.view.me + self.rng.randrange(1, self.view.nodes)) % self.view.nodes
+            actions.append(Send(anyone, self.copy))
+        return actions
 
     def on_timer(self, name, now):
         return [Deliver(self.copy.id)]
@@ -115,6 +127,7 @@ SETTINGS = ((), (), ("loss_ratio=0.2",), ("link_loss_ratio=0.05",), ("core_delay
 SIZES = ("8,16,32,64,128", "8,16,32,64,128", "9,18,36,72,144", "12,20,32,64,192")
 
 CUT, ONE_SIZE, MORE_SUBNETS = "cut in two", "one size", "more subnets in larger groups"
+MISSES, BURST = "misses hosts in large groups", "the load grows only while the multicast spreads"
 KINDS = (
     ("C1", "log N + N/200", LINEAR, ""),
     ("C1", LOG, LINEAR, CUT),
@@ -123,16 +136,19 @@ KINDS = (
     ("C1", LOG, LINEAR, ""),
     ("C11", LOG, LINEAR, ""),
     ("C1", "N^(1/3)", LINEAR, ""),
-    ("C12", LOG, LOG, ""),
+    ("C12", "log N + N/200", CONSTANT, ""),
     ("C11", LOG, CONSTANT, ""),
     ("C1", "sqrt N", LINEAR, ""),
     ("C12", LOG, CONSTANT, ONE_SIZE),
     ("C5", LOG, LINEAR, CUT),
     ("C11", LOG, LOG, ""),
-    ("C12", "log N + N/200", CONSTANT, ""),
+    ("C12", LOG, LOG, ""),
     ("C12", LOG, LINEAR, ""),
     ("C1", LOG, LINEAR, ONE_SIZE),
     ("C12", LOG, CONSTANT, CUT),
+    ("C1", LOG, LINEAR, MISSES),
+    ("C12", LOG, CONSTANT, BURST),
+    ("C12", LOG, CONSTANT, MISSES),
 )
 """The claim, the laws of time and load, and what is special. Seeds take them in turn, so that a few
 seeds have several kinds."""
@@ -190,7 +206,9 @@ def draw(seed: int) -> Case:
         settings = ["topology=star", "subnets=2,4,8,16,32", "hosts_per_subnet=4"]
     settings += ["rounds=150"] * (claim in ("C11", "C12")) + ["repeats=25"] * (claim != "C11")
     files = {"campus.csv": CAMPUS.format(1 if special == CUT else 0.05)}
-    if not special or (claim != "C5" and seed >= len(KINDS) and rng.random() < 0.5):
+    if special in ("", MISSES, BURST) or (
+        claim != "C5" and seed >= len(KINDS) and rng.random() < 0.5
+    ):
         settings += ["protocol=topology_aware"] * (claim == "C12")  # push is only its baseline
         files["known.py"] = PROTOCOL.format(
             time=time,
@@ -198,6 +216,8 @@ def draw(seed: int) -> Case:
             options=rng.choice(["fan_out: int = 2", "fan_out: int = 2", "pass"]),
             wait=rng.choice(WAITS[time]),
             leaves=rng.choice(LEAVES[load]),
+            deaf=rng.choice(DEAF) if special == MISSES else False,
+            forwards=rng.choice(FORWARDS) if special == BURST else 0,
         )
     return Case(seed, claim, time, load, special, tuple(settings), files)
 

@@ -10,9 +10,10 @@ from tests.generated import known_laws
 
 pytestmark = pytest.mark.long
 
-SEEDS = (*range(6), 1067)
-"""A term N/200, a cut network, growing subnets, and a true title of C12, C1 and C11. The last one
-has a term N/200 that 20% loss hides up to 768 hosts."""
+SEEDS = (*range(6), 18, 19, 1067)
+"""A term N/200, a cut network, growing subnets, and a true title of C12, C1 and C11; a load that
+grows while the multicast spreads, and missed hosts in large groups. The last one has a term N/200
+that 20% loss hides up to 768 hosts."""
 
 
 @pytest.mark.parametrize("seed", SEEDS)

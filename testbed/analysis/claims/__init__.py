@@ -1,10 +1,10 @@
 """The claims that the testbed judges. Each file is a claim.
 
 A claim file has `CLAIM`, a `testbed.analysis.verdicts.claim.Claim` with everything that is
-fixed before each validation, and `predict(conditions)`, which returns the expected value of each
-part. `judge(tables, stand_in)` returns findings on runs, and `model(engines)` returns findings on
-samples of the simulation engines. A file has one of them or both. `judge` of this package turns the
-findings of several claims into verdicts.
+fixed before each validation. `judge(tables, stand_in)` returns findings on runs, and
+`model(engines)` returns findings on samples of the simulation engines. A file has one of them or
+both. `predict(conditions)`, with the expected value of each part, is optional. `judge` of this
+package turns the findings of several claims into verdicts.
 """
 
 from testbed.analysis.claims._registry import (

@@ -12,8 +12,6 @@ import math
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
-import numpy as np
-
 from testbed.analysis.claims import (
     atomicity,
     node_failure,
@@ -24,7 +22,7 @@ from testbed.analysis.claims import (
 from testbed.analysis.queries import _added_load, _costs, cell_conditions, program_runs
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats._growth import LINEAR, Growth
-from testbed.analysis.verdicts import _one_size, _predicted_load, rules, selection
+from testbed.analysis.verdicts import _each_size, _one_size, _predicted_load, rules, selection
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts.claim import Claim
 from testbed.analysis.verdicts.selection import Arm
@@ -82,15 +80,9 @@ def _survival(tables: Sequence[RunTables], program: str) -> list[Finding]:
 
 def _whole(claim: Claim, part: str, arm: Arm, words: str) -> Finding:
     """Judges the share of the runs in which a multicast reaches every correct node."""
-    times = arm.healthy["rounds_to_all"].to_numpy(dtype=float)
-    whole = estimates.Proportion(int(np.isfinite(times).sum()), len(times))
+    reach = _each_size.Reach.of(arm).report("share of runs that reach every node that lives")
     finding = _for_programs(claim, assume.CONNECTED).finding(
-        part,
-        arm,
-        predicted=1.0,
-        measured=whole,
-        unit="share of runs that reach every node that lives",
-        blocks=arm.blocks(),
+        part, arm, blocks=arm.blocks(), **reach
     )
     return replace(finding, statement=words)
 

@@ -16,8 +16,8 @@ from testbed.analysis import metrics
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats._growth import Growth
 from testbed.analysis.stats.estimates import Estimate, Interval
+from testbed.analysis.verdicts import _each_size, rules, selection
 from testbed.analysis.verdicts import assumptions as assume
-from testbed.analysis.verdicts import rules, selection
 from testbed.analysis.verdicts._curves import curve
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.selection import Arm
@@ -173,7 +173,8 @@ def _arrives(arm: Arm) -> Finding:
         return CLAIM.finding(ARRIVES, arm, blocks=blocks)
     share = estimates.mean(arm.healthy["delivery_ratio"])
     unit = "share of the deliveries that were made"
-    return CLAIM.finding(ARRIVES, arm, predicted=1.0, measured=share, unit=unit)
+    each = _each_size.mean_by_size(arm, "delivery_ratio")
+    return CLAIM.finding(ARRIVES, arm, predicted=1.0, measured=share, each_size=each, unit=unit)
 
 
 def _row(arm: Arm) -> dict[str, Any]:

@@ -16,8 +16,8 @@ import numpy as np
 
 from agents.parts.retention import round_limit
 from testbed.analysis.stats.estimates import Interval, Proportion
+from testbed.analysis.verdicts import _each_size, rules, target_check
 from testbed.analysis.verdicts import assumptions as assume
-from testbed.analysis.verdicts import rules, target_check
 from testbed.analysis.verdicts._curves import curve
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler, conditions
@@ -63,9 +63,11 @@ CLAIM = Claim(
         ),
         target_check.CHECK: target_check.part(push=target_check.UNIFORM),
     },
-    refuted_if="fewer than 95% of the runs reach every node; 100% receipt: fewer than 99.9%",
+    refuted_if="at some size, fewer than 95% of the runs reach every node; 100% receipt: fewer "
+    "than 99.9%",
     evidence=("emulated", "simulated"),
-    estimator="share of the runs that reach every node, over all sizes [Clopper-Pearson]",
+    estimator="share of the runs that reach every node, over all sizes and at each size "
+    "[Clopper-Pearson]",
     expect=("each node sends b ceil(c ln n) messages: 18 at 64 nodes (C3)",),
     family="push analysis",
     experiments=("atomicity",),
@@ -103,15 +105,7 @@ def model(engines: ModelSampler) -> list[Finding]:
 
 
 def assess(arm: Arm) -> Finding:
-    reach = arm.healthy["reach"]
-    by_size = (reach == 1).groupby(arm.healthy["nodes"])
-    shares = {n: Proportion(int(whole.sum()), len(whole)) for n, whole in by_size}
-    return CLAIM.finding(
-        WHOLE,
-        arm,
-        predicted=1.0,
-        measured=Proportion(int((reach == 1).sum()), len(reach)),
-        unit="share of runs that reach every node",
-        blocks=arm.blocks(),
-        curves=(curve("share of the runs that reach all hosts", shares, "predicted", lambda _: 1),),
-    )
+    reach = _each_size.Reach.of(arm)
+    y = "share of the runs that reach all hosts"
+    curves = (curve(y, reach.shares, "predicted", lambda _: 1),)
+    return CLAIM.finding(WHOLE, arm, blocks=arm.blocks(), curves=curves, **reach.report())

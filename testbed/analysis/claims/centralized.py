@@ -17,8 +17,8 @@ from testbed.analysis.queries import cell_conditions
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Interval
+from testbed.analysis.verdicts import _each_size, rules, selection
 from testbed.analysis.verdicts import assumptions as assume
-from testbed.analysis.verdicts import rules, selection
 from testbed.analysis.verdicts._curves import curve
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.selection import Arm
@@ -169,6 +169,7 @@ def assess(arm: Arm) -> list[Finding]:
             arm,
             predicted=1.0,
             measured=estimates.mean(arm.healthy["delivery_ratio"]),
+            each_size=_each_size.mean_by_size(arm, "delivery_ratio"),
             unit="share of the deliveries that took place",
         ),
     ]
@@ -180,8 +181,9 @@ def assess(arm: Arm) -> list[Finding]:
 
 def _ratio(arm: Arm, part: str, column: str, words: str) -> Finding:
     means = {n: estimates.mean(arm.values(column, n)) for n in arm.sizes}
-    measured = rules.pooled_ratio([mean.scaled(1 / (n - 1)) for n, mean in means.items()])
-    finding = _held(arm, part, measured, f"{words} a multicast, over N-1", means)
+    ratios = {f"N={n}": mean.scaled(1 / (n - 1)) for n, mean in means.items()}
+    measured, unit = rules.pooled_ratio([*ratios.values()]), f"{words} a multicast, over N-1"
+    finding = _held(arm, part, measured, unit, means, each_size=ratios)
     y = "packets at the source for a multicast"
     packets = curve(y, means, "predicted: N-1", lambda n: n - 1, name=words, log="xy")
     return replace(finding, curves=(packets,))
@@ -199,7 +201,7 @@ def _slope(arm: Arm) -> Finding:
 
 
 def _held(
-    arm: Arm, part: str, measured: Estimate, unit: str, means: Mapping[int, Estimate]
+    arm: Arm, part: str, measured: Estimate, unit: str, means: Mapping[int, Estimate], **more: Any
 ) -> Finding:
     return CLAIM.finding(
         part,
@@ -208,4 +210,5 @@ def _held(
         measured=measured,
         unit=unit,
         notes=(", ".join(f"N={n}: {mean.value:.4g}" for n, mean in means.items()),),
+        **more,
     )

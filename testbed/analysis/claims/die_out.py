@@ -18,6 +18,8 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
+import pandas as pd
+
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Interval, Proportion
 from testbed.analysis.theory.branching import crash_extinction, infect_and_die_extinction
@@ -228,13 +230,15 @@ def assess(arms: Sequence[Arm], after: Callable[[Arm, int], Proportion]) -> list
             part = STOPPING_HOSTS if stops else CRASHING_HOSTS
         if part:
             unit = "share of runs that die out"
-            exact = _share(part, arm, died_out(arm), unit, arm.blocks())
-            seldom = _share(SELDOM, arm, died_out(arm), unit, arm.blocks())
+            died = _count_by_size([arm], SMALL)
+            exact = _share(part, arm, died, unit, arm.blocks())
+            seldom = _share(SELDOM, arm, died, unit, arm.blocks())
             findings += [exact, replace(seldom, predicted=exact.predicted)]
         if part == STOPPING_HOSTS:
-            share = _together([after(arm, m) for m in range(A_FEW, int(c["fan_out"]) + 1)])
+            starts = range(A_FEW, int(c["fan_out"]) + 1)
+            died = {n: _together([after(arm.at_size(n), m) for m in starts]) for n in arm.sizes}
             unit = f"share that dies out if the source reached {A_FEW} nodes or more"
-            few = _share(ESTABLISHED, arm, share, unit, arm.blocks())
+            few = _share(ESTABLISHED, arm, died, unit, arm.blocks())
             findings.append(replace(few, predicted=Interval(0.0, predict({})[ESTABLISHED])))
     never, cut_off = CLAIM.split(never, NEVER)
     return [*_never(never), *findings, *cut_off]
@@ -249,8 +253,11 @@ def _together(shares: Sequence[Proportion]) -> Proportion:
     return Proportion(sum(s.successes for s in shares), sum(s.trials for s in shares))
 
 
-def _left_out(arm: Arm) -> Proportion:
-    return Proportion(int((arm.healthy["reach"] < 1).sum()), len(arm.healthy))
+def _count_by_size(arms: Sequence[Arm], reach: float) -> dict[int, Proportion]:
+    """The runs that reached less than this share of the nodes."""
+    runs = pd.concat([arm.healthy for arm in arms])
+    by_size = (runs["reach"] < reach).groupby(runs["nodes"])
+    return {int(str(n)): Proportion(int(below.sum()), len(below)) for n, below in by_size}
 
 
 def _never(arms: Sequence[Arm]) -> list[Finding]:
@@ -258,19 +265,22 @@ def _never(arms: Sequence[Arm]) -> list[Finding]:
     separate."""
     findings = []
     for group in selection.alike(arms, but=("fan_out",)):
-        share = _together([_left_out(arm) for arm in group])
+        share = _count_by_size(group, 1)
         blocks = tuple(dict.fromkeys(text for arm in group for text in arm.blocks()))
         finding = _share(NEVER, group[0], share, "share of runs that left any node out", blocks)
         findings.append(replace(finding, runs=sum(arm.runs for arm in group)))
     return findings
 
 
-def _share(part: str, arm: Arm, share: Proportion, unit: str, blocks: tuple[str, ...]) -> Finding:
+def _share(
+    part: str, arm: Arm, shares: Mapping[int, Proportion], unit: str, blocks: tuple[str, ...]
+) -> Finding:
     return CLAIM.finding(
         part,
         arm,
         predicted=predict({})[part],
-        measured=share,
+        measured=_together([*shares.values()]),
+        each_size={f"N={n}": share for n, share in shares.items()},
         unit=unit,
         blocks=blocks,
     )

@@ -20,8 +20,8 @@ from testbed.analysis.theory.chain import mean
 from testbed.analysis.theory.pull_chain import pull_chain
 from testbed.analysis.theory.push_chain import push_chain
 from testbed.analysis.theory.push_pull_chain import push_pull_chain
+from testbed.analysis.verdicts import _size_series, rules, target_check
 from testbed.analysis.verdicts import assumptions as assume
-from testbed.analysis.verdicts import rules, target_check
 from testbed.analysis.verdicts._curves import curve
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.selection import Arm, dissemination
@@ -128,11 +128,22 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         findings += CLAIM.each(dissemination(tables, protocol), partial(assess, form))
         arms = _concurrent_multicasts.arms(tables, protocol)
         several += CLAIM.each(arms, partial(_exactly, _concurrent_multicasts.PART, form))
-    findings += several
+    findings += several if stand_in else [*several, *_without_form(tables)]
     missing = [part for part in CLAIM.parts if part not in {each.part for each in findings}]
     missing = [part for part in missing if part not in (BOUND, target_check.CHECK) or not findings]
     because = "no runs in synchronous rounds, with one contact a round"
     return findings + CLAIM.not_run(*missing, because=because)
+
+
+def _without_form(tables: Sequence[RunTables]) -> list[Finding]:
+    """The title says "in every form", so it lacks a verdict if only some forms ran."""
+    arms = {form: dissemination(tables, form) for form in CHAINS}
+    absent = [form for form in CHAINS if not arms[form]]
+    ran = next((arm for form in CHAINS for arm in arms[form]), None)
+    if not (absent and ran):
+        return []
+    assumed, here = "push, pull and push_pull all run", f"no runs of {' or '.join(absent)}"
+    return [_size_series.outside(CLAIM, FORM, ran, assumed, here)]
 
 
 def assess(form: str, arm: Arm) -> list[Finding]:

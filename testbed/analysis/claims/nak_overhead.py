@@ -27,6 +27,7 @@ from testbed.analysis.theory import srm_star
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules, selection, srm_arms
 from testbed.analysis.verdicts._curves import curve
+from testbed.analysis.verdicts._each_size import mean_by_size
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler
 from testbed.analysis.verdicts.selection import Arm
@@ -328,7 +329,8 @@ def assess_arrives(arm: Arm) -> Finding:
         return CLAIM.finding(ARRIVES, arm, blocks=blocks)
     share = estimates.mean(arm.healthy["delivery_ratio"])
     unit = "share of the deliveries that took place"
-    return CLAIM.finding(ARRIVES, arm, predicted=1.0, measured=share, unit=unit)
+    each = mean_by_size(arm, "delivery_ratio")
+    return CLAIM.finding(ARRIVES, arm, predicted=1.0, measured=share, each_size=each, unit=unit)
 
 
 def _each_size(

@@ -263,6 +263,7 @@ def _finding(
         arm,
         predicted=predict({"sizes": arm.sizes})[part],
         measured=pooled,
+        each_size={f"G={n}": ratio for n, ratio in ratios.items()},
         unit=unit,
         notes=(", ".join(f"G={n}: {ratio.value:.2f}" for n, ratio in sorted(ratios.items())),),
     )

@@ -50,7 +50,7 @@ _BRANCHES = assume.Assumption(
 
 CLAIM = Claim(
     id="C22",
-    title="topology-aware choice: b packets a round for each branch of the core",
+    title="topology-aware choice: b packets a saturated round for each branch of the core",
     rests_on=(LOAD,),
     statement=(
         "If each node chooses a target outside a group of g nodes around it with probability "

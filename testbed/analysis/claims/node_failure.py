@@ -16,12 +16,16 @@ import math
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-import numpy as np
-
 from testbed.analysis.claims.packet_loss import LEFT, rounds_until
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Interval
-from testbed.analysis.verdicts import _fault_tolerance, _size_series, rules, target_check
+from testbed.analysis.verdicts import (
+    _each_size,
+    _fault_tolerance,
+    _size_series,
+    rules,
+    target_check,
+)
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler
@@ -89,8 +93,8 @@ CLAIM = Claim(
         ),
         target_check.CHECK: target_check.part(push=target_check.UNIFORM),
     },
-    refuted_if="reach: fewer than 95% of the runs reach all survivors; other parts: the interval "
-    "lies outside the margin",
+    refuted_if="reach: at some size, fewer than 95% of the runs reach all survivors; other "
+    "parts: the interval lies outside the margin",
     evidence=("emulated", "simulated"),
     estimator="share of the runs that reach all survivors; mean time over that of N/2 nodes with "
     "50% loss; rounds until 1/N of the nodes is missing on average, over those without failures; "
@@ -137,18 +141,8 @@ def assess(failed: Arm, lossy: Arm | None, clean: Arm | None) -> list[Finding]:
     They are compared with runs in which half of the packets are lost instead, and with runs in
     which nothing fails.
     """
-    times = failed.healthy["rounds_to_all"].to_numpy(dtype=float)
-    whole = estimates.Proportion(int(np.isfinite(times).sum()), len(times))
-    findings = [
-        CLAIM.finding(
-            REACH,
-            failed,
-            predicted=1.0,
-            measured=whole,
-            unit="share of runs that reach every survivor",
-            blocks=failed.blocks(),
-        )
-    ]
+    reach = _each_size.Reach.of(failed).report("share of runs that reach every survivor")
+    findings = [CLAIM.finding(REACH, failed, blocks=failed.blocks(), **reach)]
     if lossy is None or clean is None:
         because = "no runs without dead nodes, with and without 50% loss"
         return findings + CLAIM.not_run(HALVED, RELIABILITY, because=because)
@@ -164,13 +158,19 @@ def _halved(failed: Arm, lossy: Arm) -> Finding:
         f"N={n}": estimates.ratio(rules.mean_time(failed, n), rules.mean_time(lossy, n // 2))
         for n in sizes
     }
-    expected = [
-        _fault_tolerance.expected_time(failed, n, crashed=n // 2).value
+    expected = {
+        f"N={n}": _fault_tolerance.expected_time(failed, n, crashed=n // 2).value
         / _fault_tolerance.expected_time(lossy, n // 2).value
         for n in sizes
-    ]
-    predicted, unit = rules.geometric_mean(expected), "mean T over that of N/2 nodes at 50% loss"
-    return CLAIM.compared(HALVED, [failed, lossy], ratios, predicted=predicted, unit=unit)
+    }
+    return CLAIM.compared(
+        HALVED,
+        [failed, lossy],
+        ratios,
+        predicted=rules.geometric_mean([*expected.values()]),
+        unit="mean T over that of N/2 nodes at 50% loss",
+        expected=expected,
+    )
 
 
 def _without_half_size(failed: Arm) -> Finding:
@@ -189,14 +189,19 @@ def _reliability(failed: Arm, clean: Arm) -> Finding:
         f"N={n}": estimates.ratio(rounds_until(LEFT / 2, failed, n), rounds_until(LEFT, clean, n))
         for n in sizes
     }
-    expected = [
-        _fault_tolerance.expected_rounds_until(LEFT / 2, failed, n, crashed=n // 2)
+    expected = {
+        f"N={n}": _fault_tolerance.expected_rounds_until(LEFT / 2, failed, n, crashed=n // 2)
         / _fault_tolerance.expected_rounds_until(LEFT, clean, n)
         for n in sizes
-    ]
-    predicted = rules.geometric_mean(expected)
-    unit = "rounds until 1/N of the nodes is missing, over those without failures"
-    return CLAIM.compared(RELIABILITY, [failed, clean], ratios, predicted=predicted, unit=unit)
+    }
+    return CLAIM.compared(
+        RELIABILITY,
+        [failed, clean],
+        ratios,
+        predicted=rules.geometric_mean([*expected.values()]),
+        unit="rounds until 1/N of the nodes is missing, over those without failures",
+        expected=expected,
+    )
 
 
 def model(engines: ModelSampler) -> list[Finding]:

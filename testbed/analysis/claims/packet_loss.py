@@ -258,13 +258,12 @@ def _factor(part: str, unit: str, *pairs: tuple[Arm, Arm]) -> Finding:
         )
         for over, under, nodes in cases
     }
-    predicted = LIMITS[part]
+    predicted, expected = LIMITS[part], None
     if theory := _THEORY.get(part):
-        predicted = rules.geometric_mean(
-            [theory(over, n) / theory(under, n) for over, under, n in cases]
-        )
+        factors = [theory(over, n) / theory(under, n) for over, under, n in cases]
+        predicted, expected = rules.geometric_mean(factors), dict(zip(ratios, factors, strict=True))
     arms = [arm for pair in pairs for arm in pair]
-    finding = CLAIM.compared(part, arms, ratios, predicted=predicted, unit=unit)
+    finding = CLAIM.compared(part, arms, ratios, predicted=predicted, unit=unit, expected=expected)
     return _fault_tolerance.skip_if_network_dominates(finding, arms[0])
 
 

@@ -23,7 +23,7 @@ from testbed.analysis.verdicts import infection_curves, target_check
 from testbed.analysis.verdicts._curves import curve
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler
-from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.analysis.verdicts.selection import LEAST_RUNS, Arm, dissemination
 from testbed.analysis.verdicts.verdict import Curve, Finding
 from testbed.records.tables import RunTables
 
@@ -109,6 +109,11 @@ def assess(arm: Arm) -> Finding:
         arm,
         predicted=1.0,
         measured=_exponent(steps).scaled(1 / (k + 1)),
+        each_size={
+            f"N={nodes}": _exponent(rounds).scaled(1 / (k + 1))
+            for nodes, rounds in steps.groupby("nodes")
+            if rounds["run"].nunique() >= LEAST_RUNS
+        },
         unit="exponent of p, over k + 1",
         notes=(f"{len(steps)} rounds",),
         curves=(_recurrence_curve(steps, k),),

@@ -100,8 +100,8 @@ CLAIM = Claim(
         ),
         target_check.CHECK: target_check.part(push=target_check.UNIFORM),
     },
-    refuted_if="fewer than 95% of the runs reach every node, or the exponent of T in N exceeds "
-    "0.5, at the family's level",
+    refuted_if="at some size, fewer than 95% of the runs reach every node, or the exponent of T "
+    "in N exceeds 0.5, at the family's level",
     evidence=("emulated", "simulated"),
     estimator="log-log slope of the mean number of rounds over the sizes, unweighted; share of "
     "the runs that reach every node; excess of the largest size over log N; Akaike's criterion "

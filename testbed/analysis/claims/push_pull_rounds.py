@@ -20,8 +20,8 @@ import numpy as np
 from testbed.analysis.claims import _concurrent_multicasts
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Interval, Proportion
+from testbed.analysis.verdicts import _each_size, rules, target_check
 from testbed.analysis.verdicts import assumptions as assume
-from testbed.analysis.verdicts import rules, target_check
 from testbed.analysis.verdicts._curves import curve
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler, conditions
@@ -158,7 +158,9 @@ def _terminated(engines: ModelSampler) -> Finding:
     logs = [estimates.mean(np.log(each.transmissions / n)) for n, each in outcomes.items()]
     growth = estimates.slope([math.log(math.log(math.log(n))) for n in MEDIAN_SIZES], logs)
     runs = sum(len(each.missed) for each in outcomes.values())
-    whole = Proportion(sum(int((each.missed == 0).sum()) for each in outcomes.values()), runs)
+    reach = _each_size.Reach(
+        {n: Proportion(int((o.missed == 0).sum()), len(o.missed)) for n, o in outcomes.items()}
+    )
     words = ", ".join(
         f"N=2^{round(math.log2(n))}: {each.transmissions.mean() / n:.1f}"
         for n, each in outcomes.items()
@@ -172,12 +174,9 @@ def _terminated(engines: ModelSampler) -> Finding:
         runs=runs,
         notes=(f"transmissions a node: {words}",),
     )
-    left_out = whole.p_below(rules.COMPLETE)
     return replace(
         finding,
-        p_support=max(finding.p_support, whole.p_above(rules.COMPLETE)),
-        p_refute=min(1.0, 2 * min(finding.p_refute, left_out)),
-        refutation=f"{runs - whole.successes} of {runs} runs left a node out"
-        if left_out < finding.p_refute
-        else "",
+        p_support=max(finding.p_support, reach.p_support),
+        p_refute=min(1.0, 2 * min(finding.p_refute, reach.p_refute)),
+        refutation=f"only {reach.describe()}" if reach.p_refute < finding.p_refute else "",
     )

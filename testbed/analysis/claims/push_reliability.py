@@ -195,6 +195,7 @@ def _mean(part: str, arm: Arm, each: Mapping[int, Estimate], unit: str) -> Findi
         arm,
         predicted=_predicted(part, {**arm.conditions, "sizes": arm.sizes}),
         measured=estimates.combine([1 / len(each)] * len(each), list(each.values())),
+        each_size={f"N={n}": estimate for n, estimate in each.items()},
         unit=unit,
         notes=(", ".join(f"N={n}: {estimate.value:.2f}" for n, estimate in each.items()),),
         curves=() if part == CONSTANT else (_missing_curve(arm, max(each), part == SYNCHRONOUS),),

@@ -127,15 +127,16 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     fit, findings = CLAIM.split([arm for arm in every if _is_of_the_claim(arm)])
     for alike in selection.alike(fit, but=("k_counter",)):
         arms = {int(arm.options["k_counter"]): arm for arm in alike}
-        findings += _assess(arms) if set(arms) == set(PATIENCE) else []
+        if set(arms) == set(PATIENCE):
+            for size in sorted(set.intersection(*({*arm.sizes} for arm in arms.values()))):
+                findings += _assess({k: arm.at_size(size) for k, arm in arms.items()}, size)
     because = f"no runs of push, feedback and coin for k {PATIENCE}"
     return findings or CLAIM.not_run(FREE_FORM, FREE_CONSTANT, FREE_TRAFFIC, because=because)
 
 
-def _assess(arms: Mapping[int, Arm]) -> list[Finding]:
-    """The findings on arms that differ only in their patience, by that."""
+def _assess(arms: Mapping[int, Arm], size: int) -> list[Finding]:
+    """The findings on arms of one size that differ only in their patience, by that."""
     parts = (FREE_FORM, FREE_CONSTANT, FREE_TRAFFIC)
-    size = min(min(arm.sizes) for arm in arms.values())
     counts = {
         "runs": sum(arm.runs for arm in arms.values()),
         "voided": sum(arm.voided for arm in arms.values()),
@@ -161,6 +162,7 @@ def _assess(arms: Mapping[int, Arm]) -> list[Finding]:
             arms[1],
             predicted=1.0,
             measured=rules.pooled_ratio(each),
+            each_size={f"k={k}": ratio for k, ratio in zip(PATIENCE, each, strict=True)},
             unit="over its formula, geometric mean over k",
             notes=(words,),
             curves=(_curve(residue, feedback_coin_residue),) if part == FREE_CONSTANT else (),

@@ -11,7 +11,8 @@ margin for large sizes would take most of the time.
 
 While the multicast spreads, only infected nodes send it, so fewer datagrams cross. The saturated
 load is a bound for these rounds. They are judged apart, because saturated rounds have no first
-copies, and miss whatever a node sends in answer to one.
+copies, and miss whatever a node sends in answer to one. A load above that bound is still O(1) if it
+does not grow.
 
 Time: the multicast spreads through one subnet, waits until a datagram crosses the core, and then
 spreads through the other subnet. So the time T grows like log N, but with a larger factor than with
@@ -33,7 +34,7 @@ from functools import partial
 from typing import Any
 
 from testbed.analysis.stats import estimates
-from testbed.analysis.stats._growth import CONSTANT, Growth
+from testbed.analysis.stats._growth import CONSTANT, SURE_ALPHA, Growth
 from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.theory import target_laws
 from testbed.analysis.theory.topology_aware_crossings import topology_aware_crossings
@@ -51,7 +52,7 @@ from testbed.analysis.verdicts import (
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.selection import Arm, dissemination, saturated, spreading
-from testbed.analysis.verdicts.verdict import Finding
+from testbed.analysis.verdicts.verdict import ALPHA, Finding
 from testbed.records.tables import RunTables
 
 PROTOCOL, UNIFORM = "topology_aware", "push"
@@ -72,11 +73,17 @@ _SUBNETS = assume.Assumption(
     "there are two subnets or more", lambda cell: len(cell.subnet_sizes) > 1, lambda cell: "one"
 )
 _AT_CORE = (_predicted_load.USED_CORE, _predicted_load.INDEPENDENT_TARGETS)
+_BOUNDED_BY_SATURATION = (
+    assume.setting("timing", "free", "sync", "restart", "poisson"),
+    _predicted_load.INDEPENDENT_TARGETS,
+)
+"""Otherwise the lecture's own protocol may exceed the bound while the multicast spreads."""
 
 CLAIM = Claim(
     id="C12",
     title="topology-aware choice: core load O(1) a round, time O(log N)",
-    rests_on=((_GROWTH, LOAD), TIME),  # older versions judged the growth by the constant
+    # Older versions judged the growth by the constant, and had no part on the spreading.
+    rests_on=((_GROWTH, LOAD), (SPREADING, TIME), TIME),
     statement=(
         "If a node in a subnet of n_i members chooses each target inside the subnet with "
         "probability 1 - 1/n_i, the number of packets through the core router in a round does "
@@ -122,11 +129,10 @@ CLAIM = Claim(
             experiments=("core_load",),
         ),
         SPREADING: Part(
+            any_targets=True,
             requires=(
-                assume.setting("timing", "free", "sync", "restart", "poisson"),
                 assume.ONE_PACKET,
-                _predicted_load.HAS_FAN_OUT,
-                *_AT_CORE,
+                _predicted_load.USED_CORE,
                 assume.NO_DUPLICATES,
                 *assume.SPREADS_TO_ALL,
             ),
@@ -135,7 +141,9 @@ CLAIM = Claim(
             "2b, at every size; the verdicts show the datagrams at the size with the most. The "
             "bound is that of saturated rounds. On other networks than two subnets, the core's own "
             "count is compared with its predicted load. A user's protocol is compared with its own "
-            "saturated load, if that is constant and higher",
+            "saturated load, if that is constant. "
+            "A higher load passes only if it does not grow, by the rule of `load: "
+            "form`",
             experiments=("latency",),
         ),
         TIME: Part(
@@ -165,8 +173,8 @@ CLAIM = Claim(
     refuted_if="load, form: the interval of the exponent lies above its bound; "
     "load, constant: the interval of packets a round lies outside 5% of 2b for all sizes "
     "together, or outside 20% at some size; load, while spreading: it lies over 1.2 times 2b at "
-    "some size; time, form: as for C1; time, constant: the interval "
-    "of the slowdown lies outside 10% of the reference's value",
+    "some size, and grows if there are three sizes; time, form: as for C1; time, constant: "
+    "the interval of the slowdown lies outside 10% of the reference's value",
     evidence=("emulated", "simulated"),
     estimator="load: as for C11, for all sizes together; while spreading: mean over the runs of a "
     "size, from the senders' traces; time: as for C1; slowdown: mean time "
@@ -221,14 +229,16 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     def while_spreading(arm: Arm) -> Finding:
         if arm.meets(assume.TWO_SUBNETS):
             return assess_spreading(arm, own_load)
-        counted = _size_series.joined(spreading(usual, aware))
+        counted = (c for t in (usual, tables) for c in _size_series.joined(spreading(t, aware)))
         same = next((c for c in counted if c.cells == arm.cells), None)
         return _counted_spreading(arm, same, own_load)
 
     load_growth = partial(_constant_load.assess, CLAIM, _GROWTH)
     loads = [*CLAIM.each(full, load_growth, _GROWTH), *CLAIM.each(full, assess_load, LOAD)]
     times = [
-        *CLAIM.each(spread, while_spreading, SPREADING),
+        *CLAIM.each(
+            _larger_sizes.series(CLAIM, SPREADING, tables, aware), while_spreading, SPREADING
+        ),
         *CLAIM.each(_larger_sizes.series(CLAIM, TIME, tables, aware), assess_time, TIME),
         *_one_size.judge_reach(CLAIM, TIME, spread),
         *CLAIM.each(spread, slowdown, SLOWDOWN),
@@ -268,14 +278,17 @@ def assess_load(arm: Arm) -> Finding:
         notes.append(f"predicted: {', '.join(f'{load:.2f}' for load in expected.values())}")
         notes.append("the load is O(1) only for a fixed number of subnets, or of core branches")
     is_flat = len(loads) >= rules.LEAST_SIZES and Growth(loads).law == CONSTANT
+    place, figure, margin = _worst_load(tests, arm.sizes)
+    predicted = round((margin.low + margin.high) / 2, 9)
     return CLAIM.finding(
         LOAD,
         arm,
         summary="" if is_flat else "the load is as predicted",
-        refutation=_worst_load(tests, arm.sizes),
+        refutation=f"{place}, the load is {figure.value:.3g} packets a round, and the lecture's "
+        f"protocol has {predicted:.3g} (allowed: {margin.low:.3g} to {margin.high:.3g})",
         predicted=predicted,
-        measured=pooled,
-        unit="core packets per round, all sizes together",
+        measured=figure,
+        unit=f"core packets per round, {'all sizes together' if figure is pooled else place}",
         margin=margin,
         p_support=max(load.p_within(*within) for load, within in tests),
         p_refute=min(1.0, len(tests) * min(load.p_outside(*within) for load, within in tests)),
@@ -284,17 +297,18 @@ def assess_load(arm: Arm) -> Finding:
     )
 
 
-def _worst_load(tests: Sequence[tuple[Estimate, Interval]], sizes: Sequence[int]) -> str:
-    """Names the load that is most surely outside its margin. The first test is on all sizes."""
+def _worst_load(
+    tests: Sequence[tuple[Estimate, Interval]], sizes: Sequence[int]
+) -> tuple[str, Estimate, Interval]:
+    """The place, load and margin that decide. That is the first test, on all sizes, unless a single
+    size is more surely outside its margin. Of several sure ones, the farthest decides."""
     places = ["over all sizes", *(f"with {n:,} hosts" for n in sizes)]
-    place, (load, margin) = min(
-        zip(places, tests, strict=True), key=lambda pair: pair[1][0].p_outside(*pair[1][1])
-    )
-    predicted = (margin.low + margin.high) / 2
-    return (
-        f"{place}, the load is {load.value:.3g} packets a round, and the lecture's protocol has "
-        f"{predicted:.3g} (allowed: {margin.low:.3g} to {margin.high:.3g})"
-    )
+    ranks = [
+        (max(load.p_outside(*margin), SURE_ALPHA), -abs(2 * load.value / sum(margin) - 1))
+        for load, margin in tests
+    ]
+    worst = ranks.index(min(ranks)) if min(ranks)[0] < ALPHA else 0
+    return places[worst], *tests[worst]
 
 
 def assess_spreading(arm: Arm, own_load: float = 0.0) -> Finding:
@@ -307,7 +321,7 @@ def assess_spreading(arm: Arm, own_load: float = 0.0) -> Finding:
         blocks = blocks or ("too few runs with traces reached every node",)
     if blocks:
         return CLAIM.finding(SPREADING, arm, blocks=blocks)
-    sent = dict.fromkeys(rates, max(own_load, core_packets(int(arm.conditions["fan_out"]))))
+    sent = dict.fromkeys(rates, own_load or core_packets(int(arm.conditions["fan_out"] or 0)))
     return _below_saturation(arm, {n: estimates.mean(each) for n, each in rates.items()}, sent)
 
 
@@ -322,13 +336,28 @@ def _counted_spreading(arm: Arm, counted: Arm | None, own_load: float) -> Findin
         return CLAIM.finding(SPREADING, arm, skipped="the core's load is missing at some size")
     loads = {n: counted.core_load(n) for n in arm.sizes}
     predicted = _predicted_load.core_by_size(arm, target_laws.NESTED)
-    return _below_saturation(arm, loads, {n: max(own_load, predicted[n]) for n in loads})
+    has_fan_out = arm.meets(_predicted_load.HAS_FAN_OUT)
+    return _below_saturation(arm, loads, {n: own_load or predicted[n] * has_fan_out for n in loads})
 
 
 def _below_saturation(
     arm: Arm, loads: Mapping[int, Estimate], saturation: Mapping[int, float]
 ) -> Finding:
+    """`saturation` is 0 if neither a fan-out nor a constant saturated load gives that load."""
     margins = {n: _around(CLAIM.parts[SPREADING].margin, saturation[n]) for n in loads}
+    if any(loads[n].value >= margins[n].high for n in loads):
+        growth = Growth(loads)
+        if growth.has_enough_sizes:
+            finding = _constant_load.assess_exponent(CLAIM, SPREADING, arm, growth, predicted=0.0)
+            shown = (
+                f"while the multicast spreads, the core carries {loads[min(loads)].value:.3g} to "
+                f"{loads[max(loads)].value:.3g} packets a round over {growth.size_range}"
+            )
+            return replace(finding, unit=f"{finding.unit}, until all are infected", shown=shown)
+        if not all(saturation.values()):
+            return CLAIM.finding(SPREADING, arm, skipped="it needs a fan_out, or three sizes")
+        if outside := CLAIM.outside(SPREADING, arm, also=_BOUNDED_BY_SATURATION):
+            return outside
     most = max(loads, key=lambda n: loads[n].value / saturation[n])
     return CLAIM.finding(
         SPREADING,

@@ -73,7 +73,7 @@ CLAIM = Claim(
         target_check.CHECK: target_check.part(push=target_check.UNIFORM),
     },
     refuted_if="form: the interval of the exponent lies outside 0.9..1.1; constant: the interval "
-    "of the ratio to the formula, pooled over the sizes, lies outside 0.97..1.03",
+    "of the ratio to the formula, pooled over the sizes or at one size, lies outside 0.97..1.03",
     evidence=("emulated", "simulated"),
     estimator="the router's count for each round and multicast, with a Poisson error, or with "
     "its own scatter if that is larger; log-log slope over the sizes, unweighted",
@@ -119,6 +119,9 @@ def assess(arm: Arm) -> list[Finding]:
         summary="the load is as predicted" if form.skipped else "",
         predicted=1.0,
         measured=_predicted_load.over_prediction(arm, formula),
+        each_size={
+            f"N={n}": load.scaled(1 / formula[n]) for n, load in growth.means.items() if formula[n]
+        },
         unit=f"packets per round over {_formula_name(arm)}",
         notes=(", ".join(each),),
         details=rules.by_size(growth.means),

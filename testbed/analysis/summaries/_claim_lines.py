@@ -28,18 +28,33 @@ def sentence(standing: Standing, *, brief: bool = False) -> str:
 
 
 def title(standing: Standing) -> str:
-    """The title, with the sizes over which a law of growth holds."""
+    """The title, with the sizes over which a law of growth holds, and for which the runs show that
+    they reach every host."""
     if standing.claim is None:
         return standing.rows[0].statement
     parts = standing.claim.parts
     growth = [row for row in standing.held if row.part in parts and parts[row.part].needs_sizes]
     growth = [r for r in growth if r.part in standing.title_parts and r.conditions.get("sizes")]
-    if not (growth and standing.holds):
+    if not standing.holds:
         return standing.claim.title
+    reach = reach_limit(standing)
+    if not growth:
+        return standing.claim.title + f" ({reach})" * bool(reach)
     main = wording.on_hosts(growth) or growth
     simulated = [row for row in growth if row not in main]
     further = f"; simulated: {_size_ranges(simulated)}" * bool(simulated)
-    return f"{standing.claim.title} ({_size_ranges(main)} hosts{further})"
+    return (
+        f"{standing.claim.title} ({_size_ranges(main)} hosts{further}{f'; {reach}' * bool(reach)})"
+    )
+
+
+def reach_limit(standing: Standing) -> str:
+    """Says if the largest sizes have too few runs to show that 95% of the runs reach every host."""
+    rows = [row for row in standing.held if row.reach_shown_up_to and not row.from_model]
+    rows = [row for row in rows if row.part in standing.title_parts]
+    rows = [row for row in rows if row.reach_shown_up_to < max(row.conditions["sizes"])]
+    limit = min((row.reach_shown_up_to for row in rows), default=0)
+    return f"95% reliability shown up to {limit:,} hosts" if limit else ""
 
 
 def _size_ranges(rows: Sequence[Verdict]) -> str:

@@ -181,10 +181,14 @@ def _sentence(text: str) -> str:
 
 
 def rule(row: Verdict) -> str:
-    """The values for which a part holds: `at most 1.4`, `within 25% of 1`, `53.1 to 56.9`."""
+    """The values for which a part holds: `at most 1.4`, `within 25% of 1`, `53.1 to 56.9`.
+    If the part fails although its figure keeps that rule, another rule has decided."""
     if row.margin is None:
         return ""
     low, high = row.margin
+    keeps_rule = low < row.low and row.high < high
+    if row.claim != BOUND and row.verdict in (REFUTED, INCONCLUSIVE) and keeps_rule:
+        return "see the reason"
     if math.isinf(low):
         return f"at most {number(high)}"
     if math.isinf(high):
@@ -249,13 +253,15 @@ def judgeable(rows: Sequence[Verdict]) -> list[Verdict]:
 
 def _is_unfit(standing: Standing) -> bool:
     """Whether there are too few runs or sizes for a claim, and what remains is not worth a line:
-    it is no part of the title, refutes nothing, and no sentence describes it."""
+    it refutes nothing, no sentence describes it, and it is no part of a title whose growth could
+    be judged."""
     parts = standing.claim.parts if standing.claim else {}
     rows = [row for row in standing.rows if not row.check]
     too_few = [row for row in rows if row.blocked or _standing.lacks_sizes(standing.claim, row)]
     is_described = any(row.shown for row in rows)
+    lacks_growth = any(row.part in parts and parts[row.part].needs_sizes for row in too_few)
     return bool(too_few) and not any(
-        row.part in standing.title_parts
+        (row.part in standing.title_parts and not lacks_growth)
         or row.verdict == REFUTED
         or row.assumption
         or is_described

@@ -13,7 +13,7 @@ from functools import lru_cache
 import numpy as np
 
 from testbed.analysis._routed_paths import routed_paths
-from testbed.analysis.theory.target_laws import NESTED, Floats, Ints
+from testbed.analysis.theory.target_laws import NESTED, Floats, Ints, chances
 from topologies.graph import Graph
 from topologies.parts import _effects
 
@@ -68,6 +68,22 @@ def infection_times(
                 arrival[rng.random(len(run)) >= passing] = np.inf
                 np.minimum.at(infected_at.ravel(), run * nodes + receiver, arrival)
     return np.sort(infected_at, axis=1)[:, crashed:]
+
+
+def longest_wait(graph: Graph, fan_out: int) -> tuple[float, int]:
+    """The mean rounds between two datagrams from outside, for the group that gets the fewest if all
+    hosts choose topology-aware targets; and the size of that group. Loss is left out.
+
+    Subnets of 2, 95 and 95 hosts with b = 2: (95 + 2) / 8 = 12.1 rounds for the first.
+    """
+    nested = {graph.groups(node) for node in range(graph.nodes)}
+    inflow = {group: 0.0 for groups in nested for group in groups if len(group) < graph.nodes}
+    for groups in nested:
+        subnet = groups[0]
+        sent = np.append(0, np.cumsum(len(subnet) * chances(NESTED, subnet.start, groups)))
+        for group in inflow.keys() - groups:
+            inflow[group] += fan_out * float(sent[group.stop] - sent[group.start])
+    return max(((1 / rate, len(group)) for group, rate in inflow.items() if rate), default=(0.0, 0))
 
 
 class _Targets:

@@ -27,12 +27,13 @@ def assess(claim: Claim, part: str, arm: Arm) -> Finding:
     finding = (
         _network_that_raises_the_load(claim, part, arm, growth)
         or _size_series.without_growth(claim, part, arm, rules.LEAST_SPAN)
-        or _test_constant(claim, part, arm, growth, _predicted_load.exponent(expected))
+        or assess_exponent(claim, part, arm, growth, _predicted_load.exponent(expected))
     )
     return replace(finding, shown=_predicted_load.describe(growth))
 
 
-def _test_constant(claim: Claim, part: str, arm: Arm, growth: Growth, predicted: float) -> Finding:
+def assess_exponent(claim: Claim, part: str, arm: Arm, growth: Growth, predicted: float) -> Finding:
+    """The finding on whether these loads are constant. `predicted` is theory's exponent."""
     if not growth.has_enough_sizes:
         idle = min(growth.means, key=lambda n: growth.means[n].value)
         return claim.finding(part, arm, blocks=(f"N={idle}: no packet crossed the core",))

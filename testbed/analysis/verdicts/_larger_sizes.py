@@ -1,7 +1,7 @@
 """The larger groups that a validation simulates, to tell log N from laws that resemble it.
 
-They continue the series of `latency` with the protocols' own code. Only the growth of the time is
-judged from them.
+They continue the series of `latency` with the protocols' own code. Only the growth of the time, the
+missed hosts and C12's load while the multicast spreads are judged from them.
 """
 
 from __future__ import annotations

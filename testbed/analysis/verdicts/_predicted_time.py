@@ -11,11 +11,11 @@ import numpy as np
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats._growth import FOURTH_ROOT, SQRT
 from testbed.analysis.stats.estimates import Estimate, Interval
-from testbed.analysis.theory._network_time import rounds_to_all
+from testbed.analysis.theory._network_time import longest_wait, rounds_to_all
 from testbed.analysis.theory.target_laws import NESTED, UNIFORM
 from testbed.analysis.verdicts import _larger_sizes, rules, user_protocols
 from testbed.analysis.verdicts import assumptions as assume
-from testbed.analysis.verdicts._predicted_load import LECTURES_NETWORK
+from testbed.analysis.verdicts._predicted_load import LAWS, LECTURES_NETWORK
 from testbed.analysis.verdicts._size_series import too_few_sizes
 from testbed.analysis.verdicts.selection import Arm
 
@@ -91,11 +91,55 @@ def growth(arm: Arm, law: str) -> dict[str, Any]:
         return log_growth().report(predicted)
     usual = estimates.exponent(sizes, [_on_two_subnets(arm, n, law) for n in sizes]).value
     higher = max(0.0, round(expected - usual, 2))
+    if law == NESTED and (cause := _find_starved_group(arm)):
+        return _growth_with_starved_group(arm, log_growth(), predicted, usual, cause)
     fields = log_growth(higher_by=higher).report(predicted)
-    if rules.EXPONENT_SUPPORTS + higher >= rules.EXPONENT_REFUTES:
+    fields = {"margin": Interval(-math.inf, rules.EXPONENT_SUPPORTS + higher)} | fields
+    misses_hosts = fields["margin"].low == rules.COMPLETE
+    if rules.EXPONENT_SUPPORTS + higher >= rules.EXPONENT_REFUTES and not misses_hosts:
         steep = (
             f"sizes {sizes}: on this network the reference itself has the exponent {expected:.2f}, "
             "which does not tell log N from sqrt N; begin with more hosts in each subnet"
         )
         return fields | {"blocks": (*fields["blocks"], steep)}
-    return {"margin": Interval(-math.inf, rules.EXPONENT_SUPPORTS + higher)} | fields
+    return fields
+
+
+def _find_starved_group(arm: Arm) -> str:
+    """Describes the group whose wait for the multicast grows faster than sqrt N under the lecture's
+    choice; "" if there is none.
+
+    Each group sends b datagrams a round outside, whatever its size. A group that stays small while
+    others grow gets an ever smaller share of them.
+    """
+    smallest, largest = arm.sizes[0], arm.sizes[-1]
+    fan_out = int(user_protocols.like_push(arm).conditions["fan_out"])
+    (first, _), (last, hosts) = (
+        longest_wait(arm.cell(nodes).graph, fan_out) for nodes in (smallest, largest)
+    )
+    if last <= first * (largest / smallest) ** rules.EXPONENT_REFUTES:
+        return ""
+    return (
+        f"a group of {hosts:,} among {largest:,} hosts gets so few datagrams from outside that it "
+        f"waits {last:.3g} rounds for one, about N/{largest / last:.0f}"
+    )
+
+
+def _growth_with_starved_group(
+    arm: Arm, grown: rules.LogGrowth, predicted: float, usual: float, cause: str
+) -> dict[str, Any]:
+    """The lecture's protocol is not O(log N) here, so the bounds do not rise. The runs confirm that
+    if their exponent is above the `usual` one of equal subnets. Another protocol may serve the
+    small group better, so this rule judges it only if log N surely does not fit."""
+    fields = grown.report(predicted)
+    is_starved = arm.protocol in LAWS or grown.exceeds_log
+    if not is_starved or grown.exponent is None or fields["measured"] is not grown.exponent:
+        return fields
+    return fields | {
+        "margin": Interval(-math.inf, round(usual, 2)),
+        "p_support": 1.0,
+        "p_refute": min(1.0, 2 * grown.exponent.p_above(round(usual, 2))),
+        "doubts": (cause,),
+        "refutation": f"the time is not O(log N): {cause}",
+        "remedy": "",
+    }

@@ -9,6 +9,7 @@ from typing import Any
 
 from testbed.analysis.queries import _host_clock
 from testbed.analysis.stats.estimates import Estimate, Interval, Proportion, margin_p_values
+from testbed.analysis.verdicts import _each_size
 from testbed.analysis.verdicts.assumptions import DATAGRAMS, LONG_HORIZON, Assumption
 from testbed.analysis.verdicts.rules import LEAST_SIZES, LEAST_SPAN, pooled_ratio
 from testbed.analysis.verdicts.selection import Arm
@@ -197,8 +198,8 @@ class Claim:
         """A finding on one part, with its registered data and the conditions of the arm.
 
         If there is a `measured` number, it is tested against the margin, unless the claim gives its
-        own `p_support` and `p_refute`. If the arm does not meet the assumptions, the part is not
-        judged.
+        own `p_support` and `p_refute`. If that number pools sizes, `each_size` has theirs, see
+        `_each_size.check`. If the arm does not meet the assumptions, the part is not judged.
         """
         if arm is not None and (outside := self.outside(part, arm)):
             return outside
@@ -207,10 +208,12 @@ class Claim:
         if arm and has_one_size and (outside := self.outside(part, arm, also=[_SEVERAL_SIZES])):
             return outside
         frame: dict[str, Any] = {"margin": registered.margin, **measured}
+        each_size = frame.pop("each_size", {})
         if "measured" in frame and "p_support" not in frame:
             frame["p_support"], frame["p_refute"] = margin_p_values(
                 frame["measured"], frame["margin"]
             )
+        frame = _each_size.check(frame, each_size)
         if arm is not None:
             frame = _stated(arm) | frame
             if registered.needs_sizes and frame.get("blocks"):
@@ -239,10 +242,13 @@ class Claim:
         predicted: float,
         unit: str,
         curves: tuple[Curve, ...] = (),
+        expected: Mapping[str, float] | None = None,
     ) -> Finding:
         """A finding on the geometric mean of ratios of arms, which are named for the notes.
 
         It states the conditions of the first arm, and is blocked if one of them must not be judged.
+        Each ratio is also tested alone, unless theory's `expected` value for it is outside the
+        margin, as in very small groups.
         """
         if outside := self.outside(part, *arms):
             return outside
@@ -262,6 +268,12 @@ class Claim:
             return self.finding(part, arms[0], blocks=why, **frame)
         words = ", ".join(f"{name}: {ratio.value:.2f}" for name, ratio in ratios.items())
         measured = pooled_ratio(list(ratios.values()))
+        low, high = self.parts[part].margin
+        frame["each_size"] = {
+            name: ratio
+            for name, ratio in ratios.items()
+            if expected is None or low < expected[name] < high
+        }
         return self.finding(
             part, arms[0], measured=measured, notes=(words,), curves=curves, **frame
         )

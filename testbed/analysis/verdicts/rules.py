@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import lru_cache
 from typing import Any
 
@@ -17,14 +17,13 @@ import numpy as np
 from testbed.analysis.stats import _growth, estimates
 from testbed.analysis.theory.chain import Floats, mean
 from testbed.analysis.theory.push_chain import push_chain
-from testbed.analysis.verdicts import _log_law, infection_curves
+from testbed.analysis.verdicts import _each_size, _log_law, infection_curves
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts.selection import Arm
 from testbed.simulator.oracles import reference
 
-COMPLETE = 0.95
-"""More than this share of the runs must reach every node. One in twenty may fail for reasons
-outside the protocol."""
+COMPLETE = _each_size.COMPLETE
+"""More than this share of the runs must reach every node, at each size."""
 
 EXPONENT_SUPPORTS, EXPONENT_REFUTES = 0.4, 0.5
 """A power law through log N has the exponent 0.24..0.35 at feasible sizes; sqrt N has 0.5."""
@@ -74,23 +73,20 @@ class LogGrowth:
     shown: str = ""
     remedy: str = ""
     """These two are for the finding."""
+    reach: Mapping[str, Any] = field(default_factory=dict)
+    """The finding's fields on the share of the runs that reach every node. They have its figure
+    only if that share decides."""
+    exceeds_log: bool = False
+    """Whether log N surely does not fit."""
 
     def report(self, predicted: float, unit: str = "exponent of T in N") -> dict[str, Any]:
-        """The fields of a finding: the exponent with its `unit` or, if there is none, the share of
-        the runs that reached every node."""
-        figure: dict[str, Any] = {
+        """The fields of a finding: the exponent with its `unit`, or the share of the runs that
+        reached every node if that decides."""
+        return {
             "predicted": predicted,
             "measured": self.exponent,
             "unit": unit,
-        }
-        if self.exponent is None and self.complete.trials:
-            figure = {
-                "predicted": 1.0,
-                "measured": self.complete,
-                "unit": "share of runs that reach every node",
-                "margin": estimates.Interval(COMPLETE, math.inf),
-            }
-        return figure | {
+            **self.reach,
             "p_support": self.p_support,
             "p_refute": self.p_refute,
             "blocks": self.blocks,
@@ -118,34 +114,34 @@ def log_growth(
 ) -> LogGrowth:
     """Judges the growth of a time, or of the `subject` that another column has.
 
-    Supported: more than `COMPLETE` of the runs reach every node, the exponent is below
-    `EXPONENT_SUPPORTS`, and the means are constant, or log N fits them and beats `rule_out`.
-    Refuted: fewer runs reach every node, or the exponent is above `EXPONENT_REFUTES`. `higher_by`
-    raises both bounds.
+    Supported: more than `COMPLETE` of the runs reach every node, see `_each_size.Reach`; the
+    exponent is below `EXPONENT_SUPPORTS`; and the means are constant, or log N fits them and beats
+    `rule_out`. Refuted: at some size fewer runs reach every node, or the exponent is above
+    `EXPONENT_REFUTES`. `higher_by` raises both bounds.
     """
     times = {n: arm.values(column, n) for n in arm.sizes}
     finished = {n: t[np.isfinite(t)] for n, t in times.items()}
-    shares = {n: estimates.Proportion(len(finished[n]), len(t)) for n, t in times.items()}
-    complete = estimates.Proportion(sum(map(len, finished.values())), sum(map(len, times.values())))
-    notes = [f"{complete.successes} of {complete.trials} runs reached every node"]
+    reach = _each_size.Reach.of(arm, column)
+    notes = [reach.describe()]
     blocks = list(arm.blocks())
     # The finished runs of such a size are its fastest, so their mean would hide growth.
     doubts = [
-        f"only {share.successes} of {share.trials} runs with {n:,} hosts reached every host"
-        for n, share in shares.items()
-        if share.p_below(COMPLETE) < _growth.MISFIT_ALPHA / len(shares) or share.successes < 2
-    ][:1]
+        f"only {reach.shares[n].successes} of {len(times[n])} runs with {n:,} hosts reached "
+        "every host"
+        for n in reach.unproven[:1]
+    ]
     has_means = not blocks and all(len(t) > 1 for t in finished.values())
     means = {n: estimates.mean(t) for n, t in finished.items()} if has_means else {}
     growth = _growth.Growth(means)
     shown = _log_law.describe(growth, subject) if growth.has_enough_sizes and not doubts else ""
-    if len(times) < LEAST_SIZES or max(times) < LEAST_SPAN * min(times):
+    has_sizes = len(times) >= LEAST_SIZES and max(times) >= LEAST_SPAN * min(times)
+    if not has_sizes and reach.p_refute > _growth.SURE_ALPHA:  # missed hosts need no series
         blocks.append(
             f"sizes {arm.sizes}: needs {LEAST_SIZES} or more, the largest {LEAST_SPAN} times the "
             "smallest"
         )
     measured, p_exponent = None, (1.0, 1.0)
-    if means and not blocks:
+    if means and has_sizes and not blocks:
         measured = growth.exponent
         doubts += _log_law.doubts(growth, rule_out)
         notes += _log_law.notes(growth)
@@ -159,13 +155,17 @@ def log_growth(
             f"one round covers much of a group of {min(times)}, so the time grows faster at first; "
             f"begin with {least:g} nodes or more"
         )
-    p_complete = (complete.p_above(COMPLETE), complete.p_below(COMPLETE))
-    incomplete = p_complete[1] <= p_exponent[1]
+    incomplete = reach.p_refute <= p_exponent[1]
+    is_too_slow = not incomplete and p_exponent[1] < _growth.MISFIT_ALPHA
+    lacks_reach = reach.unproven and not is_too_slow
+    of_reach = {"reach_shown_up_to": reach.shown_up_to} if column == "rounds_to_all" else {}
+    if reach.pooled().trials and (lacks_reach or not measured):
+        of_reach = reach.report()
     return LogGrowth(
         exponent=measured,
-        complete=complete,
-        p_support=max(p_complete[0], p_exponent[0]),
-        p_refute=min(1.0, 2 * min(p_complete[1], p_exponent[1])),
+        complete=reach.pooled(),
+        p_support=max(reach.p_support, p_exponent[0]),
+        p_refute=min(1.0, 2 * min(reach.p_refute, p_exponent[1])),
         blocks=tuple(blocks),
         doubts=tuple(doubts),
         refutation=f"T is infinite: only {notes[0]}" if incomplete else _FASTER,
@@ -173,6 +173,8 @@ def log_growth(
         details=by_size(means) if measured else (),
         shown=shown,
         remedy="" if blocks else _log_law.remedy(growth),
+        reach=of_reach,
+        exceeds_log=bool(measured) and growth.has_enough_sizes and growth.surely_exceeds_log,
     )
 
 

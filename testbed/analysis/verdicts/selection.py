@@ -84,6 +84,11 @@ class Arm:
         """The conditions of one size."""
         return next(cell for cell in self.cells if cell.nodes == nodes)
 
+    def at_size(self, nodes: int) -> Arm:
+        """The arm with only the rows of one size."""
+        cells = tuple(cell for cell in self.cells if cell.nodes == nodes)
+        return replace(self, rows=self.rows[self.rows["nodes"] == nodes], cells=cells)
+
     def has_fault(self, kind: str) -> bool:
         return any(fault.kind == kind for fault in self.faults)
 

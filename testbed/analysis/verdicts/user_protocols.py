@@ -79,7 +79,9 @@ def compared(
         for arm, name in zip(map(like_push, arms), names, strict=True):
             usual = arm.meets(assume.FREE_TIMING, assume.NO_FAULTS, assume.CONNECTED)
             if usual and len(arm.healthy):
-                yield _compared(arm, name)
+                is_added = arm.conditions["evidence"] != arms[0].conditions["evidence"]
+                where = f"in simulation, up to {max(arm.sizes):,} hosts, " * is_added
+                yield where + _compared(arm, name)
 
 
 def _compared(arm: Arm, name: str) -> str:

@@ -110,6 +110,9 @@ class Finding:
     """Of the runs on hosts: "real" or "skip"; empty for other evidence."""
     length: Mapping[str, int] = field(default_factory=dict)
     """The setting that makes more runs, `repeats` or `rounds`, with the value that these have."""
+    reach_shown_up_to: int = 0
+    """The largest size for which the runs show that 95% of them reach every host; 0 if the part is
+    not about that."""
 
 
 @dataclass(frozen=True)
@@ -169,6 +172,8 @@ class Verdict:
     """Whether its runs may not be judged, so that `measured` decided nothing."""
     refutation: str = ""
     """The fact that refuted it, if that is not only the measured number."""
+    reach_shown_up_to: int = 0
+    """See `Finding.reach_shown_up_to`."""
 
     def row(self) -> dict[str, Any]:
         """The fields as plain values. Numbers that are not finite become None."""
@@ -319,6 +324,7 @@ def _verdict(
         needs=needs,
         blocked=bool(finding.blocks),
         refutation=finding.refutation if word == REFUTED else "",
+        reach_shown_up_to=finding.reach_shown_up_to,
     )
 
 

@@ -19,7 +19,7 @@ from testbed.analysis import claims
 from testbed.analysis.stats.estimates import Interval
 from testbed.analysis.summaries import wording
 from testbed.analysis.verdicts.claim import Claim, Part
-from testbed.analysis.verdicts.verdict import REFUTED, Verdict
+from testbed.analysis.verdicts.verdict import INCONCLUSIVE, REFUTED, Verdict
 from testbed.records import schema_checks
 from testbed.records.schema_checks import RunError
 from testbed.reports.docs import lecture, markdown
@@ -36,7 +36,7 @@ systems. Some sentences are not from the lecture; then the source names the pape
 A claim has one or more parts: its *form* (the order of growth), its *constant*, or other statements
 that can be right or wrong separately. A part holds if the measured value lies within its margin.
 A constant can be refuted although the form holds. The claims of a family share one
-error rate of 5%.
+error rate of 5%. A figure that pools sizes is also tested at each size, against the same margin.
 
 Evidence is *emulated* if the protocol runs on hosts. It is *simulated* if the protocol runs in
 virtual time, or if a model of its rounds is sampled. The model is for millions of nodes, or for
@@ -55,8 +55,19 @@ Definitions, questions to the audience and systems that are only named have no l
 VERDICTS = "\n## Verdicts\n"
 _VERDICTS_HEAD = f"""{markdown.head("Verdicts", "the validations that RUN names")}
 [Claims](claims.md) says what each part measures, and within which margin it holds. The brackets are
-confidence intervals, whose levels are adjusted by Holm's procedure. The verdicts are from:
+confidence intervals, whose levels are adjusted by Holm's procedure.
+
+Evidence from *hosts* is in *real time*, or has *computed times* if the hosts skipped their idle
+time (`clock = skip`); packets are real either way. *Simulated code* is the protocol itself in
+virtual time. The figures of a *model* are not from the protocol's code.
+
+The verdicts are from:
 """
+_CLOCKS = {
+    "real": "real time",
+    "skip": "computed times",
+    "real and skip": "partly computed times",
+}
 WIDTH = 110
 
 
@@ -79,25 +90,39 @@ def verdicts(judged: Mapping[str, tuple[str, Sequence[Mapping[str, Any]]]]) -> s
     lines = [_VERDICTS_HEAD, *(f"- {origin}: {', '.join(ids)}" for origin, ids in sources.items())]
     titles = {claim.id: claim.title for claim in _claims()}
     for claim, (_, rows) in judged.items():
-        columns = ("part", "conditions", "evidence", "predicted", "measured", "holds if")
+        columns = ("part", "conditions", "evidence", "unit", "predicted", "measured", "holds if")
         title = f"\n## {claim}: {titles.get(claim, '')}\n"
-        lines += [title, markdown.table((*columns, "runs", "verdict"), map(_row, rows))]
+        lines += [title, markdown.table((*columns, "runs", "verdict", "remark"), map(_row, rows))]
     return "\n".join(lines).replace("\n\n\n", "\n\n")
 
 
 def _row(row: Mapping[str, Any]) -> tuple[str, ...]:
     word = wording.WORDS.get(row["verdict"], row["verdict"])
     expected = row["verdict"] == row.get("expected") == REFUTED
+    verdict = Verdict.of_row(row)
+    remarks = [*verdict.reasons] if verdict.verdict in (REFUTED, INCONCLUSIVE) else []
+    if 0 < verdict.reach_shown_up_to < max(verdict.conditions.get("sizes") or [0]):
+        remarks.append(f"95% reliability shown up to {verdict.reach_shown_up_to:,} hosts")
     return (
         row["part"],
         _conditions(row["conditions"]),
-        wording.SOURCE.get(row["evidence"], row["evidence"]),
+        _evidence(verdict),
+        verdict.unit,
         _number(row["predicted"]),
         _measured(row),
-        wording.rule(Verdict.of_row(row)),
+        wording.rule(verdict),
         str(row["runs"] or ""),
         f"{word}, as expected" if expected else word,
+        "; ".join(remarks),
     )
+
+
+def _evidence(row: Verdict) -> str:
+    if row.from_model:
+        return "model"
+    if row.evidence == "emulated":
+        return ", ".join(filter(None, ["hosts", _CLOCKS.get(row.clock)]))
+    return "simulated code" if row.evidence == "simulated" and row.runs else row.evidence
 
 
 def _claims() -> list[Claim]:

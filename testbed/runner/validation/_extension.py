@@ -14,6 +14,7 @@ from tempfile import TemporaryDirectory
 
 from testbed.analysis import metrics
 from testbed.analysis.verdicts import _larger_sizes
+from testbed.analysis.verdicts._each_size import RUNS_TO_SHOW_REACH
 from testbed.analysis.verdicts._predicted_load import LAWS
 from testbed.analysis.verdicts.rules import LEAST_SIZES, LEAST_SPAN
 from testbed.errors import Notice, TestbedError, UsageError
@@ -93,9 +94,13 @@ def extend(
 
 def _with_repeats(cell: Cell, usual: Experiment) -> Cell:
     """Gives a larger group as much work as the largest usual one. The fit of log N depends most on
-    the largest size, so more `repeats` could not decide it if that size kept its few runs."""
+    the largest size, so more `repeats` could not decide it if that size kept its few runs.
+
+    Another protocol than the lecture's gets enough runs to show that it reaches every host.
+    """
     largest = max((each for each in usual.cells if each.protocol == cell.protocol), key=_size)
-    repeats = max(REPEATS, largest.run.repeats * largest.nodes // cell.nodes)
+    least = REPEATS if cell.protocol_source in LAWS else RUNS_TO_SHOW_REACH
+    repeats = max(least, largest.run.repeats * largest.nodes // cell.nodes)
     return replace(cell, run=replace(cell.run, repeats=repeats))
 
 

@@ -17,7 +17,7 @@ from testbed import _spelling, machine
 from testbed.analysis import claims as claim_registry
 from testbed.analysis.queries._same_records import TWINS_SKIP
 from testbed.analysis.summaries import _settings, cell_summary
-from testbed.analysis.verdicts import _larger_sizes, user_protocols
+from testbed.analysis.verdicts import user_protocols
 from testbed.experiment import _skipping, replicates
 from testbed.progress import Progress
 from testbed.records import provenance, run_directory
@@ -197,9 +197,7 @@ def _conclude(
         tables=claim_registry.tables(verdicts),
         notes=(
             *work._early.notes(verdicts),
-            *user_protocols.compared(
-                _larger_sizes.without(_clocks.judged(tables)), _settings.name_arms
-            ),
+            *user_protocols.compared(_clocks.judged(tables), _settings.name_arms),
             *clock_notes,
             *_notes(plan, ledger),
         ),

@@ -56,6 +56,16 @@ def test_all_claims_fit_with_a_line_each(screen) -> None:
     assert push.split()[-3:] == ["2.2", "4.5", "5.9"]
 
 
+def test_computed_times_are_named_before_the_first_one(screen) -> None:
+    assert "computed times" in screen(everything(clock="skip")).partition("  C1 ")[0]
+    assert "computed" not in screen(everything(clock="real"))
+
+
+def test_a_rule_stands_beside_a_verdict_only_if_it_decided() -> None:
+    assert wording.rule(verdict("C1", "form", verdict=INCONCLUSIVE)) == "see the reason"
+    assert wording.rule(verdict("C1", "form", verdict=INCONCLUSIVE, high=2.6)) == "within 25% of 2"
+
+
 def test_a_figure_of_a_model_does_not_stand_for_the_code(screen) -> None:
     code = verdict("C15", "arrives", evidence="simulated")
     model = verdict("C15", "requests: form", evidence="simulated", from_model=True)

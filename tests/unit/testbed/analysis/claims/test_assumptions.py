@@ -240,3 +240,22 @@ def test_runs_that_differ_in_a_setting_of_the_run_are_not_pooled(tmp_path: Path)
     arms = selection.dissemination([usual, slow, longer], "push")
     assert [(arm.conditions["check_ms"], arm.runs) for arm in arms] == [(0, 4), (2000, 2)]
     assert len(selection.dissemination([slow, runs(check_ms=2000, round_s=2)], "push")) == 2
+
+
+def small_runs(name: str, folder: Path, *settings: str) -> RunTables:
+    loaded = experiment.load(name, settings=settings)
+    path = simulation.simulate(loaded, seed=1, folder=folder, progress=Progress())
+    return run_directory.load(path)
+
+
+def test_one_form_of_gossip_does_not_stand_for_every_form(tmp_path: Path) -> None:
+    tables = small_runs("in_step", tmp_path, "protocol=push", "nodes=8,16", "repeats=10")
+    (reason,) = (row.reasons[0] for row in claims.judge(["C8"], [tables]) if row.assumption)
+    assert "no runs of pull or push_pull" in reason
+
+
+def test_the_remedy_for_loss_ratio_blames_no_link(tmp_path: Path) -> None:
+    settings = "protocol=tree", "nodes=8", "repeats=2", "loss_ratio=0.2"
+    rows = claims.judge(["C13", "C15"], [small_runs("ack_implosion", tmp_path, *settings)])
+    reasons = [row.reasons[0] for row in rows if row.assumption]
+    assert reasons and not any("remove" in reason for reason in reasons), reasons

@@ -172,7 +172,7 @@ def test_the_slowest_runs_of_one_size_are_not_left_out_silently() -> None:
     law = scattered(math.log2)
     law[128] = np.r_[law[128][:10], [math.inf] * 10]
     grown = rules.log_growth(arm_of(law))
-    assert grown.p_support < 0.01
+    assert grown.p_refute < 0.0001 and grown.report(0.3)["measured"].value == 0.5
     assert grown.doubts[0] == "only 10 of 20 runs with 128 hosts reached every host"
 
 

@@ -73,3 +73,13 @@ def test_a_rumor_that_never_misses_a_node_refutes_the_fractions() -> None:
     rows = judged(dataclasses.replace(tables, runs=tables.runs.assign(residue=0.0)))
     assert rows["free: constant"].verdict == REFUTED
     assert rows["free: constant"].reasons[0].startswith("none of 80 runs with k = 1")
+
+
+def test_each_size_gets_its_own_verdict() -> None:
+    tables = runs("nodes=128,160", "repeats=10")
+    wrong = tables.runs["residue"].mask(tables.runs["nodes"] == 160, 0.5)
+    rows = claims.judge(
+        ["C17"], [dataclasses.replace(tables, runs=tables.runs.assign(residue=wrong))]
+    )
+    refuted = [row for row in rows if row.part == "free: constant" and row.verdict == REFUTED]
+    assert [row.conditions["sizes"] for row in refuted] == [[160]]

@@ -105,6 +105,8 @@ def test_the_reason_names_the_size_whose_load_is_off() -> None:
     chances = {"topology_aware": lambda n: 2 / n * (1.6 if n == 256 else 0.9)}
     found = judged(synthetic.core_load(rounds=600, chances=chances))
     assert found["load: constant"].reasons[0].startswith("with 256 hosts, the load is 6.")
+    assert found["load: constant"].measured > 6
+    assert found["load: constant"].margin == pytest.approx((3.2, 4.8))
 
 
 def test_a_hundred_rounds_are_too_few_to_show_a_constant_load() -> None:
@@ -181,3 +183,17 @@ def test_a_report_of_each_first_copy_to_one_node_is_refuted(tmp_path: Path) -> N
     path = simulation.simulate(loaded, seed=1, folder=tmp_path, progress=Progress())
     rows = claims.judge(["C12"], [run_directory.load(path)], {"topology_aware": "reports"})
     assert {row.part: row.verdict for row in rows}["load: while spreading"] == "refuted"
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("first", [2, None])
+def test_a_subnet_that_stays_small_refutes_the_time(first: int | None, tmp_path: Path) -> None:
+    """It waits about N/16 rounds. A small subnet that grows with the others does not."""
+    hosts = [[first or n // 2, n, n] for n in (5, 11, 23, 47, 95)]
+    settings = ["topology=star", "subnets=3", f"hosts_per_subnet={hosts}"]
+    loaded = experiment.load("latency", protocols=["topology_aware"], settings=settings, repeats=40)
+    path = simulation.simulate(loaded, seed=1, folder=tmp_path, progress=Progress(), thin=True)
+    time = judged(run_directory.load(path))["time: form"]
+    assert (time.verdict == "refuted") == bool(first)
+    assert any("rounds for one, about N/" in reason for reason in time.reasons) == bool(first)
+    assert time.refutation.endswith("about N/16" if first else "")

@@ -26,10 +26,11 @@ def test_uniform_choice_is_supported_in_form_and_constant() -> None:
     assert found["constant"].predicted == 1.0
 
 
-def test_contacts_to_oneself_refute_neither_but_leave_the_constant_unsupported() -> None:
+def test_contacts_to_oneself_leave_the_constant_unsupported_at_the_smallest_size() -> None:
     found = judged(rounds=300, chances={"push": lambda n: 0.5})
     assert found["form"].verdict == "supported"
-    assert found["constant"].measured == pytest.approx(1 - 1 / 80, abs=0.01)
+    assert found["constant"].verdict != "supported" and found["constant"].unit.endswith("at N=16")
+    assert found["constant"].measured == pytest.approx(1 - 1 / 16, abs=0.015)
 
 
 @pytest.mark.parametrize("factor", [0.9, 1.1])

@@ -61,6 +61,20 @@ def test_a_title_says_which_sizes_were_only_simulated() -> None:
     assert _claim_lines.title(found).endswith("(8 to 128 hosts; simulated: 8 to 4,096)")
 
 
+def test_a_title_says_up_to_which_size_the_runs_show_its_reliability() -> None:
+    limited, whole = (standing([row("C1", "form", reach_shown_up_to=n)]) for n in (32, 128))
+    assert _claim_lines.title(limited).endswith("128 hosts; 95% reliability shown up to 32 hosts)")
+    assert _claim_lines.title(whole).endswith("(8 to 128 hosts)")
+
+
+def test_a_constant_saturated_load_alone_does_not_make_c12_hold() -> None:
+    spreading = row("C12", "load: while spreading", **OUTSIDE, **MINE)
+    found = standing(
+        [row("C12", "load: form", **MINE), spreading, row("C12", "time: form", **MINE)]
+    )
+    assert not found.holds and found.status == 4
+
+
 @pytest.mark.parametrize("is_doubted", [False, True])
 def test_a_users_choice_of_targets_is_blamed_only_if_it_keeps_a_part_open(is_doubted: bool) -> None:
     reason = "check: targets is not passed" if is_doubted else "the runs scatter too much"

@@ -11,6 +11,7 @@ import pytest
 from testbed.analysis import claims
 from testbed.analysis.summaries import wording
 from testbed.analysis.verdicts.model_samples import ModelSampler
+from testbed.analysis.verdicts.verdict import Verdict
 from testbed.reports.docs import claims as claims_page
 from testbed.reports.docs import lecture
 
@@ -69,6 +70,23 @@ def test_verdicts_are_taken_from_a_run_and_kept_without_one(
     assert written.count("| not run |") == 1
     claims_page.main([])
     assert (tmp_path / "verdicts.md").read_text(encoding="utf-8") == written
+
+
+@pytest.mark.parametrize(
+    ("fields", "evidence"),
+    [
+        ({"evidence": "emulated", "clock": "real"}, "hosts, real time"),
+        ({"evidence": "emulated", "clock": "skip"}, "hosts, computed times"),
+        ({"evidence": "simulated"}, "simulated code"),
+        ({"evidence": "simulated", "from_model": True}, "model"),
+    ],
+)
+def test_a_verdict_has_its_unit_and_its_kind_of_evidence(
+    fields: dict[str, object], evidence: str
+) -> None:
+    row = {"claim": "C1", "verdict": "supported", "unit": "exponent", "runs": 20, **fields}
+    page = claims_page.verdicts({"C1": ("a run", [Verdict.of_row(row).row()])})
+    assert f"| {evidence} | exponent |" in page
 
 
 def test_a_claim_judged_twice_is_taken_from_the_last_validation(

@@ -68,7 +68,7 @@ def test_a_quick_validation_adds_a_size_only_for_a_replaced_protocol() -> None:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(("settings", "repeats"), [([], 12), (["repeats=400"], 100)])
+@pytest.mark.parametrize(("settings", "repeats"), [([], 59), (["repeats=400"], 100)])
 def test_more_repeats_also_reach_the_larger_sizes(settings: list[str], repeats: int) -> None:
     plan = _plans.make(["C1"], "quick", settings, {"push": "pull"}, hosts=False)
     cells = [cell for step in plan.steps if step.extends for cell in step.experiment.cells]

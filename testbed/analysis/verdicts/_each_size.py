@@ -1,0 +1,132 @@
+"""Tests of single sizes, so that a mean or a share over all sizes cannot hide a bad one."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any
+
+import numpy as np
+
+from testbed.analysis.stats import estimates
+from testbed.analysis.stats._growth import LEVEL, MISFIT_ALPHA
+from testbed.analysis.stats.estimates import Estimate, Interval, Proportion, margin_p_values
+from testbed.analysis.verdicts.selection import Arm
+
+COMPLETE = 0.95
+"""More than this share of the runs must reach every node. One in twenty may fail for reasons
+outside the protocol."""
+
+RUNS_TO_SHOW_REACH = math.ceil(math.log(1 - LEVEL) / math.log(COMPLETE))
+"""59 runs without a missed host show that share."""
+
+
+def check(fields: Mapping[str, Any], each: Mapping[str, Estimate | Proportion]) -> dict[str, Any]:
+    """The fields of a finding on all sizes together, after a test of `each` size against the same
+    margin. The keys of `each` name the sizes, such as "N=64".
+
+    A size that is surely outside refutes the part, and its figure replaces the pooled one. Half of
+    the error rate is for the pooled figure, and the sizes share the other half.
+    """
+    if len(each) < 2:
+        return {**fields}
+    outside = {name: margin_p_values(one, fields["margin"])[1] for name, one in each.items()}
+    worst = min(outside, key=outside.__getitem__)
+    p_worst = len(each) * outside[worst]
+    checked = {**fields, "p_refute": min(1.0, 2 * min(fields["p_refute"], p_worst))}
+    if p_worst < min(MISFIT_ALPHA, fields["p_refute"]):
+        checked["measured"], checked["unit"] = each[worst], f"{fields['unit']}, at {worst}"
+        checked["p_support"] = 1.0
+    return checked
+
+
+def mean_by_size(arm: Arm, column: str) -> dict[str, Estimate]:
+    """The mean of a column at each size that has two runs or more, for `check`."""
+    values = {f"N={nodes}": arm.values(column, nodes) for nodes in arm.sizes}
+    return {name: estimates.mean(runs) for name, runs in values.items() if len(runs) > 1}
+
+
+@dataclass(frozen=True)
+class Reach:
+    """The runs that reached every host, by size. More than `COMPLETE` of them must, at each size.
+
+    All runs together must show that share. It must also be shown for each size at which a run
+    missed a host. Other sizes may have too few runs for it; `shown_up_to` says which.
+    """
+
+    shares: Mapping[int, Proportion]
+
+    @classmethod
+    def of(cls, arm: Arm, column: str = "rounds_to_all") -> Reach:
+        """`column` is infinite for a run that missed a host."""
+        times = {nodes: arm.values(column, nodes) for nodes in arm.sizes}
+        return cls({n: Proportion(int(np.isfinite(t).sum()), len(t)) for n, t in times.items()})
+
+    def pooled(self, smallest: int = 0) -> Proportion:
+        """The runs of this size and of all larger ones."""
+        shares = [share for nodes, share in self.shares.items() if nodes >= smallest]
+        return Proportion(sum(s.successes for s in shares), sum(s.trials for s in shares))
+
+    @property
+    def shown_up_to(self) -> int:
+        """The largest size for which the runs show the share; 0 if there is none. The runs of
+        larger groups count for a size, because a larger group has more hosts to miss."""
+        return max((nodes for nodes in self.shares if _shows_reach(self.pooled(nodes))), default=0)
+
+    @property
+    def unproven(self) -> list[int]:
+        """The sizes at which a run missed a host, and the runs do not show the share. The worst is
+        first."""
+        unproven = [
+            nodes
+            for nodes, share in self.shares.items()
+            if share.successes < share.trials and not _shows_reach(share)
+            if share.value <= COMPLETE or not _shows_reach(self.pooled(nodes))
+        ]
+        return sorted(unproven, key=lambda nodes: self.shares[nodes].p_below(COMPLETE))
+
+    @property
+    def p_support(self) -> float:
+        """An unproven size has a p-value above 0.05, so the part cannot hold."""
+        shares = [self.pooled(), *(self.shares[nodes] for nodes in self.unproven)]
+        return max(share.p_above(COMPLETE) for share in shares)
+
+    @property
+    def p_refute(self) -> float:
+        """As in `check`."""
+        sizes = len(self.shares)
+        p_pooled = self.pooled().p_below(COMPLETE)
+        if sizes < 2:
+            return p_pooled
+        p_worst = sizes * min(share.p_below(COMPLETE) for share in self.shares.values())
+        return min(1.0, 2 * min(p_pooled, p_worst))
+
+    def describe(self) -> str:
+        """The count of all runs, and that of the worst size if it is `unproven`."""
+        pooled = self.pooled()
+        text = f"{pooled.successes} of {pooled.trials} runs reached every node"
+        if not self.unproven or len(self.shares) < 2:
+            return text
+        nodes = self.unproven[0]
+        share = self.shares[nodes]
+        return f"{text}, and only {share.successes} of {share.trials} with {nodes:,} hosts"
+
+    def report(self, unit: str = "share of runs that reach every node") -> dict[str, Any]:
+        """The fields of a finding. Its figure is that of the worst size if that is `unproven`."""
+        measured = self.pooled()
+        if self.unproven and len(self.shares) > 1:
+            measured, unit = self.shares[self.unproven[0]], f"{unit}, at N={self.unproven[0]}"
+        return {
+            "predicted": 1.0,
+            "measured": measured,
+            "unit": unit,
+            "margin": Interval(COMPLETE, math.inf),
+            "p_support": self.p_support,
+            "p_refute": self.p_refute,
+            "reach_shown_up_to": self.shown_up_to,
+        }
+
+
+def _shows_reach(share: Proportion) -> bool:
+    return share.p_above(COMPLETE) < 1 - LEVEL
