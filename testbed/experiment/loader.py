@@ -23,9 +23,8 @@ from testbed.errors import Notice, PluginWarning, UsageError
 from testbed.experiment import (
     _defaults,
     _engines,
-    _large_payloads,
     _program_settings,
-    _tcp_settings,
+    _transport_warnings,
     experiment_file,
     faults,
     link_state,
@@ -112,12 +111,12 @@ def load(
         }
         _engines.check_experiment(cells, user_settings)
         _program_settings.warn_of_unused(cells, user_settings | user_grid)
-        _tcp_settings.warn_of_unused(cells)
+        _transport_warnings.warn_of_group_messages(cells)
         if network:
             _warn_of_unused_times(document.name, cells, user_settings)
             _warn_of_unused_impairments(cells, document.names("topology"))
             link_state.warn(cells)
-            _large_payloads.warn(
+            _transport_warnings.warn_of_large_payloads(
                 [
                     cell
                     for cell in cells

@@ -1,4 +1,5 @@
-"""Warns of settings with which large messages act otherwise than a user expects."""
+"""Warns if datagrams carry messages otherwise than a user expects: in spite of `transport = "tcp"`,
+or in many packets that are not sent again."""
 
 from __future__ import annotations
 
@@ -11,7 +12,20 @@ from testbed.experiment.cells import Cell
 from testbed.experiment.programs import catalog
 
 
-def warn(cells: Sequence[Cell]) -> None:
+def warn_of_group_messages(cells: Sequence[Cell]) -> None:
+    """TCP carries no message to a group."""
+    sources = {
+        cell.protocol: cell.protocol_source
+        for cell in cells
+        if cell.run.transport == "tcp" and not catalog.find(cell.protocol_source)
+    }
+    for name, source in sources.items():
+        if catalog.load(source).protocol.GROUPS:
+            text = f'protocol {name}: with transport = "tcp", messages to a group remain datagrams'
+            warnings.warn(f"warning: {text}", Notice, stacklevel=2)
+
+
+def warn_of_large_payloads(cells: Sequence[Cell]) -> None:
     """Gives each kind of warning once, for the last cell that earns it."""
     for text in dict(surprise for cell in cells for surprise in _surprises(cell)).values():
         warnings.warn(f"warning: {text}", Notice, stacklevel=2)
