@@ -39,7 +39,7 @@ from struct import Struct
 from time import monotonic_ns, sleep
 from typing import Any, Protocol
 
-from agents import registry
+from agents import _opened_files, registry
 from agents.address_table import AddressTable
 from agents.api import MessageId
 from agents.runtime._pieces import RETRY_NS, Outgoing
@@ -536,6 +536,8 @@ def main(arguments: list[str], kind: type[SharedProcess] = SharedProcess) -> int
     _, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard_limit, hard_limit))
     for name in options.protocols:
+        if "/" in name:
+            _opened_files.watch(name)
         registry.load(name)
     stage = Stage(options.protocols)
     watch().start()

@@ -16,6 +16,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
+from agents import _opened_files
 from testbed.emulator import _script_files, _without_lab
 from testbed.experiment.files import text
 from topologies import catalog
@@ -85,6 +86,9 @@ def script(name: str) -> Path | None:
 def _read(path: Path, _changed_ns: int, _reading: int) -> Callable[..., Graph]:
     from testbed.emulator.shell import script_topology  # it loads Mininet
 
+    _opened_files.start()
+    _opened_files.forget(path)
+    _opened_files.watch(path)
     if script(str(path)) and (topology := script_topology.examine(path)):
         return topology
     parameters = partial(_parameters, path)

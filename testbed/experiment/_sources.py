@@ -1,25 +1,28 @@
 """The user's files that an experiment reads, for the folder `sources` of its run directory.
 
 With these copies, the run directory is enough to repeat its result. They are taken when the
-experiment is loaded, so a later edit does not reach them.
+experiment is loaded, so a later edit does not reach them. Only the files that a protocol opens
+during its runs are added afterwards. Of a private file, only the hash is kept.
 """
 
 from __future__ import annotations
 
-import ast
 import hashlib
 import json
 import os
 import re
 import shlex
-import stat
-from collections.abc import Collection, Iterable, Iterator
+import sys
+from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import lru_cache
 from pathlib import Path
+from typing import Any
 
+from agents import _opened_files
 from testbed.experiment import experiment_file
+from testbed.experiment._private_files import OUTSIDE, find_environment, is_users, why_private
 from testbed.experiment.files import text
 from testbed.experiment.programs import _program_files, _user_modules, catalog
 from testbed.experiment.programs.description import MAELSTROM
@@ -32,57 +35,124 @@ PLACEHOLDER = "{sources}"
 MAX_PROGRAM_BYTES = 5_000_000
 """Larger programs are not copied, because each trial of a sweep would get a copy."""
 
+TOO_LARGE = "too large"
+
 _SHIPPED = experiment_file.FOLDER.parent
 _QUOTED = re.compile(r""""([^"\n]+)"|'([^'\n]+)'""")
 
 
 @dataclass
 class Sources:
-    """A *name* is the path of a copy within the folder `sources`."""
+    """A *name* is the path of a copy within the folder `sources`. A file without a copy is named by
+    the place where a repeat looks for it: in that folder, or at an absolute path."""
 
     contents: dict[str, bytes] = field(default_factory=dict)
     """By name."""
     names: dict[Path, str] = field(default_factory=dict)
     """By the real path of the original."""
-    executable: set[str] = field(default_factory=set)
+    modes: dict[str, int] = field(default_factory=dict)
+    """The permissions of the originals, by name."""
     left_out: dict[str, str] = field(default_factory=dict)
-    """The digests of programs' files that have no copy, by path."""
+    """The digests of the files that have no copy, by name."""
+    reasons: dict[str, str] = field(default_factory=dict)
+    """Why each of these files has no copy."""
+    opened: set[str] = field(default_factory=set)
+    """The names of the data files that a script or protocol has opened."""
+    environments: set[str] = field(default_factory=set)
+    """The virtual environments that programs need."""
     experiment: str = ""
     """The name of the experiment's own file; empty for a shipped experiment."""
     has_modules: bool = False
     """Whether a protocol imports modules of the user, which Python must find among the copies."""
 
     def digests(self) -> dict[str, str]:
-        """The SHA-256 of each file, by its name or, without a copy, its path."""
-        return {name: _digest(each) for name, each in self.contents.items()} | self.left_out
+        """The SHA-256 of each file, by its name."""
+        copies = {name: hashlib.sha256(each).hexdigest() for name, each in self.contents.items()}
+        return copies | self.left_out
 
-    def add(self, files: Collection[Path], root: Path | None = None) -> None:
-        """Copies files that belong together, with their paths below `root` or their common
-        folder."""
+    def list_opened(self) -> dict[Path, str]:
+        """The name of each data file that a script or protocol has opened, by its real path."""
+        return {path: name for path, name in self.names.items() if name in self.opened}
+
+    def describe(self) -> dict[str, Any]:
+        """Returns the manifest's entries on these files."""
+        digests = self.digests()
+        originals = {name: str(path) for path, name in self.names.items()}
+        needs_originals = self.reasons or self.environments
+        return {
+            "sources": digests,
+            "opened": {name: digests[name] for name in sorted(self.opened)},
+            "not_copied": dict(self.reasons),
+            "environments": sorted(self.environments),
+            "originals": originals | {".": os.getcwd()} if needs_originals else {},
+            "experiment_file": self.experiment,
+        }
+
+    def add(
+        self, files: Collection[Path], root: Path | None = None, private: Mapping[Path, str] = {}
+    ) -> dict[Path, str]:
+        """Copies files that belong together, with their paths below `root` or their common folder.
+        Files with a reason in `private` are only hashed. Returns the name of each file."""
         paths = sorted(Path(os.path.abspath(file)) for file in files)
-        root = root or Path(os.path.commonpath([path.parent for path in paths]))
-        group = Sources()
+        inside = [path for path in paths if private.get(path) != OUTSIDE]
+        root = root or Path(os.path.commonpath([path.parent for path in inside or paths]))
+        group, names = Sources(), {}
         for path in paths:
-            name = path.relative_to(root).as_posix()
-            group.contents[name] = _shared(path.read_bytes())
+            has_place = inside and path.is_relative_to(root)
+            name = names[path] = path.relative_to(root).as_posix() if has_place else str(path)
             group.names[path.resolve()] = name
-            if path.stat().st_mode & stat.S_IXUSR:
-                group.executable.add(name)
-        self.merge(group)
+            if reason := private.get(path):
+                group.left_out[name], group.reasons[name] = file_digest(path), reason
+            else:
+                group.contents[name] = _shared(path.read_bytes())
+                group.modes[name] = path.stat().st_mode & 0o777
+        folder = self.merge(group)
+        return {path: os.path.join(folder, name) for path, name in names.items()}
 
-    def merge(self, other: Sources) -> None:
-        """Adds other copies. If one of their names is taken, they get a numbered folder."""
-        number, folder = 1, ""
-        while any(
-            self.contents.get(folder + name, new) != new for name, new in other.contents.items()
-        ):
+    def merge(self, other: Sources) -> str:
+        """Adds other files. If one of their names is taken, they get a numbered folder, which is
+        returned."""
+        number, folder, own = 1, "", self.digests()
+        new = {name: each for name, each in other.digests().items() if not os.path.isabs(name)}
+        while any(own.get(folder + name, digest) != digest for name, digest in new.items()):
             number += 1
             folder = f"{number}/"
-        self.contents |= {folder + name: content for name, content in other.contents.items()}
-        self.names |= {path: folder + name for path, name in other.names.items()}
-        self.executable |= {folder + name for name in other.executable}
-        self.left_out |= other.left_out
+
+        def moved(by_name: Mapping[str, Any]) -> dict[str, Any]:
+            return {os.path.join(folder, name): value for name, value in by_name.items()}
+
+        self.contents |= moved(other.contents)
+        self.modes |= moved(other.modes)
+        self.left_out |= moved(other.left_out)
+        self.reasons |= moved(other.reasons)
+        self.names |= {path: os.path.join(folder, name) for path, name in other.names.items()}
+        self.opened |= {os.path.join(folder, name) for name in other.opened}
+        self.environments |= other.environments
         self.has_modules |= other.has_modules
+        return folder
+
+    def add_script(self, script: Path, beside: list[Path], relative: list[Path]) -> None:
+        """Copies a topology script or a protocol with its files. Those `beside` it keep their paths
+        from the script, and the `relative` ones their paths from the working directory."""
+        private = _find_private([*beside, *relative], script)
+        self._note_data(self.add([script, *beside], private=private))
+        self._note_data(self.add(relative, Path.cwd(), private) if relative else {})
+
+    def add_opened_in_runs(self, protocol: Path) -> None:
+        """Copies the files that a protocol has opened since the experiment was loaded."""
+        copies = (name for name in self.contents if Path(name).name == protocol.name)
+        # On another machine, the protocol has another path. Cells made in Python have no copy yet.
+        copy = Path(self.names.get(protocol) or next(copies, "") or self.add([protocol])[protocol])
+        beside, relative = _divide_opened(protocol, map(Path, _user_modules.files(protocol)))
+        for file in (*beside, *relative):
+            if file.resolve() not in self.names:
+                root = protocol.parents[len(copy.parts) - 1]
+                if file in relative or not file.is_relative_to(root):
+                    root = Path.cwd()
+                self._note_data(self.add([file], root, _find_private([file], protocol)))
+
+    def _note_data(self, names: Mapping[Path, str]) -> None:
+        self.opened |= {name for name in names.values() if not name.endswith(".py")}
 
     def relocate(self, typed: str) -> str:
         """Replaces the path of a copied file by that of its copy. Other words stay."""
@@ -111,7 +181,10 @@ class Sources:
         return match[0].replace(typed, self.relocate(typed))
 
     def _name_of(self, path: Path) -> str | None:
-        return self.names.get(path.resolve()) if os.path.isfile(path) else None
+        name = self.names.get(path.resolve()) if os.path.isfile(path) else None
+        if name in self.opened and not path.is_absolute():
+            return None  # a repeat runs in the folder of the copies, so this path stays right
+        return None if name is None or os.path.isabs(name) else name
 
     def add_experiment(self, file: Path) -> None:
         """Copies the experiment's file. A path in it is rewritten if it would miss its copy."""
@@ -135,7 +208,8 @@ class Sources:
         """Gives the copy of the experiment's file another name in its folder."""
         old, new = self.experiment, os.path.join(os.path.dirname(self.experiment), name)
         self.names = {path: new if each == old else each for path, each in self.names.items()}
-        self.contents[new], self.experiment = self.contents.pop(old), new
+        self.contents[new], self.modes[new] = self.contents.pop(old), self.modes.pop(old)
+        self.experiment = new
 
 
 def collect_sources(document: experiment_file.Document, protocols: Iterable[str]) -> Sources:
@@ -148,8 +222,10 @@ def collect_sources(document: experiment_file.Document, protocols: Iterable[str]
         elif protocol.endswith(".py"):
             _add_protocol(sources, Path(protocol))
     for topology in filter(topologies.is_file, document.names("topology")):
-        if os.path.isfile(path := text.user_path(topology)):
-            sources.add(_with_files_beside(path) if path.suffix == ".py" else [path])
+        if os.path.isfile(path := text.user_path(topology)) and path.suffix == ".py":
+            _add_topology_script(sources, Path(os.path.abspath(path)))
+        elif os.path.isfile(path):
+            sources.add([path])
     for path in document.data_files():
         if _SHIPPED not in path.resolve().parents:
             sources.add([path])
@@ -158,65 +234,94 @@ def collect_sources(document: experiment_file.Document, protocols: Iterable[str]
     return sources
 
 
+def file_digest(file: Path) -> str:
+    """The SHA-256 of a file; "" if it cannot be read."""
+    with suppress(OSError), file.open("rb") as stream:
+        return hashlib.file_digest(stream, "sha256").hexdigest()
+    return ""
+
+
+def _add_topology_script(sources: Sources, script: Path) -> None:
+    if any(script.resolve().parent in Path(f).parents for f in _opened_files.opened_by(script)):
+        script = script.resolve()  # the modules of a symbolic link lie beside its target
+    # A module that this process has imported is not opened again for the script.
+    loaded = (sys.modules.get(name) for name in _user_modules.imported_names(script, ""))
+    files = (Path(file) for module in loaded if (file := getattr(module, "__file__", None)))
+    modules = [f for f in files if script.parent in f.parents and not _user_modules.is_installed(f)]
+    beside, relative = _divide_opened(script, modules)
+    sources.add_script(script, [*beside, *modules], relative)
+
+
 def _add_protocol(sources: Sources, protocol: Path) -> None:
-    sources.add([protocol])
-    for module in map(Path, _user_modules.files(protocol)):
+    modules = [*map(Path, _user_modules.files(protocol))]
+    sources.add_script(protocol, *_divide_opened(protocol, modules))
+    for module in modules:
         root = next(folder for folder in module.parents if not (folder / "__init__.py").exists())
-        sources.add([module], root)
+        sources.add([module], root, _find_private([module], protocol))
         sources.has_modules = True
 
 
+def _divide_opened(script: Path, modules: Iterable[Path]) -> tuple[list[Path], list[Path]]:
+    """Returns the user's files that a script or its modules have opened by an absolute path, and
+    those opened by a path from the working directory."""
+    modules = [*modules]
+    opened = {
+        Path(path): folder
+        for reader in (script, *modules)
+        for path, folder in _opened_files.opened_by(reader).items()
+    }
+    code = {file.resolve() for file in (script, *modules)}
+    files = [
+        file
+        for file in sorted(opened)
+        if os.path.isfile(file) and file.resolve() not in code
+        if is_users(file) or why_private(file, _list_folders(script)) != OUTSIDE
+    ]
+    relative = [file for file in files if opened[file] == os.getcwd()]
+    return [file for file in files if file not in relative], relative
+
+
+def _list_folders(script: Path) -> list[Path]:
+    """The user's folders: that of a script, the working directory, and those on PYTHONPATH."""
+    on_path = os.environ.get("PYTHONPATH", "").split(os.pathsep)
+    return [script.parent, Path.cwd(), *(Path(os.path.abspath(each)) for each in on_path)]
+
+
+def _find_private(files: Iterable[Path], script: Path) -> dict[Path, str]:
+    """Returns why each of a script's files must not be copied; "" if it may."""
+    return {
+        file: why_private(file, _list_folders(script))
+        or TOO_LARGE * (file.stat().st_size > text.MOST_BYTES)
+        for file in files
+    }
+
+
 def _add_program(sources: Sources, program: str, description: Path) -> None:
-    if _SHIPPED in description.parents and not program.startswith(f"{MAELSTROM}:"):
+    is_command = program.startswith(f"{MAELSTROM}:")
+    if _SHIPPED in description.parents and not is_command:
         return
     code = {Path(os.path.normpath(file)) for file in catalog.files(program)}
-    code = {file for file in code if _program_files.is_users(file) and _SHIPPED not in file.parents}
-    files = code if program.startswith(f"{MAELSTROM}:") else _program_files.choose(description)[0]
-    files = {file for file in files if os.path.isfile(file) and os.access(file, os.R_OK)}
-    if files and sum(file.stat().st_size for file in files) <= MAX_PROGRAM_BYTES:
-        sources.add(files)
-        code -= files
+    code = {file for file in code if is_users(file) and _SHIPPED not in file.parents}
+    if is_command:
+        environments = {*filter(None, map(find_environment, code))}
+        files = {file for file in code if not find_environment(file)}
+        private = {file: why_private(file, [file.parent]) for file in files}
+    else:
+        environments = _program_files.environments(description)
+        files, private, _ = _program_files.divide(description)
+    sources.environments |= {*map(str, environments)}
+    files = {file for file in files if os.path.isfile(file) and not private.get(file)}
+    code = {file for file in code if os.path.isfile(file) and environments.isdisjoint(file.parents)}
+    is_small = sum(file.stat().st_size for file in files) <= MAX_PROGRAM_BYTES
+    if files and is_small:
+        sources.add({*files, *private}, private=private)
+        code -= {*files, *private}
     for file in sorted(code):
-        with suppress(OSError):
-            sources.left_out[str(file)] = _digest(file.read_bytes())
-
-
-def _with_files_beside(script: Path) -> set[Path]:
-    """A script, the modules in its folder that it imports, and the files there that it names."""
-    folder = script.resolve().parent
-    files, waiting = {folder / script.resolve().name}, [script.resolve()]
-    while waiting:
-        for name in _file_names(waiting.pop(), folder):
-            path = Path(os.path.normpath(folder / name))
-            if path not in files and folder in path.parents and _is_input(path):
-                files.add(path)
-                waiting += [path] if path.suffix == ".py" else []
-    return files
-
-
-def _is_input(path: Path) -> bool:
-    """A hidden file or one without a suffix may be a secret, such as a key."""
-    if not (os.path.isfile(path) and os.access(path, os.R_OK)):
-        return False
-    return path.name[0] != "." and bool(path.suffix) and path.stat().st_size <= text.MOST_BYTES
-
-
-def _file_names(module: Path, folder: Path) -> Iterator[str]:
-    """The paths below `folder` that a module's imports and strings may mean."""
-    package = ".".join(module.parent.relative_to(folder).parts)
-    for name in _user_modules.imported_names(module, package):
-        yield from (f"{name.replace('.', '/')}{end}" for end in (".py", "/__init__.py"))
-    with suppress(SyntaxError, ValueError):
-        for node in ast.walk(ast.parse(module.read_bytes())):
-            if isinstance(node, ast.Constant) and isinstance(node.value, str):
-                yield node.value
+        sources.left_out[str(file)] = file_digest(file)
+        sources.reasons[str(file)] = private.get(file) or (OUTSIDE if is_small else TOO_LARGE)
 
 
 @lru_cache(maxsize=256)
 def _shared(content: bytes) -> bytes:
     """Returns the first equal object, so that the trials of a sweep share one copy in memory."""
     return content
-
-
-def _digest(content: bytes) -> str:
-    return hashlib.sha256(content).hexdigest()

@@ -56,6 +56,9 @@ class Cell:
     first_repeat: int = 0
     """The number of the cell's first repeat, normally 0. A cell that adds runs to a stored result
     continues that result's numbers, so that the new runs get new seeds."""
+    fixed_autos: tuple[str, ...] = ()
+    """The settings of `run` that were given as "auto", and have the values of a stored result which
+    this cell repeats or extends."""
 
     def graph(self) -> Graph:
         """Returns the network of this cell. Cells with the same network share one object."""
@@ -107,6 +110,7 @@ class Experiment:
         values = asdict(replace(self, sources=Sources(), origin={}))
         for cell in values["cells"]:
             del cell["first_repeat"]
+            cell["run"] |= dict.fromkeys(cell.pop("fixed_autos"))
         return {key: values[key] for key in values if key not in ("by_size", "sources", "origin")}
 
 

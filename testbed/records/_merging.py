@@ -46,7 +46,7 @@ def merge_stored_run(
         directory.write_table(name, table)
         if name == "runs":
             state = _merged_health(table, stored.health, state)
-    _copy_files(stored_dir, directory.partial)
+    _copy_files(stored_dir, stored.manifest, directory.partial)
     return _merged_manifest(stored.manifest, manifest, offsets, indices), dict(state)
 
 
@@ -111,18 +111,23 @@ def _merged_manifest(
         **old,
         **{name: new[name] for name in ("arguments", "repeat", "machine", "tools", "sysctls")},
         "experiment": {**new["experiment"], "cells": cells},
-        "sources": {**old["sources"], **new["sources"]},
+        **{name: old[name] | new[name] for name in ("sources", "opened", "not_copied")},
         "extends": {name: extends[name] for name in ("run", "renumberings")},
         "boots": [*old["boots"], *boots],
         "timelines": timelines,
     }
 
 
-def _copy_files(stored_dir: Path, folder: Path) -> None:
+def _copy_files(stored_dir: Path, stored: Mapping[str, Any], folder: Path) -> None:
+    """A private file that somebody has put among the stored copies stays there."""
     with atomic_files.catch_write_errors(folder):
-        for name, target in ((_sources.FOLDER, _sources.FOLDER), ("logs", _EARLIER)):
-            if (stored_dir / name).is_dir():
-                shutil.copytree(stored_dir / name, folder / target, dirs_exist_ok=True)
+        for name in stored["sources"].keys() - stored["not_copied"].keys():
+            copy = Path(_sources.FOLDER, name)
+            if (stored_dir / copy).is_file() and not (folder / copy).exists():
+                (folder / copy).parent.mkdir(parents=True, exist_ok=True)
+                shutil.copy(stored_dir / copy, folder / copy)
+        if (stored_dir / "logs").is_dir():
+            shutil.copytree(stored_dir / "logs", folder / _EARLIER, dirs_exist_ok=True)
         for capture in stored_dir.glob("*.pcap"):
             (folder / _EARLIER).mkdir(parents=True, exist_ok=True)
             shutil.copy(capture, folder / _EARLIER)

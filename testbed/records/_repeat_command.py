@@ -4,21 +4,15 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Mapping
-from pathlib import Path
 from typing import Any
 
-from testbed.experiment import _sources
+from testbed.experiment._sources import FOLDER, PLACEHOLDER
 
 
-def locate_sources(word: str, run_dir: Path) -> str:
-    """Puts the folder `sources` of a run directory in the place of its placeholder."""
-    return word.replace(_sources.PLACEHOLDER, str(run_dir.absolute() / _sources.FOLDER))
-
-
-def repeat_command(manifest: Mapping[str, Any], run_dir: Path) -> str:
-    """The shell command for a directory at this path; empty if the manifest has none. An extended
+def repeat_command(manifest: Mapping[str, Any]) -> str:
+    """The shell command to give inside the directory; empty if the manifest has none. An extended
     result takes one command for each step."""
     return " && ".join(
-        shlex.join(locate_sources(str(word), run_dir) for word in words)
+        shlex.join(str(word).replace(PLACEHOLDER, f"./{FOLDER}") for word in words)
         for words in manifest.get("repeat", ())
     )

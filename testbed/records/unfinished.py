@@ -42,6 +42,7 @@ SAME = {
     "format": "format",
     "extends": "run to extend",
     "code": "code",
+    "opened": "content of a file that your code reads",
     "python": "python",
     "kernel": "kernel",
 }

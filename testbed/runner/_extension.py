@@ -11,6 +11,7 @@ import json
 import platform
 import warnings
 from collections.abc import Collection, Mapping, Sequence
+from contextlib import chdir
 from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any, NoReturn
@@ -23,9 +24,9 @@ from testbed.experiment import Cell, Experiment, load
 from testbed.experiment._sources import PLACEHOLDER
 from testbed.experiment.programs import catalog as programs
 from testbed.records import provenance, run_directory, schema_checks, unfinished
-from testbed.records._repeat_command import locate_sources
 from testbed.runner import _message_types
-from testbed.runner._repetition import Arguments, add_stored_modules_to_path, with_arguments
+from testbed.runner._repetition import Arguments, with_arguments
+from testbed.runner._stored_result import StoredResult
 
 StoredCell = Mapping[str, Any]
 """A cell as the manifest has it."""
@@ -46,6 +47,7 @@ class Extension:
             self._refuse("this run is unfinished", f"finish it first, with {resume}")
         self._manifest = schema_checks.document(self._run_dir / run_directory.MANIFEST)
         self._check_origin(evidence, engine)
+        self.stored = StoredResult(self._run_dir, self._manifest, self._option)
         cells = self._manifest["experiment"]["cells"]
         self._cells: dict[str, StoredCell] = {_key(cell): cell for cell in cells}
         if len(self._cells) < len(cells):
@@ -60,11 +62,14 @@ class Extension:
 
     def missing_runs(self, typed: Arguments) -> Experiment:
         """An experiment with only the runs that the stored one lacks."""
-        add_stored_modules_to_path(self._manifest, self._run_dir)
-        steps = [self._located(step) for step in self._manifest["arguments"]]
+        self.stored.check_files()
+        steps = [*map(self.stored.locate, self._manifest["arguments"])]
         wanted = load(**_combined([*steps, typed]))
-        self._check_files(wanted)
-        earlier = _load_again(steps, typed)
+        self.stored.check_loaded(wanted.sources, wanted.cells)
+        with chdir(self.stored.working_directory or "."):
+            earlier = _load_again(steps, typed)
+        for each in earlier:
+            self.stored.check_loaded(each.sources, each.cells)
         self._check_protocols(earlier, wanted)
         cells = [cell for each in (*earlier, wanted) for cell in self._runnable(each)]
         grid = self._arrange(cells, _size_settings(wanted, typed))
@@ -81,7 +86,8 @@ class Extension:
             if asked > done:
                 first = done + renumberings * _REPEATS_PER_NUMBERING
                 rest = replace(cell.run, **{length: asked - done})
-                missing.append(replace(cell, index=index, run=rest, first_repeat=first))
+                new = replace(cell, index=index, run=rest, first_repeat=first)
+                missing.append(self.stored.with_choices(new, stored["index"]) if stored else new)
         added = replace(wanted, name=self._manifest["experiment"]["name"], cells=tuple(missing))
         self._check_addition(added, replace(added, cells=tuple(grid)))
         self._keep_both_experiment_files(added)
@@ -121,27 +127,12 @@ class Extension:
                 what = "the testbed's code" if key == "testbed_code" else f"the version of {key}"
                 self._refuse(f"{what} has changed since, from {manifest[key]} to {value}")
 
-    def _check_files(self, wanted: Experiment) -> None:
-        """The experiment's own file may differ, because its cells are compared."""
-        stored, sources = self._manifest["sources"], wanted.sources
-        for name, digest in sources.digests().items():
-            if name != sources.experiment and stored.get(name, digest) != digest:
-                anew = f"start a new run without {_spelling.option('extend')}"
-                self._refuse(f"{name} has changed since", f"undo the edit, or {anew}")
-
     def _check_protocols(self, earlier: Sequence[Experiment], wanted: Experiment) -> None:
         """Refuses other code under a stored protocol's name, such as ./push.py for push."""
         stored = {name: code for each in earlier for name, code in _name_code(each).items()}
         for name, code in _name_code(wanted).items():
             if stored.get(name, code) != code:
                 self._refuse(f"the code of {name} was {stored[name]} and is {code}")
-
-    def _located(self, step: Arguments) -> Arguments:
-        lists = {
-            key: [locate_sources(word, self._run_dir) for word in step[key]]
-            for key in ("protocols", "settings")
-        }
-        return {**step, **lists, "name": locate_sources(step["name"], self._run_dir)}
 
     def _runnable(self, experiment: Experiment) -> list[Cell]:
         """The cells without those that the stored run has left out, such as programs in a
@@ -252,7 +243,7 @@ def _length_setting(cell: Cell) -> str:
 
 def _key(cell: StoredCell) -> str:
     """Equal for cells with the same conditions, wherever their files lie."""
-    unlike = ("index", "protocol_source", "checked", "first_repeat")
+    unlike = ("index", "protocol_source", "checked", "first_repeat", "fixed_autos")
     length = "rounds" if cell["run"]["kind"] == "saturated" else "repeats"
     run = {**cell["run"], length: 0, "overlay": ""}
     conditions = {name: cell[name] for name in cell if name not in unlike} | {"run": run}
@@ -261,5 +252,5 @@ def _key(cell: StoredCell) -> str:
 
 def _as_json(cell: Mapping[str, Any]) -> StoredCell:
     stored: dict[str, Any] = json.loads(json.dumps(cell, default=str))
-    del stored["first_repeat"]
+    del stored["first_repeat"], stored["fixed_autos"]
     return stored

@@ -1,15 +1,18 @@
-"""Builds the manifest's entries from which a result can be reproduced: arguments and command
-lines."""
+"""Stores what reproduces a result: its arguments, its command lines and the user's files."""
 
 from __future__ import annotations
 
+import os
+import stat
 import sys
+import warnings
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
+from testbed.errors import Notice
 from testbed.experiment import Experiment
 from testbed.experiment._sources import FOLDER, PLACEHOLDER, Sources
 from testbed.records import atomic_files, unfinished
@@ -19,7 +22,10 @@ Arguments = Mapping[str, Any]
 """`name`, `variant`, `protocols`, `settings` and `repeats`, as `testbed.experiment.load` takes
 them."""
 
-_MODULE_PATH = f"PYTHONPATH={PLACEHOLDER}"
+MODULE_PATH = f"PYTHONPATH={PLACEHOLDER}"
+
+_MAX_LISTED = 8
+"""So many names of files fit into a line or two."""
 
 
 def with_arguments(
@@ -60,31 +66,52 @@ def commands(plan: Mapping[str, Any], sources: Sources) -> list[list[str]]:
 
 
 def keep_for_command(
-    verb: str, experiments: Iterable[Experiment], seed: int, folder: Path, final: Path
+    verb: str, experiments: Iterable[Experiment], seed: int, folder: Path
 ) -> dict[str, Any]:
-    """Writes the user's files of a validation or a sweep below `folder`, which becomes `final`.
-    Returns the manifest's entries for the typed command, if that has read such files."""
+    """Writes the user's files of a validation or a sweep below `folder`. Returns the manifest's
+    entries for these files and the typed command, if that has read such files."""
     sources = Sources()
     for experiment in experiments:
         sources.merge(experiment.sources)
+    write_copies(sources, folder)
+    if not sources.contents:
+        return {}
+    entries = sources.describe()
+    for line in describe_copies(entries):
+        warnings.warn(line, Notice, stacklevel=1)
+    if sys.argv[1:2] == [verb]:
+        typed = _rewrite_command_line(sys.argv[2:], sources)
+        entries["repeat"] = [[*_make_command_prefix(sources), verb, *typed, "--seed", str(seed)]]
+        entries["command"] = repeat_command(entries)
+    return entries
+
+
+def write_copies(sources: Sources, run_dir: Path) -> None:
+    """Writes the folder `sources`. No copy is ever more readable than its original."""
     for name, content in sources.contents.items():
-        path = folder / FOLDER / name
+        path, mode = run_dir / FOLDER / name, sources.modes[name] | stat.S_IRUSR | stat.S_IWUSR
         with atomic_files.catch_write_errors(path):
             atomic_files.make(path.parent)
-            path.write_bytes(content)
+            path.unlink(missing_ok=True)
+            with open(path, "wb", opener=partial(os.open, mode=mode)) as file:
+                file.write(content)
             atomic_files.chown_to_sudo_user(path)
-        if name in sources.executable:
-            make_executable(path)
-    if not sources.contents or sys.argv[1:2] != [verb]:
-        return {}
-    typed = _rewrite_command_line(sys.argv[2:], sources)
-    entries = {"repeat": [[*_make_command_prefix(sources), verb, *typed, "--seed", str(seed)]]}
-    return {**entries, "command": repeat_command(entries, final)}
 
 
-def make_executable(path: Path) -> None:
-    with suppress(OSError):  # some file systems have no modes
-        path.chmod(0o755)
+def describe_copies(manifest: Mapping[str, Any]) -> Iterator[str]:
+    """Yields a line on the user's files that were kept, and one on those that a repeat needs."""
+    reasons = manifest.get("not_copied", {})
+    if kept := sorted(manifest.get("sources", {}).keys() - reasons.keys()):
+        yield f"Kept in {FOLDER}/: {_list_some(kept)}."
+    needed = [f"{name} ({why})" for name, why in sorted(reasons.items())]
+    needed += [f"{each} (a virtual environment)" for each in manifest.get("environments", ())]
+    if needed:
+        yield f"Not copied, but a repeat needs: {_list_some(needed)}."
+
+
+def _list_some(names: Sequence[str]) -> str:
+    rest = len(names) - _MAX_LISTED
+    return ", ".join(names[:_MAX_LISTED]) + f" and {rest} more in the manifest" * (rest > 0)
 
 
 def _rewrite_command_line(typed: Sequence[str], sources: Sources) -> Iterator[str]:
@@ -102,16 +129,8 @@ def _rewrite_command_line(typed: Sequence[str], sources: Sources) -> Iterator[st
             yield sources.relocate(word)
 
 
-def add_stored_modules_to_path(manifest: Mapping[str, Any], run_dir: Path) -> None:
-    """Lets a stored protocol import the copies of the user's modules. The copies come last on
-    Python's path, so an original that was edited is still found, and refused."""
-    folder = str(run_dir.absolute() / FOLDER)
-    if any(_MODULE_PATH in words for words in manifest["repeat"]) and folder not in sys.path:
-        sys.path.append(folder)
-
-
 def _make_command_prefix(sources: Sources) -> list[str]:
-    return ["env", _MODULE_PATH, "testbed"] if sources.has_modules else ["testbed"]
+    return ["env", MODULE_PATH, "testbed"] if sources.has_modules else ["testbed"]
 
 
 def _format_arguments(arguments: Arguments) -> list[str]:

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import warnings
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, contextmanager, nullcontext
+from contextlib import AbstractContextManager, chdir, contextmanager, nullcontext
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
@@ -21,7 +21,8 @@ from testbed.errors import Notice, UsageError
 from testbed.experiment import plugin_index
 from testbed.progress import Progress
 from testbed.records import run_directory
-from testbed.runner import _repetition, fast_imports
+from testbed.runner import _repetition, _stored_result, fast_imports
+from testbed.runner._repetition import Arguments
 
 if TYPE_CHECKING:
     from testbed.analysis.summaries.differences import Comparison
@@ -60,9 +61,10 @@ def run(
     added. `on_summary` is called as soon as the runs are summarized. `load_arguments` are passed to
     `testbed.experiment.load`.
     """
-    loaded_experiment, seed = _load_experiment(
+    loaded_experiment, seed, folder = _load_experiment(
         load_arguments, seed, extend, results, evidence="emulated"
     )
+    results = results.absolute() if folder else results
     if not (load_arguments["protocols"] or extend):
         loaded_experiment = experiment.installed(loaded_experiment)
     run_directory.check_writable(results)
@@ -82,7 +84,7 @@ def run(
             on_summary=on_summary,
         )
 
-    return Task(loaded_experiment.name, work, needs_lab=True)
+    return Task(loaded_experiment.name, _in_folder(folder, work), needs_lab=True)
 
 
 def simulate(
@@ -98,9 +100,10 @@ def simulate(
 ) -> Task[Outcome]:
     """Loads and checks an experiment, and returns the task that simulates it with `engine`. The
     other arguments are those of `run`."""
-    loaded_experiment, seed = _load_experiment(
+    loaded_experiment, seed, folder = _load_experiment(
         load_arguments, seed, extend, results, evidence="simulated", engine=engine
     )
+    results = results.absolute() if folder else results
     run_directory.check_writable(results)
 
     def work(progress: Progress) -> Outcome:
@@ -118,7 +121,7 @@ def simulate(
             on_summary=on_summary,
         )
 
-    return Task(loaded_experiment.name, work, needs_lab=False)
+    return Task(loaded_experiment.name, _in_folder(folder, work), needs_lab=False)
 
 
 def _load_experiment(
@@ -129,19 +132,53 @@ def _load_experiment(
     *,
     evidence: str,
     engine: str = "",
-) -> tuple[experiment.Experiment, int | None]:
-    """Loads the experiment, and returns it with its seed.
+) -> tuple[experiment.Experiment, int | None, str]:
+    """Loads the experiment. Returns it with its seed, and the working directory that the user's
+    code needs to find stored files; "" for the present one.
 
     `extend` names a stored result to which runs are added; the experiment then has only the
     additional runs. `evidence` is "emulated" or "simulated".
     """
+    stored, as_stored = _stored_result.find_copies(load_arguments, seed, results)
+    arguments = stored.locate(as_stored) if stored else load_arguments
+    uses_only_copies = not _stored_result.names_other_files(as_stored)
     if extend is not None:
         from testbed.runner._extension import Extension  # loads pandas
 
         extension = Extension(extend, results, evidence=evidence, engine=engine)
-        return extension.missing_runs(load_arguments), extension.seed(seed)
-    loaded_experiment = experiment.load(**load_arguments, network=engine in ("", "event"))
-    return _repetition.with_arguments(loaded_experiment, load_arguments), seed
+        folder = extension.stored.working_directory if uses_only_copies else ""
+        return _in_folder(folder, extension.missing_runs)(arguments), extension.seed(seed), folder
+    repeated = stored if stored and _stored_result.is_repeat(stored, as_stored, seed) else None
+    if repeated:
+        repeated.check_files()
+    folder = stored.working_directory if stored and (repeated or uses_only_copies) else ""
+    loaded = _in_folder(folder, experiment.load)(**arguments, network=engine in ("", "event"))
+    loaded = _repetition.with_arguments(loaded, arguments)
+    return repeated.as_repeat(loaded, evidence) if repeated else loaded, seed, folder
+
+
+def _in_folder(folder: str, function: Callable[..., T]) -> Callable[..., T]:
+    """Returns the function with this working directory; "" leaves it as it is."""
+
+    def call(*arguments: Any, **keywords: Any) -> T:
+        with chdir(folder) if folder else nullcontext():
+            return function(*arguments, **keywords)
+
+    return call
+
+
+def _use_copies(arguments: Arguments, results: Path) -> tuple[Arguments, Path, str]:
+    """For a sweep or a validation that names the copies of a stored one, checks these copies.
+    Returns the arguments, the results folder and the working directory for `_in_folder`."""
+    stored, as_stored = _stored_result.find_copies(arguments, None, results)
+    if stored is None or _stored_result.list_words(as_stored) == _stored_result.list_words(
+        arguments
+    ):
+        return arguments, results, ""
+    stored.check_files()
+    if _stored_result.names_other_files(as_stored) or not stored.working_directory:
+        return arguments, results, ""
+    return stored.locate(as_stored), results.absolute(), stored.working_directory
 
 
 @contextmanager
@@ -171,6 +208,8 @@ def validate(
         flag = _spelling.option("simulate", True)
         remote_option = _spelling.option("cluster" if cluster else "remote")
         raise UsageError(f"{flag} judges without hosts, on this machine; leave out {remote_option}")
+    typed = {"settings": settings, "stand_ins": stand_ins}
+    arguments, results, working_directory = _use_copies(typed, results)
     claim_names = plugin_index.check_claims(claims, checks=variant == "full")
     run_directory.check_writable(results)
     if hosts is None and not (cluster or remote) and (obstacle := abilities.obstacle()):
@@ -189,8 +228,8 @@ def validate(
             folder=results,
             progress=progress,
             variant=variant,
-            settings=settings,
-            stand_ins=stand_ins,
+            settings=arguments["settings"],
+            stand_ins=arguments["stand_ins"],
             seed=seed,
             resume=resume,
             crew=dask_workers,
@@ -198,7 +237,8 @@ def validate(
         )
 
     with _connect_workers(cluster, remote, simulated=False) as dask_workers:
-        yield Task("validation", work, needs_lab=dask_workers is None and hosts is not False)
+        needs_lab = dask_workers is None and hosts is not False
+        yield Task("validation", _in_folder(working_directory, work), needs_lab)
 
 
 @contextmanager
@@ -217,7 +257,8 @@ def sweep(
     `testbed.runner.sweep.prepare`. Remote workers stay connected until the context ends."""
     from testbed.runner import sweep as sweeps
 
-    plan = sweeps.prepare(simulated=simulated, **sweep_arguments)
+    arguments, results, working_directory = _use_copies(sweep_arguments, results)
+    plan = _in_folder(working_directory, sweeps.prepare)(simulated=simulated, **arguments)
     run_directory.check_writable(results)
     if resume and not (folder := plan.folder(results)).is_dir():
         flag = _spelling.option("resume", True)
@@ -241,7 +282,8 @@ def sweep(
         )
 
     with _connect_workers(cluster, remote, simulated=simulated) as dask_workers:
-        yield Task(plan.name, work, needs_lab=dask_workers is None and not simulated)
+        needs_lab = dask_workers is None and not simulated
+        yield Task(plan.name, _in_folder(working_directory, work), needs_lab)
 
 
 def _connect_workers(

@@ -1,9 +1,12 @@
 """A stored result of hosts grows by `extend`."""
 
+from pathlib import Path
+
 import pytest
 
 import testbed
 from testbed.records import run_directory
+from testbed.runner.emulation import load_control
 
 pytestmark = [pytest.mark.network, pytest.mark.long]
 
@@ -23,3 +26,35 @@ def test_an_extended_result_has_the_events_of_a_longer_experiment(tmp_path):
     assert (longer["run"] == 0).any()
     sizes = [events["run"].value_counts().drop(0).to_dict() for events in (whole, longer)]
     assert sizes[0] == sizes[1]
+
+
+@pytest.mark.parametrize(("name", "length"), [("latency", "repeats"), ("core_load", "rounds")])
+def test_new_runs_take_the_round_that_auto_chose_for_their_cell(
+    name, length, tmp_path, monkeypatch
+):
+    quiet = {"results": tmp_path, "plots": False, "progress": False}
+    small = {"protocols": "push", "nodes": 4, "clock": "real", "round_s": "auto", **quiet}
+    monkeypatch.setattr(load_control, "SHORTEST_S", 0.45)  # as on a busy machine
+    first = testbed.run(name, **{length: 2}, **small)
+    monkeypatch.undo()
+    whole = testbed.run(name, **{length: 6}, extend=first, **quiet).tables
+    (round_s,) = {*whole.runs["round_s"]}
+    assert round_s >= 0.45 and len(whole.runs) > len(first.runs)
+    assert whole.manifest["experiment"]["cells"][0]["run"]["round_s"] is None
+    if length == "rounds":
+        assert {*whole.runs["start_ns"].value_counts()} == {2}
+
+
+@pytest.mark.parametrize("settings", [{"clock": "skip"}, {"agents": "process", "round_s": 0.1}])
+def test_a_file_that_only_the_agents_open_is_kept(settings, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    Path("late.txt").write_text("read on hosts")
+    Path("mine.py").write_text(
+        "import sys\nfrom agents.protocols.push import Push\n"
+        "class Mine(Push):\n    def draw(self):\n"
+        "        if sys.flags.isolated:\n            open('late.txt').close()\n"
+        "        return super().draw()\n"
+    )
+    small = {"nodes": [4, 6], "repeats": 1, "plots": False, "progress": False}
+    result = testbed.run("latency", protocols="./mine.py", **small, **settings)
+    assert (result.run_dir / "sources/late.txt").read_text() == "read on hosts"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gzip
 import json
 import os
 import pty
@@ -13,13 +14,14 @@ import subprocess
 import sys
 import time
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 
 from testbed import cli
 from testbed.emulator.kernel import namespaces as ns
 from testbed.records import run_directory, unfinished
-from testbed.runner.remote import connection, machines, ssh_endpoint, tunnel
+from testbed.runner.remote import connection, job_archive, machines, ssh_endpoint, tunnel
 from testbed.runner.remote.errors import RemoteError
 from tests.sshd import PORT, ROOT, Machine
 
@@ -115,6 +117,39 @@ def test_a_program_of_two_files_is_interrupted_and_resumed(sshd: Path, tmp_path:
     assert [row["protocol"] for row in json.loads(out)["summary"]].count("node") == 2
     assert "<error" not in (machine.here / "r.xml").read_text()
     assert not [*home.glob("jobs/*"), *home.glob("interrupted/*")]
+
+
+def test_a_protocols_data_travel_and_private_files_stay(sshd: Path, tmp_path: Path) -> None:
+    machine = added(sshd, tmp_path)
+    for name, text in {
+        "mine.py": "from agents.protocols.push import Push\nopen('fan.txt').close()\n"
+        "class Mine(Push):\n    KEY = 'tls.key'\n",
+        "fan.txt": "2",
+        "app/__main__.py": (ROOT / "docs/programs/gossip.py").read_text(),
+        "app.toml": 'start = ["python3", "{here}/app"]',
+        **dict.fromkeys(["tls.key", "app/tls.key", "app/.env", "../elsewhere/notes"], "MARKER"),
+    }.items():
+        (file := machine.here / name).parent.mkdir(exist_ok=True)
+        file.write_text(text)
+        file.chmod(0o600 if name.endswith(".key") else 0o644)
+    (machine.here / "app/link").symlink_to(tmp_path / "elsewhere")
+    run = ["run", "lab1", "latency", "--set", "nodes=2", "--repeats", "1", "--json"]
+    run += ["--protocol", "./mine.py"]
+    sent, pack = [], job_archive.pack
+
+    def record(*arguments):
+        sent.append(pack(*arguments))
+        return sent[-1]
+
+    with patch.object(job_archive, "pack", record):
+        status, out, err = machine.remote(*run, "--protocol", "./app.toml")
+    assert status == 0 and "app/.env (hidden)" in err, err
+    assert b"fan.txt" in gzip.decompress(sent[0]) and b"MARKER" not in gzip.decompress(sent[0])
+    copies = machine.here / json.loads(out)["run_dir"] / "sources"
+    names = {file.name for file in copies.rglob("*") if file.is_file()}
+    assert names == {"mine.py", "fan.txt", "__main__.py", "app.toml"}
+    (machine.here / "fan.txt").chmod(0o600)
+    assert "mine.py reads fan.txt, which is not sent" in machine.remote(*run)[2]
 
 
 def test_what_stands_in_the_way_is_said_in_a_line(sshd: Path, tmp_path: Path) -> None:

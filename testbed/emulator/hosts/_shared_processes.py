@@ -16,6 +16,7 @@ from pathlib import Path
 from signal import SIGKILL
 from typing import Any
 
+from agents import _opened_files
 from agents.address_table import AddressTable
 from agents.runtime import _launcher
 from testbed import machine
@@ -42,6 +43,7 @@ class DriverProcess:
                 # Many kernels divide the processors among sessions before they divide them among
                 # processes. In the session of the runner, all processes would get the time of one.
                 start_new_session=True,
+                **_opened_files.for_child(),
             )
         self.channel.setblocking(False)
 

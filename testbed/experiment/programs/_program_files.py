@@ -1,9 +1,10 @@
-"""Chooses the files that travel with a user's protocol or program.
+"""Chooses the files that travel with a user's program, to a run directory or to another machine.
 
 A description may lie in a home folder, so its folder is not sent as a whole. The files and folders
 that it names with `{here}` are sent. So is each file beside them whose name stands in a file that
 is sent, as in `import settings` or `source ./lib.sh`. That works for any language, but misses names
-that a program computes. Therefore a notice names the files that stay.
+that a program computes. Therefore a notice names the files that stay. Private files and virtual
+environments always stay, see `testbed.experiment._private_files`.
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from pathlib import Path
 
+from testbed.experiment._private_files import find_environment, is_users, why_private
 from testbed.experiment.programs import catalog
 
 _MODULES = {".py", ".js", ".mjs", ".cjs", ".ts", ".rb", ".lua", ".pm", ".class", ".beam", ".so"}
@@ -22,8 +24,7 @@ _MODULES = {".py", ".js", ".mjs", ".cjs", ".ts", ".rb", ".lua", ".pm", ".class",
 _IMPLIED = {"__init__.py", "__main__.py", "index.js", "package.json"}
 """An interpreter reads these files although no code names them."""
 
-_NEVER_NEEDED = {"__pycache__", ".git"}
-_SYSTEM = ("/usr/", "/bin/", "/sbin/", "/etc/")
+_NEVER_NEEDED = {"__pycache__", ".git", ".gitignore", ".DS_Store", ".mypy_cache", ".ruff_cache"}
 
 _LARGEST_SOURCE = 2**20
 """A larger file is data or a compiled program, in which short names occur by chance."""
@@ -32,32 +33,56 @@ _NAMED = 10
 """So many names fit into a notice."""
 
 
-def choose(protocol: Path) -> tuple[set[Path], str]:
+def choose(description: Path) -> tuple[set[Path], str]:
     """The files to send, and a notice about those that stay; "" if none stays."""
-    sent, left = {protocol}, set[Path]()
-    remedy = "make them importable on the other machine"
-    if protocol.suffix.lower() == ".toml":
-        sent, left = _with_mentioned({protocol, *_named(protocol)})
-        remedy = "if it needs one, add a line `# {here}/NAME` to that file"
-    code = {Path(os.path.normpath(file)) for file in catalog.files(str(protocol))}
-    left |= {file for file in code - sent if is_users(file)}
-    left.discard(protocol.with_name("results"))
+    sent, private, left = divide(description)
+    code = {Path(os.path.normpath(file)) for file in catalog.files(str(description))}
+    left |= {*private, *(file for file in code - sent if is_users(file))}
+    private |= dict.fromkeys(venvs := environments(description), "a virtual environment")
+    left = {path for path in left if venvs.isdisjoint(path.parents)} | venvs
+    left.discard(description.with_name("results"))
     if not left:
         return sent, ""
-    first = sorted(left, key=lambda path: (not _may_be_secret(path), path))
+    first = sorted(left, key=lambda path: (path not in private, not _may_be_secret(path), path))
     first.sort(key=lambda path: (path not in code, path.suffix not in _MODULES))
-    names = ", ".join(str(path).removeprefix(f"{protocol.parent}/") for path in first[:_NAMED])
+    names = ", ".join(
+        str(path).removeprefix(f"{description.parent}/")
+        + (f" ({private[path]})" if path in private else "")
+        for path in first[:_NAMED]
+    )
     more = f" and {len(left) - _NAMED} more" if len(left) > _NAMED else ""
-    return sent, f"{protocol.name} is sent without {names}{more}; {remedy}"
+    remedies = ["if it needs one, add a line `# {here}/NAME` to that file"] * (left != {*private})
+    remedies += ["put a private file on the machine yourself, and give its path"] * bool(private)
+    return sent, f"{description.name} is sent without {names}{more}; {'; '.join(remedies)}"
 
 
-def is_users(file: Path) -> bool:
-    """Whether a file is the user's own, and not part of the system."""
-    return not str(file).startswith(_SYSTEM)
+def divide(description: Path) -> tuple[set[Path], dict[Path, str], set[Path]]:
+    """Returns the program's files that may be copied, its private files with the reason for each,
+    and the other entries of their folders."""
+
+    def reason(file: Path) -> str:
+        # A path such as `{here}/../common` makes the folder above one of the user's.
+        return why_private(file, [Path(os.path.commonpath([description.parent, file]))])
+
+    files, left = _with_mentioned({description, *_named(description)})
+    private = {file: why for file in files - {description} if (why := reason(file))}
+    return files - private.keys(), private, left
+
+
+def environments(description: Path) -> set[Path]:
+    """The virtual environments in which a description names something."""
+    paths = (*_named_paths(description), *map(Path, catalog.files(str(description))))
+    return {*filter(None, map(find_environment, paths))} - {*description.parents}
 
 
 def _named(description: Path) -> Iterator[Path]:
     """The files that a description names with `{here}`, and those in the folders that it names."""
+    for path in _named_paths(description):
+        if find_environment(path) in (None, *description.parents):
+            yield from _below(path, ())
+
+
+def _named_paths(description: Path) -> Iterator[Path]:
     text = description.read_text(encoding="utf-8", errors="replace")
     for rest in re.findall(r"\{here\}/(?=([^\"'\n]+))", text):
         # A name may have blanks, and other words may follow it. The longest one that exists counts.
@@ -65,7 +90,7 @@ def _named(description: Path) -> Iterator[Path]:
         paths = (Path(os.path.normpath(f"{description.parent}/{rest[:end]}")) for end in ends[::-1])
         path = next(filter(os.path.exists, paths), None)
         if path and path not in description.parents:
-            yield from _below(path, ())
+            yield path
 
 
 def _below(path: Path, above: tuple[Path, ...]) -> Iterator[Path]:
@@ -116,7 +141,8 @@ def _mentions(text: bytes, path: Path) -> bool:
 
 
 def _text(files: Iterable[Path]) -> bytes:
-    small = (file for file in files if file.stat().st_size <= _LARGEST_SOURCE)
+    readable = (file for file in files if os.access(file, os.R_OK))
+    small = (file for file in readable if file.stat().st_size <= _LARGEST_SOURCE)
     return b"".join(file.read_bytes() + b"\n" for file in small)
 
 
@@ -125,4 +151,6 @@ def _entries(folders: Iterable[Path]) -> set[Path]:
     for folder in folders:
         with suppress(PermissionError):
             entries |= {path for path in folder.iterdir() if path.name not in _NEVER_NEEDED}
-    return entries
+    return {
+        path for path in entries if not (os.path.isdir(path) and find_environment(path) == path)
+    }

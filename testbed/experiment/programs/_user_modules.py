@@ -10,13 +10,25 @@ from contextlib import suppress
 from importlib.util import cache_from_source, find_spec, resolve_name
 from pathlib import Path
 
-from agents import registry
+from agents import _opened_files, registry
 
 _NOT_THE_USERS = {*sys.stdlib_module_names, "agents", "testbed", "topologies", "__main__"}
 _INSTALLED = {"site-packages", "dist-packages"}
 
 _first_read: dict[str, tuple[Path, bytes]] = {}
 """The file and the text of each module, from the first run that used it."""
+
+_protocols: set[Path] = set()
+"""The files of the user's protocols that were loaded."""
+
+
+def watch(protocol: Path) -> None:
+    """Records from now on which files a user's protocol opens."""
+    if (path := protocol.absolute()) not in _protocols:
+        _opened_files.start()
+        with suppress(ValueError):  # loading it says what is wrong with its name
+            _opened_files.watch(path)
+            _protocols.add(path)
 
 
 def files(protocol: Path) -> list[str]:
@@ -30,19 +42,32 @@ def files(protocol: Path) -> list[str]:
                 waiting.append(module)
     for name, path in paths.items():
         _first_read.setdefault(name, (path, _text(path)))
+        _opened_files.watch(path)
     return sorted(map(str, paths.values()))
 
 
 def forget_edited() -> None:
-    """If one of these modules was edited, all are imported again, because they share names."""
-    if all(_text(path) == text for path, text in _first_read.values()):
+    """If one of these modules was edited, or has read data that may have been, all are imported
+    again, because they share names. A protocol that has read data is loaded again, too."""
+    modules = _first_read.values()
+    stale = any(_text(path) != text or _opened_files.has_read_data(path) for path, text in modules)
+    for protocol in [*filter(_opened_files.has_read_data, _protocols)]:
+        _opened_files.forget(protocol)
+        registry.forget_edited(everything=True)
+    if not stale:
         return
     for name, (path, _) in _first_read.items():
+        _opened_files.forget(path)
         sys.modules.pop(name, None)
         with suppress(OSError):  # bytecode hides an edit of the same size within one second
             Path(cache_from_source(str(path))).unlink()
     _first_read.clear()
     registry.forget_edited(everything=True)
+
+
+def is_installed(module: Path) -> bool:
+    """Whether a module's file belongs to an installed library."""
+    return not _INSTALLED.isdisjoint(module.parts)
 
 
 def _text(path: Path) -> bytes:
@@ -73,5 +98,5 @@ def _locate(name: str) -> tuple[Path, str] | None:
         spec = find_spec(name)
         if spec and spec.origin and spec.origin.endswith(".py"):
             path = Path(spec.origin)
-            return None if _INSTALLED & set(path.parts) else (path, spec.parent or "")
+            return None if is_installed(path) else (path, spec.parent or "")
     return None

@@ -87,6 +87,8 @@ def load(name: str) -> Plugin:
             f"protocol {name}: this is a program, with no subclass of agents.api.Protocol; "
             f"{_mistaken.advice(name)}"
         )
+    if is_path:
+        _user_modules.watch(text.user_path(name))
     try:
         return registry.load(name)
     except OptionError as error:

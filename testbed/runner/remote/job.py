@@ -24,6 +24,7 @@ from pathlib import Path
 from testbed.emulator import lab
 from testbed.errors import TestbedError
 from testbed.experiment import Experiment
+from testbed.experiment._sources import FOLDER
 from testbed.progress import RemoteProgress
 from testbed.records import unfinished
 
@@ -45,7 +46,7 @@ class Job:
 
 def main(folder: Path) -> int:
     try:
-        ended = {"run": str(_run(folder))}
+        ended = {"run": str(_run(folder.absolute()))}
     except TestbedError as error:
         ended = {"error": str(error)}
     except KeyboardInterrupt:
@@ -63,6 +64,8 @@ def _run(folder: Path) -> Path:
     from testbed.runner import emulation, simulation  # they load pandas
 
     sys.argv = list(job.command)
+    if job.experiment.sources.opened and (folder / FOLDER).is_dir():
+        os.chdir(folder / FOLDER)  # a protocol may open its data by a relative path
     progress = RemoteProgress()
     expected_s = simulation.expected_s if job.simulated else emulation.expected_s
     progress.expect(sum(map(expected_s, job.experiment.cells)))

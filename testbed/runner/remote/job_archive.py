@@ -20,8 +20,10 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
+from agents import _opened_files
 from testbed.errors import Notice
-from testbed.experiment.programs import _program_files
+from testbed.experiment._sources import FOLDER, Sources
+from testbed.experiment.programs import _program_files, catalog
 from testbed.experiment.programs.description import MAELSTROM
 from testbed.records import atomic_files, provenance, run_directory
 from testbed.runner.remote import source_archive
@@ -54,7 +56,10 @@ def _pack(job: Job, said: set[str]) -> bytes:
             )
         if os.path.isabs(source):
             protocol = Path(os.path.normpath(source))
-            places = _places(protocol, said)
+            if protocol.suffix.lower() == ".toml":
+                places = _place_program(protocol, said)
+            else:
+                places = _place_protocol(protocol, job.experiment.sources, said)
             moved[source] = places[protocol]
             files |= {place: path for path, place in places.items()}
     cells = (
@@ -82,12 +87,34 @@ def _pack(job: Job, said: set[str]) -> bytes:
     return out.getvalue()
 
 
-def _places(protocol: Path, said: set[str]) -> dict[Path, str]:
-    """The files that travel with a protocol, and their paths in the job's folder."""
-    files, notice = _program_files.choose(protocol)
+def _place_protocol(protocol: Path, sources: Sources, said: set[str]) -> dict[Path, str]:
+    """The protocol and the data that it has opened so far, with their paths in the job's folder."""
+    if modules := ", ".join(catalog.files(str(protocol))[1:]):
+        remedy = "make them importable on the other machine"
+        _warn_once(f"{protocol.name} is sent without {modules}; {remedy}", said)
+    opened = {Path(path).resolve() for path in _opened_files.opened_by(protocol)}
+    data = {path: name for path, name in sources.list_opened().items() if path in opened}
+    for path, name in [*data.items()]:
+        if reason := sources.reasons.get(name):
+            problem = f"{protocol.name} reads {name}, which is not sent ({reason})"
+            if not os.path.isabs(name):
+                raise RemoteError(f"{problem}; use a visible file in its folder that all may read")
+            _warn_once(f"{problem}; put it at that path on the other machine", said)
+            del data[path]
+    names = data | {protocol: sources.names.get(protocol, protocol.name)}
+    return {path: f"{FOLDER}/{name}" for path, name in names.items()}
+
+
+def _warn_once(notice: str, said: set[str]) -> None:
     if notice and notice not in said:
         said.add(notice)
         warnings.warn(notice, Notice, stacklevel=1)
+
+
+def _place_program(protocol: Path, said: set[str]) -> dict[Path, str]:
+    """The files that travel with a program, and their paths in the job's folder."""
+    files, notice = _program_files.choose(protocol)
+    _warn_once(notice, said)
     # Files beside two protocols may have the same name, so each has its own folder.
     folder = f"protocols/{hashlib.sha256(bytes(protocol)).hexdigest()[:8]}"
     top = os.path.commonpath([file.parent for file in files])

@@ -5,7 +5,7 @@ the testbed is set up there. The arguments name the request, and its data comes 
 The script first prints the line `GREETING`, because a shell's start-up files may print something
 before the answer.
 
-Each job has a folder `jobs/ID`. `job.pickle` and `protocols/` were sent with the job, `log` has its
+Each job has a folder `jobs/ID`. `job.pickle` and the user's files were sent with it, `log` has its
 output, and `ended.json` has its result. The job holds a lock on its folder as long as it runs.
 A job that was ended with finished cells waits in `interrupted/ID` until it is started again.
 """

@@ -82,7 +82,7 @@ def simulate(
                 runs = _runs(cell, engine, derive_seed(seed, "run", cell.index), numbers)
                 parts.add({"runs": runs}, run=int(runs["run"].iloc[-1]), cells=[cell.index])
             progress.advance(expected_s(cell))
-        return _finish.write_run_directory(parts, folder)
+        return _finish.write_run_directory(parts, folder, experiment)
 
 
 def expected_s(cell: Cell) -> float:

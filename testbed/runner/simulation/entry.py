@@ -58,7 +58,7 @@ def simulate(
         _watched(
             EventSimulation(experiment, seed, progress, thin=thin, parts=parts, processes=processes)
         )
-        return _finish.write_run_directory(parts, folder)
+        return _finish.write_run_directory(parts, folder, experiment)
 
 
 def _watched(simulation: EventSimulation) -> None:

@@ -125,7 +125,9 @@ def make(loaded: Sequence[tuple[Point, Experiment]], *, seed: int, evidence: str
     ]
     Random(derive_seed(seed, "order")).shuffle(trials)
     name = loaded[0][1].name
-    return Plan(name, seed, evidence, code(frozenset[str]().union(*sources)), tuple(trials))
+    kept = (experiment.sources for _, experiment in loaded)
+    data = frozenset(str(path) for each in kept for path in each.list_opened())
+    return Plan(name, seed, evidence, code(data.union(*sources)), tuple(trials))
 
 
 @contextmanager
@@ -152,7 +154,7 @@ def opened(plan: Plan, results_folder: Path) -> Iterator[Path]:
             _check_machine(document, plan.machine(), folder)
         else:
             experiments = (trial.experiment for trial in plan.trials)
-            repetition = keep_for_command("sweep", experiments, plan.seed, folder, folder)
+            repetition = keep_for_command("sweep", experiments, plan.seed, folder)
             text = json.dumps(plan.document() | repetition, indent=2, default=str)
             atomic_files.write_atomically(folder / FILE, text + "\n")
         yield folder

@@ -160,9 +160,7 @@ def _conclude(
         clock_notes = _clocks.notes(tables, plan.needs_real_time)
         state = health.merged([each.health for each in filter(_clocks.counts_for_health, tables)])
         experiments = (step.experiment for step in plan.steps)
-        repetition = keep_for_command(
-            "validate", experiments, ledger.seed, directory.partial, directory.final
-        )
+        repetition = keep_for_command("validate", experiments, ledger.seed, directory.partial)
         directory.write_json(
             "manifest.json",
             {

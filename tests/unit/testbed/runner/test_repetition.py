@@ -13,11 +13,45 @@ import pytest
 
 import testbed
 from testbed.errors import UsageError
+from testbed.progress import Progress
 from testbed.records import run_directory
-from testbed.records._repeat_command import repeat_command
+from testbed.runner import tasks
 
 PUSH = (Path(testbed.__file__).parents[1] / "agents/protocols/push.py").read_text()
 NETWORK = "source,target,loss_ratio\ntop,west,0.2\ntop,east,0\n"
+SCRIPT = """
+from configparser import ConfigParser
+from pathlib import Path
+from topologies.graph import Router, topology
+
+SERVER = ["openssl", "s_server", "-key", "server.key"]
+config = ConfigParser()
+config.read(Path(__file__).with_name("net.ini"))
+
+@topology
+def build():
+    count = config.getint("net", "subnets", fallback=2)
+    edges = [Router(f"r{n + 1}", 1, "r0") for n in range(count)]
+    return [Router("r0", 0, None), *edges], edges
+"""
+TUNED = """
+import os
+from pathlib import Path
+from agents.protocols.push import Push
+
+def read(path):
+    return int(Path(path).read_text()) if os.path.exists(path) else 2
+
+AT_IMPORT = read("data/keep.txt")
+
+class Tuned(Push):
+    def draw(self):
+        kept = read(Path(__file__).with_name("late.txt")) if self.view.me % 2 else AT_IMPORT
+        return super().draw()[:kept]
+"""
+STUDY = {"nets/net.py": SCRIPT, "nets/net.ini": "[net]\nsubnets = 4", "nets/server.key": "MARKER"}
+STUDY |= {"code/tuned.py": TUNED, "code/late.txt": "1", "data/keep.txt": "1"}
+OWN = {"topology": "./nets/net.py", "protocols": "./code/tuned.py", "repeats": 2}
 SMALL = {"nodes": 8, "protocols": "push", "seed": 3, "plots": False, "progress": False}
 
 
@@ -36,18 +70,36 @@ def extend(name="latency", **more):
     return simulate(name, extend="latest", seed=None, **more)
 
 
-def repeat_elsewhere(folder):
-    """Moves the newest run away, deletes all else, and runs its command in an empty folder."""
+def move_away(folder):
+    """Moves the newest run away, deletes all else, and enters the run."""
     moved = folder.with_name("moved run")
     shutil.move(run_directory.find("latest", Path("results")), moved)
-    (empty := folder.with_name("empty")).mkdir()
-    os.chdir(empty)
+    os.chdir(moved)
     shutil.rmtree(folder)
-    command = repeat_command(json.loads((moved / "manifest.json").read_text()), moved)
+
+
+def give_command(run_dir="."):
+    """Runs the stored command in a shell."""
+    command = json.loads(Path(run_dir, "manifest.json").read_text())["command"]
     path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
     quick = command.replace(" && ", " --no-plots && ") + " --no-plots"
     subprocess.run(quick, shell=True, check=True, env={**os.environ, "PATH": path})
     return run_directory.load(run_directory.find("latest", Path("results")))
+
+
+def repeat(run_dir="."):
+    """Gives the stored command's arguments in this process."""
+    manifest = json.loads(Path(run_dir, "manifest.json").read_text())
+    arguments = json.loads(json.dumps(manifest["arguments"][0]).replace("{sources}", "./sources"))
+    options = {"resume": False, "engine": "event", "plots": False, "results": Path("results")}
+    task = tasks.simulate(seed=manifest["seed"], **options, **arguments)
+    return run_directory.load(task.work(Progress()).run_dir)
+
+
+def write(files):
+    for name, text in files.items():
+        Path(name).parent.mkdir(parents=True, exist_ok=True)
+        Path(name).write_text(text)
 
 
 def assert_same_runs(one, other):
@@ -68,7 +120,10 @@ def test_the_command_names_the_copy_of_the_network_and_the_seed():
     manifest = run_directory.load(result.run_dir).manifest
     copy = result.run_dir.absolute() / "sources/campus.csv"
     words = shlex.split(manifest["command"])
-    assert copy.read_text() == NETWORK and any(str(copy) in word for word in words)
+    assert copy.read_text() == NETWORK and any("./sources/campus.csv" in word for word in words)
+    assert (
+        os.getcwd() not in manifest["command"] and "Kept in sources/: campus.csv." in result.notes
+    )
     assert words[-2:] == ["--seed", str(manifest["seed"])]
 
 
@@ -98,7 +153,8 @@ def test_a_moved_directory_repeats_its_extended_result_without_the_users_files(f
         "mine.py",
         "mine.toml",
     }
-    assert_same_runs(repeat_elsewhere(folder), whole)
+    move_away(folder)
+    assert_same_runs(give_command(), whole)
 
 
 @pytest.mark.long
@@ -192,9 +248,9 @@ def test_the_command_of_a_sweep_needs_only_its_folder(folder):
     subprocess.run([executable, "sweep", *given.split(), "--results", "mine"], check=True)
     (document,) = Path("mine").glob("sweeps/*/sweep.json")
     Path("campus.csv").unlink()
-    subprocess.run(
-        [executable, *shlex.split(json.loads(document.read_text())["command"])[1:]], check=True
-    )
+    words = shlex.split(json.loads(document.read_text())["command"])[1:]
+    again = [executable, *words, "--results", folder / "results"]
+    subprocess.run(again, check=True, cwd=document.parent)
     first, second = (
         [
             times_by_seed(run_directory.load(path))
@@ -203,3 +259,105 @@ def test_the_command_of_a_sweep_needs_only_its_folder(folder):
         for each in (document, *Path("results").glob("sweeps/*/sweep.json"))
     )
     assert first == second and len(first) == 2
+
+
+@pytest.mark.long
+def test_a_result_keeps_the_files_that_its_code_opened_and_repeats_from_them(folder):
+    write(STUDY)
+    first = simulate(**OWN)
+    kept = {"net.py", "net.ini", "tuned.py", "late.txt", "data/keep.txt"}
+    assert {*first.manifest["sources"]} == kept and not first.manifest["not_copied"]
+    move_away(folder)
+    assert_same_runs(repeat(), first)
+    os.chdir("..")
+    assert_same_runs(repeat("moved run"), first)
+
+
+@pytest.mark.long
+def test_files_count_that_only_a_worker_process_has_opened(monkeypatch):
+    monkeypatch.setattr("testbed.runner.simulation._events._SMALL_S", 0)
+    monkeypatch.setattr("testbed.machine.processors", lambda: 2)
+    in_worker = f"os.getpid() != {os.getpid()}"
+    write(STUDY | {"code/tuned.py": TUNED.replace("self.view.me % 2", in_worker)})
+    assert "late.txt" in simulate(protocols="./code/tuned.py", repeats=2).manifest["opened"]
+
+
+@pytest.mark.long
+def test_an_extension_reads_the_stored_data_and_refuses_edited_originals():
+    write(STUDY)
+    longer = simulate(**OWN | {"repeats": 3})
+    simulate(**OWN)
+    for name in ("data/keep.txt", "code/late.txt"):
+        write({**STUDY, name: "2"})
+        with pytest.raises(UsageError, match=f"{Path(name).name} has changed since"):
+            extend(**OWN | {"repeats": 3})
+    whole = testbed.simulate("", extend="latest", repeats=3, plots=False, progress=False).tables
+    assert times_by_seed(whole) == times_by_seed(longer)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("name", ["net.ini", "data/keep.txt", "late.txt"])
+def test_a_repeat_refuses_an_edited_copy_by_name(name, folder):
+    write(STUDY)
+    simulate(**OWN)
+    move_away(folder)
+    Path("sources", name).write_text("2")
+    with pytest.raises(UsageError, match=f"no repeat of .*: {name} has changed since"):
+        repeat()
+
+
+@pytest.mark.long
+def test_a_repeat_refuses_another_network_also_of_an_earlier_version(folder):
+    write(STUDY)
+    simulate(topology="./nets/net.py", repeats=1)
+    move_away(folder)
+    manifest = json.loads(Path("manifest.json").read_text())
+    for key in ("opened", "not_copied", "environments", "originals", "experiment_file"):
+        del manifest[key]
+    del manifest["sources"]["net.ini"]
+    Path("manifest.json").write_text(json.dumps(manifest))
+    repeat()
+    Path("sources/net.ini").unlink()
+    with pytest.raises(UsageError, match="network net has changed: it had 5 routers and has 3"):
+        repeat()
+
+
+def hide(kind, file):
+    """Makes a file private, and leaves it readable by its path. Returns the reason."""
+    if kind == "mode":
+        file.chmod(0o640)
+        return "others may not read it"
+    target = Path.cwd() / {"hidden": ".secret", "outside": "../secret"}[kind]
+    file.symlink_to(file.rename(target))
+    return {"hidden": "hidden", "outside": "outside your folder"}[kind]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("kind", ["mode", "hidden", "outside"])
+def test_a_private_file_is_hashed_and_needed_but_never_copied(kind, folder):
+    secret = "[net]\nsubnets = 4\n# MARKER"
+    write(STUDY | {"nets/net.ini": secret})
+    reason = hide(kind, Path("nets/net.ini"))
+    Path("nets/net.py").chmod(0o600)
+    first = testbed.simulate("latency", **SMALL, topology="./nets/net.py", repeats=1)
+    assert f"Not copied, but a repeat needs: net.ini ({reason})." in first.notes
+    assert (first.run_dir / "sources/net.py").stat().st_mode & 0o777 == 0o600
+    whole = testbed.simulate("", extend="latest", repeats=2, plots=False, progress=False).tables
+    assert len(whole.runs) == 2
+    assert not any(b"MARKER" in f.read_bytes() for f in Path("results").rglob("*") if f.is_file())
+    os.chdir(first.run_dir)
+    with pytest.raises(UsageError, match=r"it needs net.ini, which was not copied"):
+        repeat()
+    Path("sources/net.ini").write_text(secret)
+    assert_same_runs(repeat(), first.tables)
+
+
+@pytest.mark.long
+def test_a_repeat_refuses_runs_that_missed_a_file_outside_the_folder(folder):
+    outside = folder.with_name("keep.txt")
+    write({"tuned.py": TUNED.replace("data/keep.txt", str(outside)), outside: "1"})
+    simulate(protocols="./tuned.py", repeats=1)
+    move_away(folder)
+    outside.unlink()
+    with pytest.raises(UsageError, match=r"the stored runs read .*keep.txt, and these did not"):
+        repeat()

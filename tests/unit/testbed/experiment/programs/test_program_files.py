@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from testbed import experiment
 from testbed.experiment.programs._program_files import choose
 
 
@@ -22,10 +23,7 @@ def chosen(folder: Path, word: str, files: dict[str, str]) -> tuple[set[Path], s
         ("{here}/a.py", {"a.py": "import b", "b.py": "open('c.json')", "c.json": ""}),
         ("{here}/a.py", {"a.py": "from p import b", "p/b.py": "", "p/__init__.py": ""}),
         ("{here}/src/a.js", {"src/a.js": "require('./b')", "src/b.js": ""}),
-        (
-            "{here}/größe 1.sh -c {here}/.conf",
-            {"größe 1.sh": ". lib.sh", "lib.sh": "", ".conf": ""},
-        ),
+        ("{here}/größe 1.sh -c {here}/conf", {"größe 1.sh": ". lib.sh", "lib.sh": "", "conf": ""}),
         ("{here}/../a.py", {"../a.py": "import b", "../b.py": ""}),
         ("--data={here}/data", {"data/1": "", "data/more/2": ""}),
         ("java -cp {here} Node", {"Node.class": "\0Node$1\1", "Node$1.class": ""}),
@@ -65,3 +63,25 @@ def test_a_file_above_the_description_is_named_until_it_is_sent(tmp_path: Path) 
     description.write_text(description.read_text() + "# {here}/../util.js\n")
     sent, notice = choose(description)
     assert shared in sent and not notice
+
+
+def test_private_files_and_virtual_environments_are_named_and_stay(tmp_path: Path) -> None:
+    folder = tmp_path.resolve() / "mine"
+    names = ["app/main.py", "app/.env", "app/tls.key", "app/closed/a.txt", "../elsewhere/b.txt"]
+    files = dict.fromkeys([*names, ".conf", "venv/pyvenv.cfg", "venv/bin/python"], "")
+    folder.mkdir()
+    chosen(folder, "{here}/venv/bin/python {here}/app {here}/.conf", files)
+    (folder / "app/tls.key").chmod(0o600)
+    (folder / "app/closed").chmod(0o700)
+    (folder / "app/link").symlink_to(tmp_path / "elsewhere")
+    sent, notice = choose(folder / "my.toml")
+    assert sent == {folder / "my.toml", folder / "app/main.py"}
+    assert "app/.env (hidden)" in notice and "venv (a virtual environment)" in notice
+    sources = experiment.load("latency", protocols=[str(folder / "my.toml")]).sources
+    assert {*sources.contents} == {"my.toml", "app/main.py"}
+    assert sources.environments == {str(folder / "venv")}
+    assert sources.reasons == {
+        **dict.fromkeys([".conf", "app/.env"], "hidden"),
+        **dict.fromkeys(["app/tls.key", "app/closed/a.txt"], "others may not read it"),
+        "app/link/b.txt": "outside your folder",
+    }

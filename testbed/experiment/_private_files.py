@@ -1,0 +1,46 @@
+"""Decides which files may be copied into a run directory or to another machine.
+
+Both are made to be passed on. The rules hold for the files that the testbed finds by itself, not
+for a protocol, network or experiment that the user names.
+"""
+
+from __future__ import annotations
+
+import os
+import stat
+from collections.abc import Iterable
+from pathlib import Path
+
+OUTSIDE = "outside your folder"
+
+_SYSTEM = ("/usr/", "/bin/", "/sbin/", "/etc/")
+
+
+def why_private(file: Path, folders: Iterable[Path]) -> str:
+    """Returns why a file must not be copied; "" if it may be copied from one of the user's
+    `folders`. A symbolic link is judged by its own path and by its target."""
+    reasons = [_why_private_in(folder, file) for folder in folders if folder.parent != folder]
+    return min(reasons, key=lambda reason: (bool(reason), reason == OUTSIDE), default=OUTSIDE)
+
+
+def _why_private_in(folder: Path, file: Path) -> str:
+    real_folder, target = folder.resolve(), file.resolve()
+    if not (file.is_relative_to(folder) and target.is_relative_to(real_folder)):
+        return OUTSIDE
+    below = target.relative_to(real_folder)
+    if any(part[0] == "." for part in (*file.relative_to(folder).parts, *below.parts)):
+        return "hidden"
+    can_enter = all((real_folder / up).stat().st_mode & stat.S_IXOTH for up in below.parents[:-1])
+    return "" if can_enter and target.stat().st_mode & stat.S_IROTH else "others may not read it"
+
+
+def is_users(file: Path) -> bool:
+    """Whether a file is the user's own, and not part of the system."""
+    return not str(file).startswith(_SYSTEM)
+
+
+def find_environment(file: Path) -> Path | None:
+    """Returns the virtual environment of Python or conda that is or has this path, if any."""
+    marks = ("pyvenv.cfg", "conda-meta")
+    folders = (file, *file.parents)
+    return next((up for up in folders if any(os.path.exists(up / mark) for mark in marks)), None)
