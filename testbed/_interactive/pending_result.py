@@ -1,7 +1,7 @@
 """Puts off the judging of a save until somebody needs it.
 
-Judging takes longer with each cell, so a loop that judged after each save would take quadratic
-time. A save is judged when its `Result` is first used, and the last one also when the program ends.
+Judging takes longer with each cell, so a long loop that judged after each save would take quadratic
+time. A late save is judged when a `Result` of its run directory is used, or when the program ends.
 After a kill, readers of the run directory judge it themselves.
 """
 
@@ -14,6 +14,7 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any
+from weakref import WeakValueDictionary
 
 from testbed.api import Result, _arguments
 from testbed.errors import TestbedError
@@ -22,29 +23,49 @@ from testbed.records.tables import RunTables
 from testbed.reports.outcome import Outcome
 from testbed.runner import _finish
 
+EARLY_SAVES = 8
+"""So many saves of a run directory are judged at once, so that a short script finds all files by
+their paths. Each takes a few tenths of a second."""
+
 _at_exit: dict[Path, partial[Any]] = {}
 """By run directory, the function that judges its last save."""
 
+_results: dict[Path, WeakValueDictionary[int, Result]] = {}
+"""By run directory, the results of its saves that the script still has, by their `id`."""
+
 
 class _PendingResult(Result):
-    """Becomes a plain `Result` at its first use."""
+    """A result whose run directory has a save that is not judged. At its first use, it completes
+    the directory and becomes a plain `Result`."""
 
     def __getattribute__(self, name: str) -> Any:
         fields = object.__getattribute__(self, "__dict__")
-        with _arguments.worded():
-            outcome = _finish.judge_tables(fields["run_dir"], fields["tables"])
-        _store(replace(outcome, run_dir=fields["_place"]), fields["tables"])
-        del fields["_place"]
-        fields |= {"verdicts": outcome.verdicts, "summary": outcome.summary, "notes": outcome.notes}
+        if "_is_unjudged" in fields:
+            with _arguments.worded():
+                outcome = _finish.judge_tables(fields["run_dir"], fields["tables"])
+            _store(replace(outcome, run_dir=fields["_place"]), fields["tables"])
+            fields |= {name: getattr(outcome, name) for name in ("verdicts", "summary", "notes")}
+            del fields["_is_unjudged"]
+        place = fields.pop("_place")
         object.__setattr__(self, "__class__", Result)
+        if judge_last_save := _at_exit.get(place):
+            judge_last_save()
         return getattr(self, name)
+
+
+def remember(result: Result) -> Result:
+    """Returns the result of a save. If a later save is put off, using this result judges it."""
+    _results.setdefault(result.run_dir.absolute(), WeakValueDictionary())[id(result)] = result
+    return result
 
 
 def defer(run_dir: Path, tables: RunTables) -> Result:
     """The result of a save whose `tables` are stored in `run_dir`, but not judged."""
-    result, place = Result(run_dir, tables, (), []), run_dir.absolute()
-    vars(result)["_place"] = place
-    object.__setattr__(result, "__class__", _PendingResult)
+    result, place = remember(Result(run_dir, tables, (), [])), run_dir.absolute()
+    vars(result)["_is_unjudged"] = True
+    for each in _results[place].values():
+        object.__getattribute__(each, "__dict__")["_place"] = place
+        object.__setattr__(each, "__class__", _PendingResult)
     cancel(run_dir)
     _at_exit[place] = partial(getattr, result, "verdicts")
     atexit.register(_at_exit[place])

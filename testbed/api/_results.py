@@ -214,7 +214,11 @@ class Result(_Judged):
         `_sd`, `_low` and `_high` (95% interval). A time is NaN if some run never reached a host."""
         from testbed.reports import frames
 
-        return frames.cells(self.summary)
+        cells = frames.cells(self.summary)
+        variants = self.tables.manifest.get("script", {}).get("variants")
+        if variants and "variant" not in cells:
+            cells["variant"] = [variants[row["cell"]] for row in self.summary]
+        return cells
 
     @property
     def runs(self) -> pd.DataFrame:

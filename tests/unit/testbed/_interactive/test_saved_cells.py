@@ -74,6 +74,7 @@ def test_the_core_is_named_and_keeps_its_impairments() -> None:
     given = [of_graph(with_core(graph, (name,)), core="delay_ms=5") for name in ("r0", "r1")]
     cells, derived = saved_cells.told_apart(given)
     assert [each.parameters for each in cells] == [{"core": f"r{n},delay_ms=5"} for n in (0, 1)]
+    assert saved_cells.number_variants([*given, given[0]], derived) == [1, 2, 1]
     stored = [saved_cells.of_manifest(asdict(each), derived) for each in cells]
     assert [*map(saved_cells.identity, stored)] == [*map(saved_cells.identity, given)]
 
