@@ -54,7 +54,7 @@ COMMANDS = {
     ),
     "validate": ("validate", "C11", "--quick", "--set=rounds=20", "--set=round_s=0.1", *SIZES),
     "skip": (
-        *("run", "latency", "--repeats", "20", "--set", "clock=skip"),
+        *("run", "latency", "--repeats", "10", "--set", "clock=skip"),
         *("--set", "protocol=push,pull,push_pull", "--set", "nodes=8,12"),
     ),
 }
@@ -245,6 +245,7 @@ def series(
         (work / name).mkdir()
     namespaces.mount("none", str(work / "disk"), "tmpfs", 0, f"size={DISK}")
     plots.draw = lambda *_, **__: {}  # type: ignore[assignment]
+    plots.sketches = lambda *_, **__: []  # type: ignore[assignment]
     claims.on_runs = claims.on_samples = cell_summary.rows = lambda *_, **__: []  # type: ignore[assignment]
     provenance._run = lambda _: ""  # type: ignore[assignment]
     # Loads what commands load, once for all of them.
