@@ -133,7 +133,7 @@ class Hierarchy:
 
     def _share(self, core: Routers) -> float:
         """The share of the packets between subnets that leave these routers."""
-        border = sum(n for _, end, n in self.graph.edges(core, "packets") if end not in core)
+        border: float = sum(n for _, end, n in self.graph.edges(core, "packets") if end not in core)
         own = self._count_subnets(core) * (self._total - 1)
         return round((border / 2 + own) / (self._total**2 - self._total), 9)  # equal shares tie
 
