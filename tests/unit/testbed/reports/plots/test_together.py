@@ -149,7 +149,7 @@ def test_a_sleeper_in_a_larger_group_is_a_line_of_its_own(runs: Runs) -> None:
     one = runs("perturbed_member", *SLEEPER, "nodes=6,8", "faults.0.share=0.5,0.2")
     numbers = table("perturbed_member", one)
     assert {name: list(rows["asleep"]) for name, rows in numbers.groupby("variant")} == {
-        name: [0.0, 0.5, 0.8] for name in ("nodes = 6", "nodes = 8")
+        name: [0.0, 0.5, 0.8] for name in ("6 hosts", "8 hosts")
     }
 
 
@@ -250,7 +250,7 @@ def test_the_core_load_of_one_size_stands_against_the_setting_that_varies(runs: 
     one = runs("core_load", "topology=hierarchy", "depth=1,2", "nodes=8", "rounds=4")
     assert "depth" in drawn("core_load", one).axes[0].get_xlabel()
     assert not plots.load("core_load").fits([one])  # the overview has this panel
-    assert "Not drawn: the runs with depth of the hierarchy 1." in footnote("network_map", one)
+    assert "Not drawn: the runs with depth = 1." in footnote("network_map", one)
 
 
 def test_a_run_that_was_stopped_has_not_died_out(runs: Runs) -> None:
