@@ -210,9 +210,8 @@ def test_a_bound_is_decided_only_by_what_the_runs_show(
 
 def test_rounds_of_different_lengths_are_not_compared(simulate: Simulate) -> None:
     result = simulate("round_s = { push_pull = 2.0, pull = 0.1 }", protocols=["push_pull", "pull"])
-    assert re.match(
-        r"Pull \(.*round_s = 0.1\) .+ times as fast as push_pull .+ ms", result.headline
-    )
+    assert re.match(r"Pull .+ times as fast as push_pull .+ ms", result.headline)
+    assert "2 s for push_pull, 0.1 s for pull" in result.headline
 
 
 def test_the_state_before_an_update_is_not_the_right_data(simulate: Simulate) -> None:
