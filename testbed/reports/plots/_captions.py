@@ -124,9 +124,9 @@ def _network(cells: Sequence[Conditions]) -> Iterator[str]:
     impairments = [each for cell in cells for each in cell.impairments]
     if delay_ms := max(map(_effects.fixed_delay_ms, impairments)):
         yield f"up to {delay_ms:.4g} ms on a link"
-    if any(cell.has_queues for cell in cells):
+    if limited := [cell for cell in cells if cell.has_queues and not cell.skips_idle_time]:
         yield "links with a rate or a queue"
-    if rates := [each.rate_mbit for each in impairments if each.rate_mbit]:
+    if rates := [each.rate_mbit for cell in limited for each in cell.impairments if each.rate_mbit]:
         yield f"slowest link {min(rates):g} Mbit/s"
     size, *other_sizes = {cell.run.payload_bytes for cell in cells}
     if not other_sizes and (rates or cells[0].packets_a_message > 1):
