@@ -278,8 +278,10 @@ class Result(_Judged):
         ranked = figures.ranked(drawn, self._tables(), self.verdicts) if drawn else []
         script, verdicts, notes = manifest.get("script"), self.verdicts, [*self.notes]
         if script and script.get("claims") is None:  # the save chose its claims by itself
-            if verdicts and script.get("shows_open"):
-                notes.append(f"{wording.sum_up(verdicts)} `testbed report` shows the verdicts.")
+            undecided = wording.undecided_claims(verdicts)
+            decided = [row for row in verdicts if row.claim not in undecided]
+            if decided and script.get("shows_open"):
+                notes.append(f"{wording.sum_up(decided)} `testbed report` shows the verdicts.")
             verdicts = []
         Outcome(
             run_dir=self.run_dir,
