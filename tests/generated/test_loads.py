@@ -31,6 +31,7 @@ PROTOCOLS = ["push", "push_pull"]
 TOPOLOGIES = ("two_subnets", "star", "hierarchy", "./cities.gml")
 """Each kind of fault gets the first one, and one of the others."""
 LOAD = re.compile(r"\b(?:load|core|busiest)\b|Mbit/s")
+CLAUSE = re.compile(rf"((?:busiest )?\w+'s load)[a-z ]+({NUMBER}(?: [a-z]+ {NUMBER})*) packets?")
 TRACES_AS_LOAD = re.compile(r"(?:are|is|:) the core's load")
 
 
@@ -98,8 +99,11 @@ def in_table(output: str, cells: Sequence[Cell]) -> Iterator[Printed]:
 
 
 def in_answer(output: str, cells: Sequence[Cell]) -> Iterator[Printed]:
-    """The means in each column whose head names a load. Ratios are no means."""
+    """The means in each clause on a load, and in each column whose head names one. Ratios are no
+    means."""
     lines = output.partition("\n\n")[0].splitlines()
+    for name, amounts in CLAUSE.findall(" ".join(lines)):
+        yield from ((name, each, cells) for each in re.findall(NUMBER, amounts))
     for index, line in enumerate(lines):
         for head in re.finditer(r"\S+(?: \S+)*", line) if line.startswith("  ") else ():
             if "load" in head[0].split():

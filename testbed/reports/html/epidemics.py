@@ -18,7 +18,7 @@ import numpy as np
 import pandas as pd
 
 from agents.wire import MAX_DATAGRAM
-from testbed.analysis.queries import networks, outcomes, program_runs, spread
+from testbed.analysis.queries import cell_conditions, networks, outcomes, program_runs, spread
 from testbed.records.fidelity import multicast_reach
 from testbed.records.tables import RunTables
 from testbed.reports.html import _map, network_layout
@@ -106,17 +106,13 @@ def _epidemic(
         parents=parents,
         faulty=frozenset(map(int, row["faulty"])),
         links=links,
-        whole=not (row["faults"] or row["loss_ratio"] or _lossy(graph)),
+        whole=not (row["faults"] or cell_conditions.of(tables)[cell["index"]].loses_packets),
         core_router=graph.core.name if places else "",
         core=core,
         layout=places or _map.lay_out(graph, links),
         large=bool((sends["bytes"] > MAX_DATAGRAM).any()),
         traced=not program_runs.runs(tables)[run],
     )
-
-
-def _lossy(graph: Graph) -> bool:
-    return any(link.up.loss_ratio or link.down.loss_ratio for link in graph.links)
 
 
 def _typical(tables: RunTables, runs: pd.DataFrame) -> int:
