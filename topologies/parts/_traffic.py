@@ -7,7 +7,7 @@ equally short, a router's packets arrive over each of them in equal shares.
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from functools import lru_cache
 from itertools import combinations
 from typing import NamedTuple
@@ -83,9 +83,10 @@ def count_turns(graph: nx.Graph, ends: Iterable[str]) -> dict[Turn, int]:
     """
     # Sets of routers are the bits of a number, because there may be two million pairs.
     bits = {router: 1 << number for number, router in enumerate(graph)}
+    neighbours = {router: {*graph[router]} for router in graph}
     hops, around = {}, {}
     for end in sorted(ends):
-        layers = [*nx.bfs_layers(graph, end)]
+        layers = [*_layers(neighbours, end)]
         hops[end] = {router: away for away, layer in enumerate(layers) for router in layer}
         around[end] = [sum(map(bits.__getitem__, layer)) for layer in layers]
     turns: Counter[tuple[int, bool]] = Counter()
@@ -100,3 +101,12 @@ def count_turns(graph: nx.Graph, ends: Iterable[str]) -> dict[Turn, int]:
         if len(routers) == 2 if on_link else 2 * equally_far > len(around):
             frequent[Turn(frozenset(routers), on_link)] = pairs
     return frequent
+
+
+def _layers(neighbours: Mapping[str, set[str]], start: str) -> Iterator[set[str]]:
+    """As `networkx.bfs_layers`, but by unions of sets, which are faster in a dense fabric."""
+    previous, layer = set[str](), {start}
+    while layer:
+        yield layer
+        reached = set[str]().union(*map(neighbours.__getitem__, layer))
+        previous, layer = layer, reached - layer - previous

@@ -11,6 +11,7 @@ from collections.abc import Iterable
 from itertools import pairwise
 from typing import get_args
 
+from topologies.parts._next_hops import cost
 from topologies.parts._static_paths import StaticPath
 from topologies.parts.addresses import NOT_HOSTS
 from topologies.parts.elements import (
@@ -200,7 +201,7 @@ def _check_routes(graph: Tree) -> None:
         graph.router(name)
     # Finding the routes takes time, and most networks cannot have either fault.
     named_in_parts = 1 < len(graph.cores) < len(graph.routers) and not graph.core_is_chosen
-    if graph.most_hops <= LONGEST and not named_in_parts:
+    if not named_in_parts and (graph.most_hops <= LONGEST or _bound_on_routers(graph) <= LONGEST):
         return
     table = graph.next_hops()
     length, *ends = table.longest
@@ -216,6 +217,13 @@ def _check_routes(graph: Tree) -> None:
             f"the route from {here} to {there} leaves the core and enters it again, so its packets "
             "would count twice; add the routers between to the core"
         )
+
+
+def _bound_on_routers(graph: Tree) -> float:
+    """No shortest path has more routers, because none costs more than the way over the root."""
+    ways = (way for link in graph.links for way in (link.up, link.down))
+    costs = {cost(way.delay_ms, graph.routing) for way in ways}
+    return 2 * max(router.level for router in graph.routers) * max(costs) / min(costs) + 1
 
 
 def check_path(graph: Tree, path: StaticPath) -> None:

@@ -152,6 +152,11 @@ def test_a_fat_tree_with_hosts_at_all_routers_keeps_its_pods() -> None:
     assert (group_sizes(graph), graph.left_out) == ({(4, 24, 180), (4, 180)}, ())
 
 
+def test_reading_a_large_fabric_needs_no_table_of_next_hops() -> None:
+    graph = from_links(" ".join(f"c{c}-a{a}" for c in (1, 2) for a in range(260)), weights="c*=0")
+    assert (graph.cores, graph._next_hops) == ({"c1", "c2"}, {})
+
+
 def test_levels_follow_a_named_core() -> None:
     graph = from_links(TREE, core="d1", hosts=16, weights="*=0,a*=1")
     assert (graph.cores, group_sizes(graph)) == ({"d1"}, {(4, 16), (4, 8, 16)})
