@@ -22,10 +22,24 @@ if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
     from testbed.analysis.summaries import differences
+    from testbed.analysis.summaries._answer import Answer
     from testbed.analysis.verdicts.verdict import Verdict
 
 _BRIEF = 160
 """The repr of a result has the sentences of its headline that begin within so many characters."""
+
+
+def _shorten(headline: str) -> str:
+    rest, cut, _ = headline[_BRIEF:].partition(". ")
+    return headline[:_BRIEF] + rest + ". ..." * bool(cut)
+
+
+def _effects_frame(answer: Answer) -> pd.DataFrame:
+    import pandas as pd
+
+    from testbed.analysis.summaries._effects import FIELDS
+
+    return pd.DataFrame(answer.effects, columns=[*FIELDS])
 
 
 def _worded() -> AbstractContextManager[None]:
@@ -179,7 +193,7 @@ class _Judged(_Stored):
 class Result(_Judged):
     """The result of an experiment: its run directory, its tables and its verdicts.
 
-    A notebook shows its headline, its table and its main plot. The manual's page on run
+    A notebook shows its effects, its table and its main plot. The manual's page on run
     directories describes the columns of the DataFrames.
     """
 
@@ -195,18 +209,26 @@ class Result(_Judged):
         return [self.tables]
 
     @property
-    def headline(self) -> str:
-        """The answer in at most three lines."""
-        from testbed.analysis.summaries import headline
+    def _answer(self) -> Answer:
+        from testbed.analysis.summaries import _answer
 
-        return headline.of(self.summary, self.verdicts)
+        return _answer.of(self.summary, self.verdicts)
+
+    @property
+    def headline(self) -> str:
+        """The answer as one text: bounds, missed hosts, and a sentence for each comparison."""
+        return self._answer.headline
+
+    @property
+    def effects(self) -> pd.DataFrame:
+        """A row for each comparison and measure: both means, their ratio with its interval, and a
+        verdict. The manual's page on JSON describes the columns."""
+        return _effects_frame(self._answer)
 
     @property
     def remarks(self) -> list[str]:
-        """Sentences that qualify the headline, and for which it has no room."""
-        from testbed.analysis.summaries import _answer
-
-        return [*_answer.of(self.summary, self.verdicts).remarks]
+        """Sentences on the runs, which the terminal prints below the table of cells."""
+        return [*self._answer.remarks]
 
     @property
     def cells(self) -> pd.DataFrame:
@@ -268,7 +290,7 @@ class Result(_Judged):
         return loads.access_links(self.tables)
 
     def show(self) -> None:
-        """Prints the headline, the table, the verdicts and the paths, as `testbed run` does."""
+        """Prints the answer, the table, the verdicts and the paths, as `testbed run` does."""
         from testbed.analysis.summaries import wording
         from testbed.reports import figures
         from testbed.reports.outcome import Outcome
@@ -304,8 +326,7 @@ class Result(_Judged):
     def __repr__(self) -> str:
         size = f"{_count(len(self.summary), 'cell')}, {_count(len(self.tables.runs), 'run')}"
         health = "" if self.tables.health["ok"] else ", not healthy"
-        answer, cut, _ = self.headline[_BRIEF:].partition(". ")
-        answer = self.headline[:_BRIEF] + answer + ". ..." * bool(cut)
+        answer = _shorten(self.headline)
         return f"<Result {self.run_dir}: {self.tables.evidence}, {size}{health}. {answer}>"
 
     def _repr_html_(self) -> str:
@@ -374,11 +395,20 @@ class Sweep(_Stored):
             yield from ({"trial": trial, **point, **row} for row in result.summary)
 
     @property
-    def headline(self) -> str:
-        """The answer in at most three lines."""
-        from testbed.analysis.summaries import headline
+    def _answer(self) -> Answer:
+        from testbed.analysis.summaries import _answer
 
-        return headline.of([*self._rows()], swept=[*self.points[0]])
+        return _answer.of([*self._rows()], swept=[*self.points[0]])
+
+    @property
+    def headline(self) -> str:
+        """The answer as one text: missed hosts, and a sentence for each comparison."""
+        return self._answer.headline
+
+    @property
+    def effects(self) -> pd.DataFrame:
+        """As `Result.effects`, also along the varied settings."""
+        return _effects_frame(self._answer)
 
     @property
     def cells(self) -> pd.DataFrame:
@@ -388,7 +418,8 @@ class Sweep(_Stored):
         return frames.cells([*self._rows()])
 
     def __repr__(self) -> str:
-        return f"<Sweep {self.run_dir}: {_count(len(self.trials), 'trial')}. {self.headline}>"
+        answer = _shorten(self.headline)
+        return f"<Sweep {self.run_dir}: {_count(len(self.trials), 'trial')}. {answer}>"
 
     def _repr_html_(self) -> str:
         from testbed.reports.html import notebook
@@ -407,8 +438,13 @@ class Comparison:
 
     @property
     def headline(self) -> str:
-        """Which one is better, and at what cost."""
+        """The effects of the second against the first, as one text."""
         return self._found.headline
+
+    @property
+    def effects(self) -> pd.DataFrame:
+        """As `Result.effects`, for the second against the first."""
+        return _effects_frame(self._found._answer)
 
     @property
     def differences(self) -> pd.DataFrame:
@@ -427,7 +463,7 @@ class Comparison:
             return html.write_comparison(self._found, _arguments.path("file", file))
 
     def __repr__(self) -> str:
-        return f"<Comparison: {self.headline}>"
+        return f"<Comparison: {_shorten(self.headline)}>"
 
     def _repr_html_(self) -> str:
         from testbed.reports.html import notebook

@@ -6,6 +6,7 @@ import math
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from pathlib import Path
 from typing import Any
 
@@ -19,11 +20,10 @@ from testbed.analysis.summaries import (
     _kinds,
     _settings,
     figures,
-    headline,
     wording,
 )
 from testbed.analysis.verdicts.verdict import BOUND, NOT_RUN, REFUTED, Verdict
-from testbed.reports import _validation_screen, text_tables
+from testbed.reports import _effects_table, _validation_screen, text_tables
 from testbed.reports.terminal import Terminal
 
 STYLE = {"holds": "green", "kept": "green", "refuted": "red", "broken": "red", "open": "yellow"}
@@ -66,18 +66,20 @@ class Outcome:
     shows_open: bool = False
     """Whether `show` also prints the claims that the experiment's runs cannot decide."""
 
+    @cached_property
+    def _answer(self) -> _answer.Answer:
+        return _answer.of([] if self.brief else self.summary, self.verdicts)
+
     @property
     def headline(self) -> str:
-        """Returns the short summary that is printed first. For an experiment it summarizes the
-        measurements, and for a validation the verdicts."""
-        return headline.of([] if self.brief else self.summary, self.verdicts)
+        """Returns the answer as one text. For an experiment it has the effects, and for a
+        validation it sums up the verdicts."""
+        return self._answer.headline
 
     @property
     def remarks(self) -> list[str]:
-        """Returns the caveats that qualify the headline. They are printed below the table of
-        cells."""
-        has_table = self.summary and not self.brief
-        return [*_answer.of(self.summary, self.verdicts).remarks] if has_table else []
+        """Returns the remarks on the runs. They are printed below the table of cells."""
+        return [*self._answer.remarks]
 
     @property
     def bounds(self) -> list[Verdict]:
@@ -96,6 +98,7 @@ class Outcome:
         return {
             "schema": 1,
             "headline": self.headline,
+            "effects": self._answer.effects,
             "remarks": self.remarks,
             "run_dir": str(self.run_dir),
             **engine,
@@ -119,7 +122,7 @@ class Outcome:
         """Prints the headline and the table of cells. For an experiment, this can be done before
         claims are judged."""
         console = Terminal()
-        console.say(self.headline, style="bold")
+        _effects_table.show(console, self._answer)
         if not self.brief:
             if line := _settings.fixed_line(self.summary):
                 console.say(line, indent=2)

@@ -12,9 +12,9 @@ from functools import cached_property
 from pathlib import Path
 
 from testbed.errors import Notice, PluginWarning, UsageError
-from tests.generated import bounds, recount, screen, tables
+from tests.generated import bounds, comparisons, completeness, recount, screen, tables
 from tests.generated.generator import Case
-from tests.generated.headline import Headline, check_length
+from tests.generated.headline import Headline
 from tests.generated.recount import Run
 from tests.generated.screen import Untrue, require
 from tests.generated.simulation import Output, record, simulate
@@ -70,8 +70,8 @@ class _Reader:
 
     @cached_property
     def _sentences(self) -> list[str]:
-        require(self._screen.headline.endswith("."), "the headline has no full stop")
-        return re.split(r"\. (?=\w)", self._screen.headline.removesuffix("."))
+        require(self.output.headline.endswith("."), "the headline has no full stop")
+        return re.split(r"\. (?=\w)", self.output.headline.removesuffix("."))
 
     @cached_property
     def _later(self) -> dict[int, Run]:
@@ -118,14 +118,15 @@ class _Reader:
 
     def headline(self) -> None:
         names = tables.names(self._screen, self.cells)
-        check_length(self._screen.headline)
+        comparisons.check_printed(self._sentences, self.output.effects, self._screen.headline)
         remarks = [each.removesuffix(".") for each in self.output.remarks]
         require(all(each in self._screen.below for each in remarks), "a remark is not printed")
         reader = Headline(self.cells, names, self._goes_on)
-        reader.fixed = {cell: tables.fixed_settings(self._screen, cell) for cell in self.cells}
+        reader.effects = self.output.effects
         reader.keepers = bounds.keepers(self._screen, self.cells)
         reader.breakers = bounds.breakers(self._screen, self.cells)
         reader.check(self._sentences[self.bounded :], remarks)
+        completeness.check(self.output.headline, self.cells)
 
     def status(self) -> None:
         due = 0

@@ -8,10 +8,9 @@ from __future__ import annotations
 
 import math
 import re
-import textwrap
 from collections.abc import Callable, Sequence
 from functools import cached_property, partial
-from statistics import fmean, stdev
+from statistics import fmean
 from typing import ClassVar
 
 from tests.generated import comparisons, missed_hosts, tables
@@ -20,16 +19,14 @@ from tests.generated.figures import (
     FAILURES,
     check_numbers,
     check_range,
-    check_unclear,
     is_below,
     is_whole,
     mean_of,
     numbers_in,
 )
 from tests.generated.recount import CHANCE, LIFTING, Cell, Run
-from tests.generated.screen import COLUMNS, NUMBER, Untrue, number, require, shows
+from tests.generated.screen import NUMBER, Untrue, number, require, shows
 
-LINES = 3
 RANGE = rf"{NUMBER}(?: (?:and|to) {NUMBER})?"
 SHARES = rf"{NUMBER}%(?: (?:and|to) {NUMBER}%)?"
 COVERAGE = rf"\(coverage ({SHARES})(?: of the live hosts)?\)"
@@ -44,14 +41,8 @@ LOSS_NOUN = "(?:added )?loss(?: per link)?"
 LOSS = rf"(?:at {NUMBER}% |without ){LOSS_NOUN}(?: \({SHARES} between hosts\))?"
 KEY = r"(?:[\w.-]+ ){0,2}?[\w.]+"
 VALUE = r"[\w.-]+"
-COURSE = rf"{VALUE}(?: via {VALUE}(?: and {VALUE})*)? to {VALUE}"
 SETTING = rf"(?:{LOSS}|on lossy links|(?:with|and) (?:{NUMBER} hosts|{KEY} = {VALUE}))"
 SETTINGS = rf"(?: {SETTING})*"
-ALONG = (
-    rf"from (?:{NUMBER} to {NUMBER} hosts|{NUMBER}% to {NUMBER}% {LOSS_NOUN}"
-    rf"|{KEY} = {NUMBER} to {NUMBER})(?: and from {KEY} = {COURSE})*"
-)
-AMONG = r"among (?:\d+ of )?the \d+ (?:protocols|variants)"
 
 RESULTS = {
     f"reached {HOSTS}": "residue",
@@ -75,13 +66,16 @@ MEANS = ("delivery_ratio", "noticed")
 """Their times are means over several multicasts or failures, and must be called so."""
 DID = f"(?:{'|'.join(RESULTS)})"
 TIME = rf"in (?:a mean of )?(?:about )?{NUMBER} (?:rounds?|ms|seconds?)"
-COST = rf"{NUMBER} (?:{'|'.join(COSTS)})(?:{TERMS})?"
+LOAD = rf"packets? a (?:round|multicast) through ({comparisons.PLACE})"
+COST = rf"{NUMBER} (?:{LOAD.replace('through (', 'through (?:')}|{'|'.join(COSTS)})(?:{TERMS})?"
 RUNS = rf"({NUMBER}) of ({NUMBER}) runs?(?: overall| of ({NAMES}))?({SETTINGS})"
 CAUSE = (
     r"(the multicast died out(?: in (\d+) of \d+ runs)?)?(?:, (?:and )?)?"
     rf"(?:(the runs?|\d+ of \d+ runs) ended at horizon_rounds(?:, after ({NUMBER}) rounds?)?"
     rf"|no host sent a payload in the last ({NUMBER}) rounds of (the runs?|\d+ of \d+ runs))?"
     rf"(?:(?:, and )?({NUMBER}) hosts? (?:was|were) cut off)?"
+    r"(?:(the runs?|\d+ of \d+ runs) (?:may have )?ended too early, with reports outstanding; "
+    "see linger_rounds and horizon_rounds)?"
 )
 
 
@@ -115,16 +109,11 @@ class Headline:
         self.scope = [cell for cell in cells if cell.kind == "saturated" or self._sends(cell)]
         """The cells that have the size and the loss with which the sentence begins."""
         self.sending = self.scope
-        self.span = ""
-        """The words `from 8 to 16 hosts` or `among the 3 protocols` of the sentence."""
-        self.fixed: dict[Cell, list[str]] = {}
-        """The settings of each cell that the line below the headline states."""
+        self.effects: Sequence[comparisons.Effect] = ()
         self.about: list[Cell] = []
         """The cells whose results were stated."""
         self.explained: list[Cell] = []
         """The cells whose missed hosts were given a cause."""
-        self.continued = ""
-        """The last trend's or ranking's conditions, which the next one may leave out."""
         self.played: set[str] = set()
         self.unplayed: set[str] = set()
         """The kinds of faults that sentences have named."""
@@ -150,23 +139,21 @@ class Headline:
             except Untrue as error:
                 raise Untrue(f"{sentence!r}: {error}") from None
             self.said.append(read.__name__)
-        if "_short_too" in self.said[len(sentences) :]:
-            require("_some_short" in self.said, "the headline hides that more cells fell short")
+        for effect in self.effects:
+            try:
+                self._effect(effect)
+            except Untrue as error:
+                raise Untrue(
+                    f"{comparisons.subject(effect)}: {effect['text']!r}: {error}"
+                ) from None
         self._check_silence()
 
     def _read_conditions(self, text: str) -> str:
         """Narrows `scope` to the cells that a sentence begins with. Returns the text after them."""
-        start = rf"(?:((?!and){SETTING}{SETTINGS}), )?(?:({ALONG}|{AMONG}), )?"
-        found = re.match(start, text)
+        found = re.match(rf"(?:((?!and){SETTING}{SETTINGS}), )?", text)
         assert found
-        rest, conditions = text[found.end() :], found[0]
-        if not conditions and re.fullmatch(comparisons.MAY_CONTINUE, rest):
-            conditions = self.continued
-        found = re.match(start, conditions)
-        assert found
-        self.continued = conditions if found[2] else ""
-        self.scope, self.span = self._with(self.sending, found[1] or ""), found[2] or ""
-        return rest
+        self.scope = self._with(self.sending, found[1] or "")
+        return text[found.end() :]
 
     def _check_silence(self) -> None:
         """What a headline must not leave out."""
@@ -181,7 +168,6 @@ class Headline:
             "_erased": any(run.counts_erased for run in runs),
             "_forgotten": any(run.has_forgotten for run in runs),
             "_second_delivery": any(run.ends_with_second_delivery for run in runs),
-            "_unclear": self._has_noise() and "_missed_pattern" not in self.said,
             "_after_delivery": not any(
                 c.values("noticed") or c.values("misled") for c in self.cells
             )
@@ -215,21 +201,10 @@ class Headline:
         failed = [cell for cell in self.sending if not is_whole(cell, self.topic)]
         if failed and not any(cell.faults for cell in self.cells):
             require(
-                self.explained
-                and self.said[self.said[0] == "_broke"] in ("_result", "_some_short"),
+                self.explained and self.said[self.said[0] == "_broke"] == "_result",
                 "missed hosts are not first",
             )
             require(len(failed) == 1 or "_short_too" in self.said, "more cells missed hosts")
-
-    def _has_noise(self) -> bool:
-        """Whether the shares of the only two cells differ by no more than chance."""
-        if len(self.cells) != 2 or not self.explained or any(cell.faults for cell in self.cells):
-            return False
-        low, high = sorted((cell.values(self.topic) for cell in self.cells), key=fmean)
-        if self.cells[0].nodes != self.cells[1].nodes or min(len(low), len(high)) < 2:
-            return False
-        scatters = max(stdev(low), stdev(high)) > 1e-6
-        return scatters and fmean(low) < 0.99 * fmean(high) and not is_below(low, high, alpha=0.1)
 
     # Which cells
 
@@ -318,15 +293,22 @@ class Headline:
         varies = any(len(set(each)) > 1 for each in counts)
         require(text.endswith("on average") or not varies, f"it is a mean of {counts}")
 
-    def _amount(self, text: str, topic: str, cell: Cell) -> list[float]:
-        """Checks a time or a cost, and returns the values of the runs."""
-        kind = "cost" if re.fullmatch(COST, text) else "time"
-        (values,) = comparisons.samples(kind, text, topic, [cell])[0]
-        if kind == "time":
-            is_mean = topic in MEANS or len(cell.runs) > 1
-            require(("a mean of" in text) == is_mean, "a mean must be called a mean")
+    def _time(self, text: str, topic: str, cell: Cell) -> Sequence[float]:
+        """Checks a time, and returns the values of the runs."""
+        (values,) = comparisons.samples("time", text, topic, [cell])[0]
+        is_mean = topic in MEANS or len(cell.runs) > 1
+        require(("a mean of" in text) == is_mean, "a mean must be called a mean")
         check_numbers(numbers_in(text)[:1], [fmean(values)], text)
         return values
+
+    @staticmethod
+    def _cost(text: str, topic: str, cell: Cell) -> None:
+        load = re.search(LOAD, text)
+        amount = text.replace(f" through {load[1]}", "") if load else text
+        comparisons.check_any(
+            lambda values: check_numbers(numbers_in(text)[:1], [fmean(values[0])], text),
+            comparisons.samples(load[1] if load else "cost", amount, topic, [cell]),
+        )
 
     # The forms of the findings
 
@@ -339,18 +321,23 @@ class Headline:
         if self.topic in ("noticed", "misled") and topic in ("residue", "delivery_ratio"):
             self.topic = topic  # too few runs have the other share, so missed hosts are the topic
         if time:
-            times = self._amount(time, topic, cell)
+            times = self._time(time, topic, cell)
             if interval:
                 mean, half = fmean(times), tables.half_width(times)
                 ends = [max(0, mean - half), mean + half]
                 check_numbers(numbers_in(interval), ends, "the interval")
-        if cost:
-            self._amount(cost, topic, cell)
+        for each in re.findall(COST, cost or ""):
+            self._cost(each, topic, cell)
         if cell.kind != "saturated" and not is_whole(cell, topic):
             self._cause(cell, topic, *cause)
 
     def _cause(self, cell: Cell, topic: str, *groups: str) -> None:
         """A multicast that died out reaches no further host if it gets more time."""
+        *groups, early = groups
+        if early:
+            require(topic == "noticed", "reports are not the topic")
+            count = [*numbers_in(early), str(len(cell.runs))][0]
+            return self._check_reports_due(count, cell.runs)
         died, count, which, rounds, idle, stalled, cut_off = groups
         which = which or stalled
         if topic in ("noticed", "misled") or (topic == "outdated" and not any(groups)):
@@ -413,43 +400,44 @@ class Headline:
         require(min(map(share, cells)) >= share(self._worst) - 1e-9, "the first was not the worst")
         check_range(shares, [*map(share, cells)], "the coverage", 100)
 
-    def _some_short(self, count: str, total: str, values: str, names: str, shares: str) -> None:
-        if not count:
-            listed = self._listed(values, names)
-            require(not any(is_whole(cell, self.topic) for cell in listed), "one missed nothing")
-            count, total = str(len(listed)), str(len(self.cells))
-        failed = sum(not is_whole(cell, self.topic) for cell in self.sending)
-        require(0 < int(count) <= failed and int(total) == len(self.cells), f"{failed} did")
-        if int(count) == failed:
-            short = (cell for cell in self.sending if not is_whole(cell, self.topic))
-            check_range(shares, [*map(self._coverage, short)], "the coverage", 100)
+    def _effect(self, effect: comparisons.Effect) -> None:
+        """Its words say which cells it is about, and its figures are theirs."""
+        cells, words = [self.cells[at] for at in effect["cells"]], comparisons.subject(effect)
+        require(tables.describes(effect["name"], cells[-1]), f"{cells[-1]} has another name")
+        if rival := re.match(rf"against ({NAME})", effect["comparison"]):
+            require(tables.describes(rival[1], cells[0]), f"{cells[0]} has another name")
+            unequal = tables.differences(*cells).keys() & {"nodes", "loss_ratio", "topology"}
+            require(not unequal, f"the rivals differ in {unequal}")
+        else:
+            require(tables.describes(effect["name"], cells[0]), f"{cells[0]} has another name")
+            named = words.replace(" hosts", " nodes").replace(" loss", " loss_ratio")
+            tables.check_differences_named([cells[0], cells[-1]], [named, named])
+        conditions = re.sub(rf"(?:with|and) (?:{KEY} = \S*[\[,=]\S*)", "", effect["conditions"])
+        require(self._with(cells, conditions) == cells, "its cells have other conditions")
+        alike = (each for each in self.effects if each["setting"] == effect["setting"])
+        comparisons.check_effect(effect, cells, self.topic, len({*map(comparisons.subject, alike)}))
 
-    def _trend(self, text: str) -> None:
-        require(self.span.startswith("from"), "a trend needs an axis")
+    def _comparison(self, subject: str, clauses: str) -> None:
+        own = [
+            each for each in self.effects if comparisons.subject(each).lower() == subject.lower()
+        ]
+        require(len({each["metric"] for each in own}) == len(own) > 0, "it fits no single line")
+        comparisons.check_sentence(clauses, own, self.cells, self.topic)
 
-        def series(name: str) -> list[list[Cell]]:
-            """A count such as `5 variants` stands for as many series."""
-            cells = self.scope if name[0].isdigit() else self._named(self.scope, name)
-            return comparisons.along(self.span, cells, self._with)
+    def _more_lines(self, count: str) -> None:
+        lines = len({*map(comparisons.subject, self.effects)})
+        require(number(count) == lines - self.said.count("_comparison"), f"there are {lines}")
 
-        comparisons.check_trends(text, series, self.topic, len(self.cells) // 2)
-
-    def _pair(self, one: str, text: str, did: str, other: str, rest: str) -> None:
-        cells = [self._cell(one, did or ""), self._cell(other, did or "")]
-        if did:
-            self._did(did, cells[:1])
-            self._did(did, cells[1:])
-        texts = (
-            f"{name} {self.fixed[cell]}" for name, cell in zip((one, other), cells, strict=True)
+    def _few_runs(self, count: str) -> None:
+        require(any(each["verdict"] == "open" for each in self.effects), "nothing is unclear")
+        require(
+            not count or int(count) in {len(c.runs) for c in self.cells}, "they were not so many"
         )
-        tables.check_differences_named(cells, [*texts])
-        comparisons.check_pair(text, rest, cells, self.topic)
 
-    def _ranking(self, text: str) -> None:
-        require(self.span.startswith("among"), "a ranking needs its rivals")
-        count, *total = map(int, numbers_in(self.span))
-        require(len(self.scope) == [*total, count][0], f"there are {len(self.scope)} rivals")
-        comparisons.check_ranking(text, self.scope, count, self._cell, self.topic)
+    def _busiest_for_core(self, names: str) -> None:
+        busiest = {name for cell in self.cells for name in cell.busiest("router")}
+        named = {each.partition(" for ")[0] for each in names.split(", ")}
+        require({n for each in named for n in each.split(" or ")} <= busiest, f"it was {busiest}")
 
     def _what_ran(self, protocols: str, sizes: str, result: str) -> None:
         ran = {cell.protocol for cell in self.cells}
@@ -476,7 +464,7 @@ class Headline:
         place = place.replace("any router", "the busiest router")
         self._did(f"sent 0 packets a round {place}", named)
 
-    def _not_ranked(self) -> None:
+    def _not_comparable(self) -> None:
         require(len(self.cells) > 1 and any(c.faults for c in self.cells), "there are no faults")
 
     def _no_payload(self, name: str, timing: str) -> None:
@@ -565,7 +553,11 @@ class Headline:
         require(is_endless, "each churn has an end")
 
     def _reports_due(self, count: str, *which: str) -> None:
-        runs = [r for r in self._among(*which) if any(s.until_s == math.inf for s in r.spells)]
+        self._check_reports_due(count, self._among(*which))
+
+    @staticmethod
+    def _check_reports_due(count: str, runs: Sequence[Run]) -> None:
+        runs = [run for run in runs if any(s.until_s == math.inf for s in run.spells)]
         waiting = sum(any(math.inf in each for each in run.detections("failed")) for run in runs)
         require(number(count) <= waiting, f"only {waiting} runs lack a report")
 
@@ -575,11 +567,6 @@ class Headline:
             for cell in self.sending
         ]
         require(any(shows(amount, each) for each in waiting_kb), f"it was {waiting_kb}")
-
-    def _unclear(self) -> None:
-        sign = -1 if self.topic in FAILURES else 1
-        best = max(self.sending, key=lambda cell: sign * mean_of(cell, self.topic))
-        check_unclear([cell.values(self.topic) for cell in (self._worst, best)])
 
     def _missed_pattern(self, count: str, name: str, began: str, words: str) -> None:
         cell = self._cell(name) if name else self.cells[0]
@@ -640,7 +627,8 @@ class Headline:
             require(not label or label in cell.busiest(kind), f"it was {cell.busiest(kind)}")
 
     FORMS: ClassVar[dict[str, Callable[..., None]]] = {
-        rf"({NAME}) ({DID})(?: ({TIME}))?(?: \(95% interval ({RANGE})\))?(?:, for ({COST}))?"
+        rf"({NAME}) ({DID})(?: ({TIME}))?(?: \(95% interval ({RANGE})\))?"
+        rf"(?:, (?:for|and) ({COST}(?:, (?:and )?{COST})*))?"
         rf"(?:: {CAUSE})?": _result,
         rf"(?:(\d+) more cells?|runs (.+)|(.+)) fell short too {COVERAGE}": _short_too,
         rf"(?:each of )?the (?:(\d+) )?failed runs?(?: of ({NAME}))? (?:began in (.+) and )?"
@@ -648,20 +636,21 @@ class Headline:
         rf"(for equal faults, )?only ({NAME}) (?:keeps|is shown to keep) .+": _cheapest,
         rf"(for equal faults, )?the cheapest that keeps .+? is ({NAME}), "
         r"with ([^;]+)(.*)": _cheapest,
-        f"({comparisons.TREND})": _trend,
-        f"({comparisons.RANKING})": _ranking,
-        rf"({NAME}) ((?:({DID}) (?:{NUMBER} times|about) as fast|{comparisons.CLAUSE})) "
-        rf"(?:as|than) ({NAME})((?: \(\d|, ).+|; .+|)": _pair,
-        "the other cells? may have done better by chance": _unclear,
+        comparisons.SENTENCE: _comparison,
+        rf"the report page has ({NUMBER}) more comparisons?": _more_lines,
+        r"(?:(\d) runs|so few rounds) show only large differences"
+        rf"|about {NUMBER} more runs of each would decide on (?:{comparisons.NOUN})": _few_runs,
+        "(?:there is no core|the chosen core is in doubt)[^;]*; "
+        "the busiest (?:router|switch) is (.+)": _busiest_for_core,
         r"faults left (?:no|hardly any) receiver in (\d+) of (\d+) cells": _no_receiver,
         r"(?:(\d+) of \d+ cells|runs (.+)|(.+)) broke (?:a bound|the bound on .+)": _broke,
-        rf"(?:(\d+) of (\d+) cells|runs (.+)|(.+)) fell short {COVERAGE}": _some_short,
         "each figure is from one run": _single_runs,
         rf"(.+) ran with ({RANGE}) hosts(?:, (.+))?": _what_ran,
         rf"hosts made (?:up to )?({NUMBER}) false convictions? a run": _false_alarms,
         "(.+) sent no packets (.+)": _no_load,
         "no multicast was sent": _none_sent,
-        "faults came too late or struck unequally, so no cells are ranked": _not_ranked,
+        "faults came too late or struck unequally, so (?:the|some) cells are "
+        "not comparable": _not_comparable,
         rf"({NAME}) sent no payload, and with timing = (restart|immediate), "
         "a host runs no round before it has one": _no_payload,
         rf"of the ({NUMBER}) hosts,( on average)? (.+) at the end": _hosts_left,
@@ -691,8 +680,3 @@ class Headline:
         r"(; no packet crossed a link between (?:routers|switches))?": _busiest,
     }
     """Each form of a sentence, and the method that checks its groups."""
-
-
-def check_length(headline: str) -> None:
-    lines = textwrap.wrap(headline, COLUMNS, break_long_words=False, break_on_hyphens=False)
-    require(len(lines) <= LINES, f"the headline has {len(lines)} lines")

@@ -657,6 +657,17 @@ class Cell:
             )
         elif metric == "core_packets_per_multicast":
             found = (ratio(row.core_packets, self._sent_in(row)) for row in _at_core(self.batches))
+        elif metric == "busiest_router_packets_per_multicast":
+            label, rows = label or self.busiest("router")[0], self.loads["router"]
+            found = (
+                ratio(
+                    sum(
+                        row.packets for row in rows if (row.label, row.batch) == (label, each.batch)
+                    ),
+                    self._sent_in(each),
+                )
+                for each in self.batches
+            )
         else:
             kind = metric.removeprefix("busiest_").removesuffix("_packets_per_round")
             found = self._rates(kind, label or self.busiest(kind)[0]) if self.loads[kind] else ()

@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from contextlib import chdir, redirect_stdout
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 from unittest import mock
 
 from rich.box import SIMPLE_HEAD
@@ -26,8 +27,10 @@ from topologies.graph import Graph
 class Output:
     screen: str
     """The standard output. Its tables have `BAR` in place of the space between two columns."""
+    headline: str
+    effects: list[dict[str, Any]]
     remarks: list[str]
-    """The sentences for which the headline had no room."""
+    """These three are as in the JSON document."""
     warnings: list[warnings.WarningMessage]
     status: int
     run_dir: Path
@@ -50,7 +53,9 @@ def simulate(file: Path, seed: int) -> Output:
         outcome = simulation.run(loaded, folder=folder, progress=Progress(), seed=seed, plots=False)
         status = present(outcome, as_json=False)
         graphs = [cell.graph() for cell in loaded.cells]
-    return Output(screen.getvalue(), outcome.remarks, warned, status, outcome.run_dir, graphs)
+    said = outcome.document()
+    answer = said["headline"], said["effects"], said["remarks"]
+    return Output(screen.getvalue(), *answer, warned, status, outcome.run_dir, graphs)
 
 
 def record(file: Path, seed: int, settings: Sequence[str]) -> Path:

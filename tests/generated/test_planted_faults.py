@@ -63,7 +63,7 @@ FAULTS = {
         "analysis.summaries.figures.Mean.is_below",
         "p_above(0) <= alpha",
         "p_above(0) <= 1",
-        "headline: .*no winner",
+        "headline: .*chance is told as an effect",
     ),
     "a clear difference is called chance": Fault(
         PUSH.replace("= 3", "= 8") + "grid.loss_ratio = [0, 0.7]",
@@ -109,17 +109,24 @@ FAULTS = {
     ),
     "the headline hides a list that is paired with the sizes": Fault(
         PAIRED,
-        "analysis.summaries._answer.Writer._trend_conditions",
-        "first.settings.get(name) != last.settings.get(name)",
-        "False",
-        "headline: .*the ends also differ in",
+        "analysis.summaries._axes.Grid.describe",
+        "[axis, *_differ(cells, self.varied)]",
+        "[axis]",
+        "headline: .*(hides that it has|has another name)",
     ),
-    "a headline is too long": Fault(
-        PAIRED + '\ngrid.protocol = ["push", "pull"]\ngrid.loss_ratio = [0, 0.3]',
-        "analysis.summaries._fitting._has_room",
-        "if len(text) >",
-        "if True:\n        return True\n    if len(text) >",
-        "headline: the headline has",
+    "a measure is left out": Fault(
+        PUSH.replace("= 3", "= 12").replace("= 8", "= [6, 24]"),
+        "analysis.summaries._measures._of_loads",
+        "_loads.of(rows)",
+        "()",
+        "headline: it lacks the load",
+    ),
+    "an entry is not printed": Fault(
+        RIVALS,
+        "reports._effects_table._wrap_entry",
+        "means, change = entry",
+        "means, change = entry = entry[0], ''",
+        "headline: the table of effects lacks",
     ),
     "a host sends more than its link carries": Fault(
         PUSH + "run.payload_bytes = 30000\nrun.horizon_rounds = 4\n"
@@ -152,9 +159,9 @@ FAULTS = {
     ),
     "a sentence is new": Fault(
         PUSH,
-        "analysis.summaries._fitting._as_sentence",
-        "{text[1:]}.",
-        "{text[1:]}, which is optimal.",
+        "analysis.summaries._answer.sentences",
+        "{capitalize(text)}.",
+        "{capitalize(text)}, which is optimal.",
         "headline: the sentence is not understood",
     ),
     "a claim is judged outside its assumptions": Fault(

@@ -1,14 +1,13 @@
-"""Chooses the cells that a headline compares: series along a setting, and rivals. It also has the
-words that say which cells a sentence is about.
+"""Finds the cells to compare: series along a setting, and rivals under equal conditions. It also
+has the words that say which cells these are.
 
-An axis is a numeric setting that varied. Settings that are no numbers, such as the topology, make
-variants of a protocol. Along one axis the others are held: the size at its largest value, all
-others at the middle one.
+An axis is a setting that varied for one protocol. A setting that changed only together with
+earlier axes, as a list in `[run]` does with the size, is no axis of its own.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, TypeVar
 
@@ -16,6 +15,12 @@ from testbed.analysis.summaries import _settings
 from testbed.analysis.summaries.figures import Row
 
 _T = TypeVar("_T")
+
+RIVALS = "protocol"
+"""Stands for the axis in a comparison of rivals."""
+_SIZE_AND_LOSS = ("nodes", "loss_ratio")
+_LEADING = (*_SIZE_AND_LOSS, "topology", "faults")
+"""Other settings follow from these, and not the other way round."""
 
 
 @dataclass(frozen=True, eq=False)
@@ -26,10 +31,13 @@ class Cell:
     settings: _settings.Settings
 
     def position(self, axis: str) -> float:
-        """Its position on an axis. A fault hits a number of hosts, or a share of them."""
+        """Its position on a numeric axis. A fault hits a number of hosts, or a share of them."""
         value: float = self.settings[axis]
         is_share = axis.endswith(" nodes") and isinstance(value, float)
         return value * self.settings["nodes"] if is_share else value
+
+    def values(self, names: Iterable[str]) -> tuple[Any, ...]:
+        return tuple(map(self.settings.get, names))
 
 
 class Grid:
@@ -38,95 +46,133 @@ class Grid:
     def __init__(self, rows: Sequence[Row], swept: Sequence[str] = ()) -> None:
         settings = _settings.of(rows, swept)
         self._rows, self.cells = rows, [*map(Cell, rows, settings)]
-        varied = _settings.varied_by_protocol(settings)
-        self.paired = _settings.paired(settings)
-        numeric = [
+        self._names: dict[frozenset[str], dict[Cell, str]] = {}
+        self.varied = _settings.varied_by_protocol(settings)
+        self.numeric = [
             name
-            for name in varied
-            if name not in self.paired
+            for name in self.varied
             if all(type(own.get(name, 0)) in (int, float) for own in settings)
         ]
-        self.axes = sorted(numeric, key=lambda name: (name == "nodes", name == "loss_ratio"))
-        """The most telling one first: options, links and faults, then the loss, then the size."""
-        self.variant_count = len({*map(self._variant, self.cells)})
+        self.axes: list[str] = []
+        """Options, links and faults come first, then the loss, then the size."""
+        for name in dict.fromkeys([*_LEADING, *self.varied]):
+            keys = [cell.values(["protocol", *self.axes]) for cell in self.cells]
+            if _settings.varies_within(settings, name, keys):
+                self.axes.append(name)
+        self.axes.sort(key=lambda name: (name == "nodes", name == "loss_ratio"))
 
-    def series(self, axis: str, cells: Sequence[Cell]) -> list[list[Cell]]:
-        """For each variant, those of the cells that differ in that axis alone, sorted by it. A
-        random search has none, because it changes all settings at once."""
-        found = []
-        for variant in group(cells, self._variant):
-            if all(axis in cell.settings for cell in variant):
-                line = self._hold(variant, [each for each in self.axes if each != axis])
-                if 1 < len(line) == len({cell.position(axis) for cell in line}):
-                    found.append(sorted(line, key=lambda cell: cell.position(axis)))
-        return found
+    def series(self, axis: str, cells: Sequence[Cell]) -> Iterator[list[Cell]]:
+        """The cells of one protocol that differ in this axis alone, in its order. Values without
+        an order, such as networks, give pairs of the first value and each other one."""
+        others = [name for name in self.axes if name != axis]
+        for own in group((c for c in cells if axis in c.settings), lambda c: c.row["protocol"]):
+            if axis not in self.numeric:
+                first = own[0].settings[axis]
+                starts = [cell for cell in own if cell.settings[axis] == first]
+                ends = [cell for cell in own if cell.settings[axis] != first]
+                yield from ([a, b] for b in ends for a in starts if not _differ([a, b], others))
+                continue
+            for line in group(own, lambda cell: cell.values(others)):
+                line.sort(key=lambda cell: cell.position(axis))
+                if axis != "nodes" and _differ(line, self.varied) != [axis]:  # a random search
+                    yield from ([line[0], cell] for cell in line[1:])
+                elif len(line) > 1:
+                    yield line
 
-    def rivals(self, cells: Sequence[Cell]) -> list[Cell]:
-        """The cells at one size and loss, and at the held value of each axis that all variants
-        have. There are none if the variants share no size or loss."""
+    def rivals(self, cells: Sequence[Cell], failed: Collection[Cell]) -> Iterator[list[Cell]]:
+        """Pairs of the first protocol and each other one, under the same conditions. A cell that
+        `failed` has no time to compare with, so it is the first only if all did."""
+        protocols = group(self.cells, lambda cell: cell.row["protocol"])
         shared = [
             axis
             for axis in self.axes
-            if axis in ("nodes", "loss_ratio")
-            or len(self.series(axis, self.cells)) == self.variant_count
+            if len({frozenset(c.settings.get(axis) for c in own) for own in protocols}) == 1
         ]
-        held = self._hold(cells, shared)
-        is_level = len({(cell.row["nodes"], cell.row["loss_ratio"]) for cell in held}) == 1
-        return held if is_level else []
+        for level in group(cells, lambda cell: cell.values([*_SIZE_AND_LOSS, *shared])):
+            first = min(level, key=lambda cell: cell in failed)
+            for cell in level:
+                is_same_protocol = cell.row["protocol"] == first.row["protocol"]
+                if cell is not first and not (
+                    is_same_protocol and _differ([first, cell], self.axes)
+                ):
+                    yield [first, cell]
 
-    def _variant(self, cell: Cell) -> Any:
-        """A key that is equal for the cells of one variant."""
-        along = (*self.axes, *self.paired, "nodes", "loss_ratio")
-        return frozenset(item for item in cell.settings.items() if item[0] not in along)
+    def is_held(self, cells: Sequence[Cell]) -> bool:
+        """Whether each numeric axis in which the cells agree has its typical value: the largest
+        size, and the middle value of any other setting."""
+        own = [cell for cell in self.cells if cell.row["protocol"] == cells[-1].row["protocol"]]
+        for axis in {*self._agreed(cells)} & {*self.axes} & {*self.numeric}:
+            positions = sorted({cell.position(axis) for cell in own if axis in cell.settings})
+            if (
+                cells[-1].position(axis)
+                != positions[-1 if axis == "nodes" else len(positions) // 2]
+            ):
+                return False
+        return True
 
-    def _hold(self, cells: Sequence[Cell], axes: Sequence[str]) -> list[Cell]:
-        """The cells that have the held value of each of the axes: if possible, one that all
-        variants have."""
-        cells = [*cells]
-        for axis in reversed(axes):
-            variants = group((cell for cell in cells if axis in cell.settings), self._variant)
-            if not variants:
-                continue
-            own = [{cell.position(axis) for cell in variant} for variant in variants]
-            common = set.intersection(*own)
-            for variant, positions in zip(variants, own, strict=True):
-                ordered = sorted(common or positions)
-                held = ordered[-1 if axis == "nodes" else len(ordered) // 2]
-                others = {cell for cell in variant if cell.position(axis) != held}
-                cells = [cell for cell in cells if cell not in others]
-        return cells
-
-    def _held(self, cells: Sequence[Cell]) -> list[str]:
-        """The axes, and the settings paired with the size, in which these cells agree."""
+    def _agreed(self, cells: Sequence[Cell]) -> list[str]:
+        """The varied settings in which these cells agree. A single cell keeps those that are no
+        numbers in its name."""
         return [
             name
-            for name in (*self.axes, *self.paired)
+            for name in (self.varied if len(cells) > 1 else self.numeric)
             if len({cell.settings.get(name) for cell in cells}) == 1 and name in cells[0].settings
         ]
 
-    def conditions(self, cells: Sequence[Cell], but: Sequence[str], *, with_size: bool) -> str:
+    def conditions(self, cells: Sequence[Cell], *, with_size: bool) -> str:
         """`with 32 hosts and fan_out = 2 at 20% loss`: what other rows of the table lack."""
         rows, first = [cell.row for cell in cells], cells[0]
-        held = [name for name in self._held(cells) if name not in (*but, "nodes", "loss_ratio")]
-        words = [_settings.words(name, first.settings[name]) for name in held]
-        needs_size = len({row["nodes"] for row in self._rows}) > 1 or with_size
-        if needs_size and "nodes" not in but and len({row["nodes"] for row in rows}) == 1:
+        agreed = [name for name in self._agreed(cells) if name not in _SIZE_AND_LOSS]
+        words = [_name_value(name, first.settings[name]) for name in agreed]
+        if with_size and not _differ(cells, ["nodes"]):
             words.insert(0, f"{first.row['nodes']:,} hosts")
         settings = f"with {' and '.join(words)}" if words else ""
         loss = _settings.shared_loss(rows, self._rows)
         return f"{settings} {loss} {_settings.total_loss(rows)}".strip()
 
-    def names(self, cells: Sequence[Cell], but: str = "", *, in_full: bool = False) -> list[str]:
-        """Their names in the table, without what the conditions of their sentence say. `in_full`,
-        they also have a size or a loss in which they differ."""
-        left_out = [but, *self._held(cells), *self.paired * (but == "nodes")]
-        everywhere = _settings.names([cell.settings for cell in self.cells], left_out)
-        name_of = dict(zip(self.cells, everywhere, strict=True))
-        names = [name_of[cell] for cell in cells]
-        for axis in ("nodes", "loss_ratio") if in_full else ():
-            if len({cell.row[axis] for cell in cells}) > 1:
-                names = [f"{n} {along(axis, [c])}" for n, c in zip(names, cells, strict=True)]
-        return names
+    def names(self, cells: Sequence[Cell], but: Sequence[str] = ()) -> list[str]:
+        """Their names in the table, without what their `conditions` say."""
+        left_out = frozenset([*but, *self._agreed(cells)])
+        if left_out not in self._names:
+            everywhere = _settings.names([cell.settings for cell in self.cells], left_out)
+            self._names[left_out] = dict(zip(self.cells, everywhere, strict=True))
+        return [self._names[left_out][cell] for cell in cells]
+
+    def describe(self, axis: str, cells: Sequence[Cell]) -> tuple[str, str]:
+        """The subject of a comparison, and its span: `push` and `from 8 to 64 hosts`, or `pull` and
+        `against push`."""
+        if axis != RIVALS:
+            changed = [*dict.fromkeys([axis, *_differ(cells, self.varied)])]
+            spans = (_describe_span(name, cells, is_axis=name == axis) for name in changed)
+            return self.names(cells, but=changed)[-1], " and ".join(spans)
+        first, second = (
+            " ".join([name, *(along(key, [cell]) for key in _differ(cells, _SIZE_AND_LOSS))])
+            for name, cell in zip(self.names(cells), cells, strict=True)
+        )
+        return second, f"against {first}"
+
+
+def _differ(cells: Sequence[Cell], names: Iterable[str]) -> list[str]:
+    """The settings in which the cells differ. A cell that lacks one agrees with any value."""
+    return [n for n in names if len({c.settings[n] for c in cells if n in c.settings}) > 1]
+
+
+def _name_value(name: str, value: Any) -> str:
+    """`timing = free`. After "with" or "from", only faults are clear without their setting."""
+    text = _settings.words(name, value)
+    return text if name == "faults" or text.startswith(name) else f"{name} = {text}"
+
+
+def _describe_span(name: str, cells: Sequence[Cell], *, is_axis: bool) -> str:
+    """`from fan_out = 0 to 8`, or `0 via 300 to 8` if the middle does not lie between the ends."""
+    if name in _SIZE_AND_LOSS:
+        return "from " + along(name, [cells[0], cells[-1]], " to ").partition(" ")[2]
+    values = [cell.settings[name] for cell in cells if name in cell.settings]
+    *middle, last = (_settings.words(name, value, bare=True) for value in values[1:])
+    is_numeric = all(type(value) in (int, float) for value in values)
+    is_ordered = is_axis or (is_numeric and sorted(values) in (values, values[::-1]))
+    via = f" via {' and '.join(middle)}" if middle and not is_ordered else ""
+    return f"from {_name_value(name, values[0])}{via} to {last}"
 
 
 def along(axis: str, cells: Sequence[Cell], joint: str = "") -> str:

@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from testbed.analysis import metrics
-from testbed.analysis.summaries import _equal_terms, _measures, figures
+from testbed.analysis.summaries import _equal_terms, _loads, figures
 from testbed.analysis.summaries._measures import CLEAR, COST, LOAD, Measure
 from testbed.analysis.summaries.figures import Figure, Figures, Row
 from testbed.analysis.verdicts.verdict import REFUTED, SUPPORTED, VERIFIED
@@ -42,36 +42,28 @@ def bound_figures(rows: Sequence[Row]) -> list[Figure]:
     return [figure for figure in found if any(figure.metric in row for row in rows)]
 
 
-def describe(rivals: Mapping[str, Row], shown: Figures) -> list[str]:
-    """Names the cheapest of these rows that keeps all bounds, in wordings from the longest to the
-    shortest. There is none if the costs cannot be compared."""
+def describe(rivals: Mapping[str, Row], shown: Figures) -> str:
+    """Names the cheapest of these rows that keeps all bounds; "" if costs are not comparable."""
     keepers = {name: row for name, row in rivals.items() if keeps_bounds(row)}
     undecided = [row for row in rivals.values() if _is_open(row)]
     first, *others = next(iter(keepers.values()))["bounds"]
-    short = "all bounds" if others else "the bound"
-    bounds = [short] if others else [first["bound"], short]
+    bound = "all bounds" if others else first["bound"]
     if len(keepers) == 1:
-        verb = "is shown to keep" if undecided else "keeps"
-        return [f"only {next(iter(keepers))} {verb} {bound}" for bound in bounds]
+        return f"only {next(iter(keepers))} {'is shown to keep' if undecided else 'keeps'} {bound}"
     if (cost := _choose_cost([*keepers.values()], shown)) is None:
-        return []
+        return ""
     name, *dearer = sorted(keepers, key=lambda name: cost.value(keepers[name]))
     row = keepers[name]
     amount = cost.amounts([row]) + " through the core" * (cost.kind == LOAD)
-    amounts = [amount]
     if cost.figure.metric == MBIT and PEAK_MBIT in row:
         peak = figures.number(figures.figure(PEAK_MBIT).mean(row).value)
-        amounts.insert(0, f"{amount} ({peak} sent at the peak)")
+        amount += f" ({peak} sent at the peak)"
     doubt = ""
     if ties := [other for other in dearer if cost.test(row, keepers[other]) != CLEAR]:
         doubt = f"; {ties[0] if len(ties) == 1 else f'{len(ties)} others'} may be as cheap"
     if any(cost.value(other) < cost.value(row) for other in undecided):
         doubt += "; a cheaper one is still open"
-    wordings = [(bounds[0], amounts[0]), (short, amounts[0]), (short, amounts[-1])]
-    return [
-        f"the cheapest that keeps {bound} is {name}, with {text}{doubt}"
-        for bound, text in dict.fromkeys(wordings)
-    ]
+    return f"the cheapest that keeps {bound} is {name}, with {amount}{doubt}"
 
 
 def _choose_cost(rows: Sequence[Row], shown: Figures) -> Measure | None:
@@ -83,7 +75,8 @@ def _choose_cost(rows: Sequence[Row], shown: Figures) -> Measure | None:
     elif shown.topic is figures.MEMBERS or any(row.get("only_detects") for row in rows):
         candidates.append(Measure(COST, figures.figure("sent_bytes_per_second"), "the cost", shown))
     never_stop = all(_equal_terms.counted_until("traffic", row) for row in rows)
-    is_single = shown.topic is figures.SINGLE and _measures.core_load_metric(rows)
+    load = _loads.core(rows) if shown.topic is figures.SINGLE else None
+    is_single = load and load.metric in (figures.LOAD, _loads.CROSSINGS)
     if figures.is_saturated(rows) or (is_single and never_stop):
         rate = replace(figures.figure(figures.LOAD), unit="packet{s} a round")
         has_mbit = any(figure.metric == MBIT for figure in bound_figures(rows))

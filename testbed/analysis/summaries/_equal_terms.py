@@ -160,5 +160,11 @@ def round_words(rounds: Iterable[tuple[str, float]]) -> str:
 
 
 def rounds_of(rows: Iterable[Row]) -> str:
-    """`round_words` of some rows."""
-    return round_words((row["protocol"], row["round_s"]) for row in rows if has_round(row))
+    """`round_words` of some rows. Beside a program without rounds, it says whose round it is."""
+    rows = [*rows]
+    rounds = [(row["protocol"], row["round_s"]) for row in rows if has_round(row)]
+    words = round_words(rounds)
+    if rounds and not all(row.get("has_period", True) for row in rows):
+        names = wording.listed([*dict(rounds)], "protocols")
+        return words.replace("a round lasts", f"a round of {names} lasts")
+    return words

@@ -1,6 +1,6 @@
-"""The figures by which a headline compares cells, and the one test that says whether two differ.
+"""The measures by which cells are compared, and the one test that says whether two differ.
 
-`compare` uses the same test for these figures, so it agrees with the headline of a run.
+`compare` uses the same test for these measures, so it agrees with the effects of a run.
 """
 
 from __future__ import annotations
@@ -11,22 +11,21 @@ from dataclasses import dataclass, replace
 from itertools import combinations
 
 from testbed.analysis.queries import _added_load
-from testbed.analysis.summaries import _equal_terms, figures
-from testbed.analysis.summaries.cell_summary import in_ms
+from testbed.analysis.summaries import _equal_terms, _loads, figures
 from testbed.analysis.summaries.figures import Figure, Figures, Mean, Row, healthy
 from testbed.experiment.faults.kinds import KINDS
 
-TIME, LOAD, COST, MISTAKES = "time", "load", "cost", "mistakes"
+TIME, LOAD, COST, MISTAKES, COVERAGE = "time", "load", "cost", "mistakes", "coverage"
 CLEAR, SAME, CHANCE, UNTESTED = "clear", "same", "chance", "untested"
 """The results of a test. Single runs are `UNTESTED`, and so are a few runs without scatter."""
 
 ALIKE = 0.1
 """Two means are alike if their difference is certainly less than this share of the lower one."""
-ALPHAS = (0.025, 0.01, 0.01)
-"""The probability of a false difference in the first figure, and in each of the two others.
+FIRST_ALPHA, OTHER_ALPHA = 0.025, 0.02
+"""The probability of a false difference in the first measure, and in all others together.
 `compare` has the rest of 5% for its further rows."""
-CROSSINGS = "core_crossings_per_round"
-"""The core's load by the senders' traces. Each run has it, until its last host was reached."""
+_COVERAGE_ALPHA = 0.05
+"""Missed hosts are stated in any case. This test only says whether cells differ in them."""
 
 _CORE_TOTALS = ("core_packets_per_multicast", _added_load.METRIC)
 _PAUSE_NOTICE = "seconds_to_pause_notice"
@@ -37,11 +36,19 @@ _TIME_NOUNS = {
     "noticed": "the time to detect a failure",
 }
 """By the metric of a `Topic`."""
+_SHARES = {
+    "residue": "hosts reached",
+    "delivery_ratio": "multicasts delivered",
+    "outdated": "replicas with the right data",
+    "noticed": "failure reports made",
+    "misled": "hosts without wrong data",
+}
+"""What the coverage is a share of, by the same metric."""
 
 
 @dataclass(frozen=True)
 class Measure:
-    """A figure of which less is better."""
+    """A figure of which less is better, or the coverage."""
 
     kind: str
     figure: Figure
@@ -49,16 +56,33 @@ class Measure:
     shown: Figures
     place: str = "the core"
     """Where a load is counted."""
-    alpha: float = ALPHAS[0]
-
-    @property
-    def purpose(self) -> str:
-        """Words after "as fast" or "the fastest". Detectors have two times, and "fast" alone means
-        the time to detect a death."""
-        return " to convict a paused host" if self.figure.metric == _PAUSE_NOTICE else ""
+    alpha: float = FIRST_ALPHA
 
     def value(self, row: Row) -> float:
-        return self.figure.mean(row).value
+        return 100 * self.shown.share(row) if self.kind == COVERAGE else self.figure.mean(row).value
+
+    @property
+    def head(self) -> str:
+        """The head of its column, with the unit."""
+        if self.kind == COVERAGE:
+            return self.noun.removeprefix("the share of ")
+        head = self.figure.head if self.kind == TIME else self.figure.plural
+        place = f"{self.place.removeprefix('the ')} " * (self.kind == LOAD)
+        return place + head
+
+    def obstacle(self, row: Row) -> str:
+        """Why the measure does not apply to a row; "" if it does."""
+        metric = self.figure.metric
+        if self.applies(row):
+            return ""
+        if _equal_terms.is_lower_bound(metric, row) or _equal_terms.omits_backlog(metric, row):
+            return "cut short"
+        if self.shown.topic is figures.MEMBERS or metric == _PAUSE_NOTICE:
+            return "reports missing" if self.kind == TIME else "not measured"
+        has_misses = (
+            self.shown.topic and self.shown.share(row) < 1 and self.shown.topic.best is not None
+        )
+        return "hosts missed" if has_misses else "not measured"
 
     def applies(self, row: Row) -> bool:
         """Whether a row has the figure. A run that missed hosts has no time to reach them all, and
@@ -66,6 +90,8 @@ class Measure:
         metric, topic = self.figure.metric, self.shown.topic
         if not math.isfinite(self.value(row)):
             return False
+        if self.kind == COVERAGE:
+            return True
         if metric == _PAUSE_NOTICE:
             return figures.figure("pause_noticed").mean(row).value == 1
         if self.kind == TIME:
@@ -85,41 +111,74 @@ class Measure:
         rounds = {(row["nodes"], row.get("given_round_s")) for row in rows}
         if is_rate and len(rounds) > len(dict(rounds)):
             return False
-        has_one_window = metric == CROSSINGS or _equal_terms.is_fair_load(metric, rows)
+        has_one_window = metric == _loads.CROSSINGS or _equal_terms.is_fair_load(metric, rows)
         return has_one_window and not faults_distort(rows, self.shown)
 
     def tested_figure(self, rows: Sequence[Row]) -> Figure:
         """On hosts, a router has one count for all runs that go on together. The senders' traces
         then show how much the runs scatter."""
         is_pooled = any(self.figure.mean(row).runs < healthy(row) for row in rows)
-        if self.figure.metric == figures.LOAD and is_pooled and has_crossings(rows):
-            return figures.figure(CROSSINGS)
+        if self.figure.metric == figures.LOAD and is_pooled and _loads.has_crossings(rows):
+            return figures.figure(_loads.CROSSINGS)
         return self.figure
 
     def test(self, one: Row, other: Row, tests: int = 1) -> str:
         """Whether two rows differ, by Welch's test. It is one of so many `tests`."""
         figure = self.tested_figure([one, other])
-        return test(figure.mean(one), figure.mean(other), self.alpha / tests)
+        result = test(figure.mean(one), figure.mean(other), self.alpha / tests)
+        if self.kind != COVERAGE or result == CLEAR or self.value(one) == self.value(other):
+            return result
+        # Welch's test overlooks a difference if a few runs missed many hosts.
+        if (
+            self.shown.topic is figures.SINGLE
+            and _complete_runs_p(one, other) <= self.alpha / tests
+        ):
+            return CLEAR
+        return UNTESTED if result == UNTESTED else CHANCE  # no share of missed hosts is negligible
 
-    def amounts(self, rows: Sequence[Row], joint: str = "", *, unit: bool = True) -> str:
-        """The means of rows with a `joint` such as " to " between them, and then their unit."""
-        numbers = joint.join(figures.numbers([self.value(row) for row in rows]))
+    def is_large(self, one: Row, other: Row) -> bool:
+        low, high = sorted(map(self.value, (one, other)))
+        return high > (1 + ALIKE * (self.kind != COVERAGE)) * low
+
+    def amounts(
+        self, rows: Sequence[Row], joint: str = "", *, unit: bool = True, apart: bool = True
+    ) -> str:
+        """The means of rows with a `joint` such as " to " between them, and then their unit.
+        To keep different means `apart`, they may get more digits."""
+        if self.kind == COVERAGE:
+            return joint.join(f"{figures.part_of(self.value(row), 100)}%" for row in rows)
+        values = [self.value(row) for row in rows]
+        numbers = joint.join(figures.numbers(values) if apart else map(figures.number, values))
         if not unit:
             return numbers
         return f"{self.figure.say(numbers)} {self.figure.counted(rows)}".rstrip()
 
 
-def of(rows: Sequence[Row], shown: Figures) -> list[Measure]:
-    """The measures of some rows, with the one first that answers their question."""
+def of(rows: Sequence[Row], shown: Figures, *, has_misses: bool) -> list[Measure]:
+    """The measures of some rows, with the one first that answers their question. The coverage is
+    among them if a row `has_misses`."""
     if figures.has_detection_only(rows):
         found = _of_detectors(rows, shown)
     elif shown.topic is None:
         found = []
     elif shown.topic.best is None:
-        found = [_load(shown.topic.metric, rows, shown)]
+        found = _of_loads(rows, shown)
+        if shown.topic.metric == figures.BUSIEST["link"]:
+            link = replace(figures.figure(shown.topic.metric), unit="packet{s} a round")
+            found.insert(
+                0, Measure(LOAD, link, "the busiest link's load", shown, "the busiest link")
+            )
     else:
         found = _of_multicasts(rows, shown)
-    return [replace(each, alpha=alpha) for each, alpha in zip(found, ALPHAS, strict=False)]
+    alpha = OTHER_ALPHA / max(2, len(found) - 1)
+    found[1:] = [replace(each, alpha=alpha) for each in found[1:]]
+    if has_misses and shown.topic:
+        noun = f"the share of {_SHARES[shown.topic.metric]}"
+        if shown.topic is figures.SINGLE and any(map(figures.removed, rows)):
+            noun = noun.replace("hosts", "live hosts")
+        share = figures.figure(shown.topic.metric)
+        found.append(Measure(COVERAGE, share, noun, shown, alpha=_COVERAGE_ALPHA))
+    return found
 
 
 def _of_multicasts(rows: Sequence[Row], shown: Figures) -> list[Measure]:
@@ -129,54 +188,40 @@ def _of_multicasts(rows: Sequence[Row], shown: Figures) -> list[Measure]:
         hosts = "live hosts" if any(map(figures.removed, rows)) else "hosts"
         noun = _TIME_NOUNS[shown.topic.metric].format(hosts=hosts)
         found.append(Measure(TIME, shown.time, noun, shown))
+    if shown.topic is figures.MEMBERS:
+        return [*found, *_of_detectors(rows, shown, times=False)]
+    loads = _of_loads(rows, shown)
+    found = [*loads, *found] if all(row.get("about_load") for row in rows) else [*found, *loads]
     if cost and cost.metric in _CORE_TOTALS:
-        is_asked = all(row.get("about_load") for row in rows)
-        found.insert(0 if is_asked else len(found), _load(cost.metric, rows, shown))
         # A count weighs a payload like an announcement, so similar counts can hide unequal bytes.
-        cost = figures._bytes(rows) if shown.topic is figures.STREAM else None
-    elif shown.topic is figures.SINGLE and (metric := core_load_metric(rows)):
-        found.append(_load(metric, rows, shown))
-    if cost and shown.topic is figures.MEMBERS:
-        found.append(Measure(MISTAKES, cost, "the number of mistakes", shown))
-    elif cost:
+        cost = figures._bytes(rows) if shown.topic is figures.STREAM else figures.figure("traffic")
+    if cost and any(cost.metric in row for row in rows):
         found.append(Measure(COST, cost, "the cost", shown))
     return found
 
 
-def _of_detectors(rows: Sequence[Row], shown: Figures) -> list[Measure]:
+def _of_detectors(rows: Sequence[Row], shown: Figures, *, times: bool = True) -> list[Measure]:
+    """Mistakes are a count if all cells have one size and duration, and otherwise a rate."""
     nouns = {
         "seconds_to_last_notice": (TIME, _TIME_NOUNS["noticed"]),
         _PAUSE_NOTICE: (TIME, "the time to convict a paused host"),
-        "false_conviction_rate": (MISTAKES, "the rate of mistakes"),
-        "sent_bytes_per_second": (COST, "the cost"),
     }
+    mistakes = {"false_convictions": (MISTAKES, "the number of mistakes")}
+    is_counted = len({(row["nodes"], row.get("duration_s")) for row in rows}) == 1
+    if not is_counted and any("false_conviction_rate" in row for row in rows):
+        mistakes = {"false_conviction_rate": (MISTAKES, "the rate of mistakes")}
+    nouns = (nouns if times else {}) | mistakes | {"sent_bytes_per_second": (COST, "the cost")}
     found = [Measure(kind, figures.figure(m), noun, shown) for m, (kind, noun) in nouns.items()]
-    return [each for each in found if any(each.applies(r) and each.value(r) for r in rows)]
+    return [each for each in found if any(map(each.applies, rows))]
 
 
-def _load(metric: str, rows: Sequence[Row], shown: Figures) -> Measure:
-    places = {
-        figures.BUSIEST["link"]: "the busiest link",
-        figures.BUSIEST["router"]: f"the busiest {figures.device(rows)}",
-    }
-    place = places.get(metric, "the core")
-    unit = f"packet{{s}} a {'multicast' if metric in _CORE_TOTALS else 'round'}"
-    return Measure(
-        LOAD, replace(figures.figure(metric), unit=unit), f"{place}'s load", shown, place
-    )
-
-
-def core_load_metric(rows: Sequence[Row]) -> str:
-    """The core's packets a round while one multicast spreads; "" if the rows have no such rate."""
-    if figures.has_programs(rows) or all(map(in_ms, rows)):
-        return ""
-    if _equal_terms.mixes_windows(figures.LOAD, rows) and has_crossings(rows):
-        return CROSSINGS
-    return figures.LOAD if any(figures.LOAD in row for row in rows) else ""
-
-
-def has_crossings(rows: Sequence[Row]) -> bool:
-    return all(CROSSINGS in row and row.get("crossings_are_core_load") for row in rows)
+def _of_loads(rows: Sequence[Row], shown: Figures) -> list[Measure]:
+    found = []
+    for load in _loads.of(rows):
+        place = load.head.removeprefix("load of ").removesuffix(" load")
+        place = f"the {place}" if place == "core" or place.startswith("busiest ") else place
+        found.append(Measure(LOAD, load, f"{place}'s load", shown, place))
+    return found
 
 
 def test(one: Mean, other: Mean, alpha: float) -> str:
@@ -189,6 +234,46 @@ def test(one: Mean, other: Mean, alpha: float) -> str:
     if not (low.scatters or high.scatters):
         return SAME if math.isclose(low.value, high.value, rel_tol=1e-4) else UNTESTED
     return SAME if high.less(low).high <= ALIKE * low.value else CHANCE
+
+
+def _complete_runs_p(one: Row, other: Row) -> float:
+    """By Fisher's exact test on the runs that reached all hosts, in both directions."""
+    if (
+        one["nodes"] != other["nodes"]
+        or "runs_reaching_all" not in one
+        or figures.removed(one)
+        or figures.removed(other)
+    ):
+        return 1.0
+    worse, better = sorted((one, other), key=lambda row: -row["residue"]["mean"])
+    runs, others = healthy(better), healthy(worse)
+    complete = better["runs_reaching_all"] + worse["runs_reaching_all"]
+    ways = sum(
+        math.comb(runs, own) * math.comb(others, complete - own)
+        for own in range(better["runs_reaching_all"], min(runs, complete) + 1)
+    )
+    return 2 * ways / math.comb(runs + others, complete)
+
+
+def ratio_interval(
+    means: Sequence[float], variances: Sequence[float], half_width: float
+) -> tuple[float, float]:
+    """Fieller's interval of the second mean over the first: all r for which `second - r * first`
+    may be 0. `half_width` is that of the interval of their difference, which is the case r = 1."""
+    first, second = means
+    share = variances[0] / sum(variances) if sum(variances) else 0.5
+    of_first, of_second = share * half_width**2, (1 - share) * half_width**2
+    a, b, c = first**2 - of_first, first * second, second**2 - of_second
+    root = math.sqrt(max(0.0, b * b - a * c))
+    return c / (b + root) if c > 0 else 0.0, (b + root) / a if a > 0 else math.inf
+
+
+def is_level(rivals: Sequence[Row], shown: Figures) -> bool:
+    """Under the same faults, a rival would win by losing fewer hosts or meeting fewer faults."""
+    tasks = {
+        (row.get("faults"), (figures.removed(row), late_fault_count(row, shown))) for row in rivals
+    }
+    return len(tasks) == len(dict(tasks)) or shown.topic is figures.MEMBERS
 
 
 def faults_distort(rows: Sequence[Row], shown: Figures) -> bool:

@@ -1,7 +1,4 @@
-"""The sentences that qualify the findings of a headline. They count hosts and runs.
-
-Those for which the headline has no room stand below the table.
-"""
+"""The sentences that qualify the effects. They count hosts and runs."""
 
 from __future__ import annotations
 
@@ -9,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from itertools import compress
 
 from testbed.analysis.queries import _added_load
-from testbed.analysis.summaries import _equal_terms, _measures, figures, varied, wording
+from testbed.analysis.summaries import _equal_terms, _measures, _results, figures, varied, wording
 from testbed.analysis.summaries.figures import Figures, Row, healthy
 from testbed.experiment.faults.kinds import KINDS
 
@@ -52,47 +49,44 @@ def of_faults(rows: Sequence[Row], shown: Figures, swept: Sequence[str]) -> list
     return [*_faults(rows, varied.labels(rows, swept), shown, evident=evident), *hosts]
 
 
-def of_runs(
+def of_terms(
     rows: Sequence[Row],
     answered: Sequence[Row],
     explained: Sequence[Row],
     shown: Figures,
     swept: Sequence[str],
-) -> list[str]:
-    """Runs are counted in all rows, and the rest is about the `answered` ones. The headline has
+) -> Iterator[str]:
+    """What limits the figures of the `answered` rows. Runs are counted in all rows. The answer has
     already said why the `explained` rows missed hosts."""
     names = varied.labels(rows, swept)
-    remarks = [*_stopped(rows, names, explained), *_endings(rows, names, shown)]
+    yield from _stopped(rows, names, explained)
+    yield from _endings(rows, names, explained, shown)
+    if void := [place for place, row in enumerate(rows) if not healthy(row)]:
+        cells = _common(rows, names, void)[0] if len(void) == 1 else f" of {len(void)} cells"
+        yield f"no run{cells} can be judged"
     if shown.topic is figures.SINGLE and figures.has_programs(rows):
-        remarks += _program_counts(rows, names)
-    is_stated = figures.has_detection_only(rows) or (
-        shown.topic is figures.MEMBERS and shown.is_whole(rows[0])
-    )
-    if not (is_stated and len(rows) == len(answered) == 1):
-        remarks += _false_convictions(rows)
+        yield from _program_counts(rows, names)
+    if answered:
+        yield from (*_rounds(answered, shown), *_lateness(answered, shown), *_backlog(answered))
+
+
+def of_runs(rows: Sequence[Row], shown: Figures) -> Iterator[str]:
+    """The remarks below the table of cells."""
+    if not (figures.has_detection_only(rows) or shown.topic is figures.MEMBERS):
+        yield from _false_convictions(rows)
     silent = [row["protocol"] for row in rows if row.get("only_detects") and row["messages"]]
     for name in dict.fromkeys(silent):
-        remarks.append(f"{name} reported no delivery, so it counts only as a failure detector")
-    if answered:
-        remarks += [*_rounds(answered, shown), *_lateness(answered, shown), *_backlog(answered)]
-    if len(rows) == len(answered) == 1 and (shown.is_whole(rows[0]) or figures.is_saturated(rows)):
-        remarks += _busiest(rows[0])
-    return remarks
+        yield f"{name} reported no delivery, so it counts only as a failure detector"
+    if len(rows) == 1 and (shown.is_whole(rows[0]) or figures.is_saturated(rows)):
+        yield from _busiest(rows[0])
 
 
-def caveats(
-    rows: Sequence[Row], failed: Sequence[Row], swept: Sequence[str]
-) -> Iterator[tuple[list[str], bool]]:
-    """The wordings of each remark that may change the meaning of the findings, and whether it does.
-    `failed` are the rows that missed hosts."""
-    names = varied.labels(rows, swept)
+def of_causes(rows: Sequence[Row], swept: Sequence[str]) -> Iterator[str]:
+    """The runs with a possible cause of missed hosts, and those that distort their row."""
     for field, sentence in (_CAUSES | _DISTORTIONS).items():
         if any(counts := [row.get(field, 0) for row in rows]):
-            total = sum(map(healthy, rows))
-            briefly = f"{sum(counts):,} of {total:,} run{'s' * (total > 1)}"
-            runs = dict.fromkeys([_runs(rows, names, counts), briefly])
-            matters = field in _DISTORTIONS or any(row.get(field) for row in failed)
-            yield [sentence.format(runs=each, dead=_dead(rows)) for each in runs], matters
+            runs = _runs(rows, varied.labels(rows, swept), counts)
+            yield sentence.format(runs=runs, dead=_dead(rows))
 
 
 def _hosts(rows: Sequence[Row], shown: Figures) -> Iterator[str]:
@@ -141,14 +135,17 @@ def _stopped(rows: Sequence[Row], names: Sequence[str], explained: Sequence[Row]
     stopped = [figures.stopped(row, rows) for row in rows]
     if not {*map(id, compress(rows, stopped))} <= {*map(id, explained)}:
         first = min(compress(rows, stopped), key=lambda row: row["stopped_after_rounds"] or 0)
-        rounds = figures.figure("rounds_to_all").say(figures.horizon(first))
         start = "stream" if figures.STREAM.metric in first else "multicast"
-        missing = f"{rounds} after the {start}, deliveries were still missing"
+        missing = (
+            f"{_results.describe_horizon(first)} after the {start}, deliveries were still missing"
+        )
         key = "duration_s" if first.get("duration_s") else "horizon_rounds"
         yield f"{_runs(rows, names, stopped)} ended at {key}: {missing}"
 
 
-def _endings(rows: Sequence[Row], names: Sequence[str], shown: Figures) -> Iterator[str]:
+def _endings(
+    rows: Sequence[Row], names: Sequence[str], explained: Sequence[Row], shown: Figures
+) -> Iterator[str]:
     """The runs that do not show what was asked."""
     for field, sentence in _ENDINGS.items():
         if any(counts := [row.get(field, 0) for row in rows]):
@@ -156,18 +153,16 @@ def _endings(rows: Sequence[Row], names: Sequence[str], shown: Figures) -> Itera
     if any(row.get("has_endless_churn") and row["runs_with_second_delivery"] for row in rows):
         yield "the churn has no for_rounds, so this time and the costs grow with horizon_rounds"
     due = [row.get("runs_with_reports_due", 0) for row in rows]
-    if any(due) and (shown.topic is figures.MEMBERS or figures.STREAM.metric in rows[0]):
-        keys = "see linger_rounds and horizon_rounds"
-        keys = "raise duration_s" if any(row.get("duration_s") for row in rows) else keys
-        yield f"{_runs(rows, names, due)} ended with failure reports outstanding; {keys}"
+    is_explained = shown.topic is figures.MEMBERS and [*compress(rows, due)] == [*explained]
+    has_reports = shown.topic is figures.MEMBERS or figures.STREAM.metric in rows[0]
+    if any(due) and has_reports and not is_explained:
+        remedy = _results.longer_runs(rows)
+        yield f"{_runs(rows, names, due)} ended with failure reports outstanding; {remedy}"
     window = figures.figure("window_rounds")
     silent = [healthy(row) * (window.mean(row).value == 0) for row in rows]
     if figures.is_saturated(rows) and any(silent):
         keys = "see retention and warmup_rounds"
         yield f"no host sent after the warm-up in {_runs(rows, names, silent)}; {keys}"
-    if void := [place for place, row in enumerate(rows) if not healthy(row)]:
-        cells = _common(rows, names, void)[0] if len(void) == 1 else f" of {len(void)} cells"
-        yield f"no run{cells} can be judged"
 
 
 def _runs(rows: Sequence[Row], names: Sequence[str], counts: Sequence[int]) -> str:

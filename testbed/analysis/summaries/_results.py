@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
-from testbed.analysis.summaries import _fitting, figures, wording
+from testbed.analysis.summaries import _loads, figures, wording
+from testbed.analysis.summaries._measures import COST, LOAD, MISTAKES, Measure
 from testbed.analysis.summaries.figures import Figure, Figures, Row, healthy, part_of
 
 
@@ -13,6 +15,11 @@ def choose_figures(rows: Sequence[Row]) -> Figures:
     """The figures that a headline states. If no row has usable figures on its own topic, such as
     flipped bits, then missed hosts are the topic."""
     shown, rows = figures.of(rows), [*filter(figures.has_result, rows)]
+    if shown.topic and not shown.time:  # a cell in which nothing arrived has no time
+        timed = [row for row in rows if any(name in row for name in shown.topic.times)]
+        shown = replace(
+            shown, time=figures.of(timed).time if figures.of(timed).topic is shown.topic else None
+        )
     is_stream = all(figures.STREAM.metric in row for row in rows)
     # In a stream about membership, a host that is away is not meant to get the multicasts.
     topics = (figures.FLIPS,) if is_stream else (figures.FLIPS, figures.MEMBERS)
@@ -34,7 +41,7 @@ def has_figures(row: Row, shown: Figures) -> bool:
         is_due = figures.hosts("dead", row) and row.get("runs_with_reports_due")
         return shown.is_whole(row) or bool(is_due and not is_of_minority)
     if shown.topic.best is None:  # a protocol without load had nothing to send, or no path
-        return shown.share(row) > 0
+        return shown.share(row) > 0 or any(each.mean(row).value > 0 for each in _loads.of([row]))
     if shown.topic is not figures.SINGLE:
         if is_of_minority:
             return False
@@ -48,54 +55,79 @@ def has_failed(row: Row, shown: Figures) -> bool:
     return bool(shown.topic and shown.topic.best is not None and not shown.is_whole(row))
 
 
-def describe(row: Row, shown: Figures, among: Sequence[Row]) -> list[str]:
-    """The predicate of a sentence, in wordings from the longest to the shortest. The row is one
-    of those `among`."""
+def describe(row: Row, shown: Figures, measures: Sequence[Measure], among: Sequence[Row]) -> str:
+    """The predicate of a sentence: what a row achieved, and then its other measures or the cause
+    of its failure. The row is one of those `among`."""
+    has_missed = has_failed(row, shown)
     if row.get("only_detects"):
         parts = [*_detections(row), *_pauses(row), _mistakes(row), *_bandwidth(row)]
-        return [wording.listed(parts[:count]) for count in range(len(parts), 0, -1)]
-    if has_failed(row, shown):
-        if not has_cause(row, shown, among):
-            return [achievement(row, shown)]
-        halves = [
-            (achievement(row, shown, brief=brief), cause_of_misses(row, among, brief=brief))
-            for brief in (False, True)
-        ]
-        return [": ".join(filter(None, each)) for each in halves]
-    brief, full = (achievement(row, shown) + _time(row, shown, interval=i) for i in (False, True))
-    cost = _cost(row, shown)
-    return [*dict.fromkeys([full + cost, brief + cost, brief])]
+        text = wording.listed(parts[:1] if has_missed and len(among) > 1 else parts)
+    elif has_missed:
+        text = achievement(row, shown)
+    else:
+        return achievement(row, shown) + _time(row, shown) + _costs(row, measures)
+    cause = (
+        cause_of_misses(row, shown, among) if has_missed and has_cause(row, shown, among) else ""
+    )
+    return ": ".join(filter(None, [text, cause]))
 
 
 def has_cause(row: Row, shown: Figures, among: Sequence[Row]) -> bool:
-    """Whether missed deliveries can explain why a row fell short. They explain neither missing
-    failure reports nor flipped bits, nor outdated replicas in runs that missed no delivery."""
+    """Whether the end of its runs can explain why a row fell short. It explains neither flipped
+    bits, nor outdated replicas in runs that missed no delivery."""
+    if shown.topic is figures.MEMBERS:
+        return bool(row.get("runs_with_reports_due"))
     if shown.topic is figures.REPLICAS:
         died_out = max(0, _mean("died_out", row))
         return figures.stopped(row, among) / healthy(row) + died_out + shown.share(row) > 1 - 1e-9
-    return shown.topic not in (figures.MEMBERS, figures.FLIPS)
+    return shown.topic is not figures.FLIPS
 
 
-def cause_of_misses(row: Row, among: Sequence[Row], *, brief: bool) -> str:
+def cause_of_misses(row: Row, shown: Figures, among: Sequence[Row]) -> str:
     """Why the runs of a row missed hosts; "" if that is not known."""
     runs, causes = healthy(row), []
+    if shown.topic is figures.MEMBERS:
+        which = _count_runs(row["runs_with_reports_due"], runs)
+        verb = "ended" if shown.share(row) else "may have ended"  # it may never report anything
+        return f"{which} {verb} too early, with reports outstanding; {longer_runs([row])}"
     died_out = figures.figure("died_out").mean(row)
     if died_out.value > 0:
         count = round(died_out.value * died_out.runs)
         causes.append("the multicast died out" + f" in {count:,} of {runs:,} runs" * (count < runs))
     if count := figures.stopped(row, among):
-        which = f"{count:,} of {runs:,} runs" if count < runs else f"the run{'s' * (runs > 1)}"
+        which = _count_runs(count, runs)
         limit = "duration_s" if row.get("duration_s") else "horizon_rounds"
-        rounds = figures.figure("rounds_to_all").say(figures.horizon(row))
         if idle := row.get("stalled_rounds"):
             causes.append(f"no host sent a payload in the last {idle:,} rounds of {which}")
         else:
-            causes.append(f"{which} ended at {limit}" + f", after {rounds}" * (not brief))
+            causes.append(f"{which} ended at {limit}, after {describe_horizon(row)}")
     # Only the share of a stream counts the hosts that were cut off as missed.
     if figures.STREAM.metric in row and (cut_off := figures.hosts("cut_off", row)):
         hosts = part_of(cut_off, row["nodes"])
         causes.append(f"{hosts} {'host was' if hosts == '1' else 'hosts were'} cut off")
-    return _fitting.join_clauses(causes)
+    return join_clauses(causes)
+
+
+def _count_runs(count: int, runs: int) -> str:
+    return f"{count:,} of {runs:,} runs" if count < runs else f"the run{'s' * (runs > 1)}"
+
+
+def describe_horizon(row: Row) -> str:
+    """When the first run of a row was stopped. A program without a period has no rounds."""
+    if row.get("has_period", True):
+        return figures.figure("rounds_to_all").say(figures.horizon(row))
+    return f"{figures.horizon(row, row['round_s'])} s"
+
+
+def longer_runs(rows: Sequence[Row]) -> str:
+    """The remedy for runs that ended before all failures were reported."""
+    has_duration = any(row.get("duration_s") for row in rows)
+    return "raise duration_s" if has_duration else "see linger_rounds and horizon_rounds"
+
+
+def join_clauses(clauses: Sequence[str]) -> str:
+    """`this, that, and the third`."""
+    return ", and ".join(filter(None, [", ".join(clauses[:-1]), *clauses[-1:]]))
 
 
 def describe_uncompared(rows: Sequence[Row], shown: Figures) -> str:
@@ -140,7 +172,7 @@ def waits_for_first_round(row: Row) -> bool:
     return _mean("updates", row) == 0 < _mean("traffic", row)
 
 
-def achievement(row: Row, shown: Figures, *, brief: bool = False) -> str:
+def achievement(row: Row, shown: Figures) -> str:
     """What a row achieved, and at how many hosts: `reached all 64 hosts`."""
     topic, nodes = shown.topic, row["nodes"]
     assert topic is not None
@@ -168,8 +200,6 @@ def achievement(row: Row, shown: Figures, *, brief: bool = False) -> str:
     text = topic.part.format(percent(1 - share if topic is figures.FLIPS else share))
     is_stream = figures.STREAM.metric in row  # its shares include hosts that are cut off
     left_out = figures.hosts("dead", row) if is_stream else figures.removed(row)
-    if brief and topic is figures.STREAM and not left_out:
-        return f"delivered {percent(share)} of the multicasts"
     if topic in (figures.STREAM, figures.REPLICAS) and left_out:
         text += f" that {'was' if topic is figures.STREAM else 'were'} "
         text += _remaining(row, with_cut_off=is_stream)
@@ -186,25 +216,29 @@ def _remaining(row: Row, *, with_cut_off: bool = False) -> str:
     return wording.listed(["up", *(word for s, word in states.items() if figures.hosts(s, row))])
 
 
-def _time(row: Row, shown: Figures, *, interval: bool) -> str:
+def _time(row: Row, shown: Figures) -> str:
     if not (shown.topic and shown.time and math.isfinite((mean := shown.time.mean(row)).value)):
         return ""
     time = _amount(shown.time, row)
     if mean.low < 0:
         time = f"about {time}"
-    elif interval and mean.scatters:
+    elif mean.scatters:
         value, low, high = figures.numbers([mean.value, mean.low, mean.high])
         time = shown.time.say(value) + f" (95% interval {low} to {high})" * (low != high)
     return f" {'in a mean of' if healthy(row) > 1 else shown.topic.took} {time}"
 
 
-def _cost(row: Row, shown: Figures) -> str:
-    """Empty if nothing was counted."""
-    if shown.cost is None or not math.isfinite(value := shown.cost.mean(row).value):
-        return ""
-    if not value and shown.topic is not figures.MEMBERS:
-        return ""
-    return f", for {_amount(shown.cost, row)} {shown.cost.counted([row])}".rstrip()
+def _costs(row: Row, measures: Sequence[Measure]) -> str:
+    """`, for 5 messages a host and 17 packets a round through the core`."""
+    costs = [each for kind in (MISTAKES, COST, LOAD) for each in measures if each.kind == kind]
+    amounts = []
+    for each in costs:
+        if each.applies(row) and each.shown.topic and each.figure.metric != each.shown.topic.metric:
+            amount = each.figure.say(figures.number(each.value(row)))
+            place = f" through {each.place}" * (each.kind == LOAD)
+            amounts.append(f"{amount}{place} {each.figure.counted([row])}".rstrip())
+    joint = "and" if figures.is_saturated([row]) else "for"
+    return f", {joint} {join_clauses(amounts)}" * bool(amounts)
 
 
 def _amount(figure: Figure | str, row: Row) -> str:

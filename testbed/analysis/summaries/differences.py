@@ -2,7 +2,7 @@
 
 Cells are compared in pairs, one from each group. The two cells of a pair agree in all conditions
 except those that differ between the whole groups. The test is Welch's on the means of runs, and
-the probability of any false difference is below 5%. The figures of the headline keep its tests, and
+the probability of any false difference is below 5%. The effects keep their own tests, and
 the others share the rest of the 5% by Holm's procedure. Each interval has the level of its test, so
 a reader can see the verdict in it.
 
@@ -15,7 +15,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from itertools import product
 from typing import Any
 
@@ -27,9 +27,7 @@ from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.summaries import (
     _answer,
-    _axes,
     _equal_terms,
-    _fitting,
     _loads,
     _measures,
     _settings,
@@ -37,6 +35,7 @@ from testbed.analysis.summaries import (
     figures,
     wording,
 )
+from testbed.analysis.summaries._answer import Answer
 from testbed.analysis.summaries._measures import ALIKE
 from testbed.analysis.summaries.figures import Figure
 from testbed.records.tables import RunTables
@@ -130,7 +129,7 @@ class Comparison:
     """Metrics that are infinite in some run, for example because a host was never reached. They are
     not compared there."""
     headline: str = ""
-    """What a reader wants to know first: which one is better, and at what cost."""
+    """The effects of the second group against the first, as one text."""
     _unmeasurable: tuple[str, ...] = ()
     """Sentences on the loads of programs that are left out."""
     _skipping: tuple[str, ...] = ()
@@ -138,7 +137,12 @@ class Comparison:
     is_within_run: bool = False
     """Whether both groups are of one run directory."""
     remarks: tuple[str, ...] = ()
-    """Sentences for which the headline has no room."""
+    """Sentences on the runs, which stand below the table."""
+    _found: Answer = field(default_factory=Answer, compare=False, repr=False)
+
+    @property
+    def _answer(self) -> Answer:
+        return self._found.with_headline(self.headline)
 
     @property
     def told(self) -> dict[str, tuple[Any, Any]]:
@@ -192,21 +196,15 @@ def compare(first: Group, second: Group, wanted: Sequence[str]) -> Comparison:
     pairs = [_Pair((ones[a], others[b]), s) for (a, b), s in zip(indices, labels, strict=True)]
     answer, stated = _answer_for(pairs)
     rows = _test_pairs(groups, pairs, wanted, stated)
-    is_left_out = len(pairs) > 1 and len({*map(id, _fitting.fit(answer).rows)}) < 2 * len(pairs)
-    if is_left_out or len(pairs) > len({id(pair) for pair, _ in stated}) or len(pairs) > 2:
-        answer.append(
-            _fitting.Sentence(_fitting.REMARK, [_count_differences(rows)], is_remark=True)
-        )
-    fitted = _fitting.fit(answer)
     missing = _equal_terms.unmeasurable_loads([row for pair in pairs for row in pair.rows])
-    said = " ".join([fitted.headline, *fitted.remarks]).lower()
+    said = " ".join([answer.headline, *answer.remarks]).lower()
     return Comparison(
         names=(first.name, second.name),
         changed=changed,
         rows=sorted(rows, key=lambda r: (wanted.index(r.metric), r.conditions, r.nodes)),
         alone=len(one) + len(other) - 2 * len(pairs),
         never=tuple(name for name in wanted if _never(first, name) or _never(second, name)),
-        headline=fitted.headline,
+        headline=answer.headline,
         _unmeasurable=tuple(text for text in missing if text.lower() not in said),
         _skipping=tuple(
             group.protocol or "AB"[side]
@@ -215,7 +213,8 @@ def compare(first: Group, second: Group, wanted: Sequence[str]) -> Comparison:
             and any(cell_conditions.of(group.tables)[p[side]].skips_idle_time for p in indices)
         ),
         is_within_run=first.cells is not None and first.tables is second.tables,
-        remarks=tuple(fitted.remarks),
+        remarks=tuple(answer.remarks),
+        _found=answer,
     )
 
 
@@ -235,41 +234,33 @@ def _label_pairs(cells: Sequence[Cell], but: Collection[str]) -> list[str]:
 
 
 _Stated = Mapping[tuple[_Pair, str], tuple[float, bool]]
-"""For a pair and a metric that the headline has tested: the error rate, and whether they differ."""
+"""For a pair and a metric that the effects have tested: the error rate, and whether they differ."""
 
 
-def _answer_for(pairs: Sequence[_Pair]) -> tuple[list[_fitting.Sentence], _Stated]:
-    """The sentences of a run with both groups, on the pairs that its headline would be about: for
-    each variant, the one at the largest size and at the middle of the other settings."""
-    if not pairs:
-        return [], {}
+def _answer_for(pairs: Sequence[_Pair]) -> tuple[Answer, _Stated]:
+    """The effects of the pairs, as a run with both groups would state them."""
     sides = [[pair.rows[side] for pair in pairs] for side in (0, 1)]
     if any(a.get("settings") == b.get("settings") for a, b in zip(*sides, strict=True)):
         sides = [
             [{**row, "settings": {**row["settings"], "run": label}} for row in side]
             for side, label in zip(sides, "AB", strict=True)
         ]
-    if not any(map(figures.has_result, (*sides[0], *sides[1]))):
-        return [_fitting.Sentence(_fitting.FINDING, ["no multicast was sent"])], {}
-    writer, first_side = _answer.Writer([*sides[0], *sides[1]]), _axes.Grid(sides[0])
-    held = first_side.rivals(first_side.cells) or first_side.cells[-1:]
-    positions = [first_side.cells.index(cell) for cell in held]
-    findings, stated = [], {}
-    for position in positions:
-        cells = [writer.grid.cells[position], writer.grid.cells[len(pairs) + position]]
-        findings += writer.compare(cells, len(held))
-        for measure in writer.fair_measures(cells):
-            rows = [cell.row for cell in cells]
-            differ = measure.test(rows[0], rows[1], len(held)) == _measures.CLEAR
-            metric = measure.tested_figure(rows).metric
-            stated[pairs[position], metric] = measure.alpha / len(held), differ
-    return writer.complete([*writer.failures(), *findings]), stated
+    answer = _answer.of_pairs(*sides)
+    pair_of = {id(row): pair for row, pair in zip(sides[0], pairs, strict=True)}
+    stated = {}
+    for line in (line for table in answer.tables for line in table.lines):
+        for effect in line.effects:
+            if effect.result != _measures.UNTESTED and effect.measure.kind != _measures.COVERAGE:
+                metric = effect.measure.tested_figure([cell.row for cell in line.cells]).metric
+                is_clear = effect.result == _measures.CLEAR
+                stated[pair_of[id(line.cells[0].row)], metric] = 1 - effect.level, is_clear
+    return answer, stated
 
 
 def _test_pairs(
     groups: Sequence[Group], pairs: Sequence[_Pair], wanted: Sequence[str], stated: _Stated
 ) -> list[Difference]:
-    """A difference for each pair and metric. Those that the headline has `stated` keep its test,
+    """A difference for each pair and metric. Those that the effects have `stated` keep their test,
     and the others share the rest of the error rate."""
     samples = [_samples(group, wanted) for group in groups]
     gaps, values, terms = {}, {}, {}
@@ -299,13 +290,6 @@ def _test_pairs(
         replace(_row(*key, *values[key], gap, steps.get(key, untested)), **terms[key])
         for key, gap in gaps.items()
     ]
-
-
-def _count_differences(rows: Sequence[Difference]) -> str:
-    clear = sum(row.verdict in (HIGHER, LOWER) for row in rows)
-    untested = sum(not row.tested for row in rows)
-    text = f"{clear} of the {len(rows)} figures below clearly differ{'s' * (clear == 1)}"
-    return text + f", and {untested} {'has' if untested == 1 else 'have'} no test" * bool(untested)
 
 
 def load_metrics(groups: Sequence[Group], rows: Sequence[figures.Row]) -> list[str]:
@@ -479,23 +463,15 @@ def _row(
 
 
 def _ratio(one: estimates.Floats, other: estimates.Floats, half_width: float) -> dict[str, Any]:
-    """The ratio of two means with Fieller's interval: all r for which `other - r * one` may be 0.
-    `half_width` is that of the interval of their difference, which is the case r = 1."""
+    """The ratio of two means with its interval. `half_width` is that of their difference."""
     first, second = float(one.mean()), float(other.mean())
     if first <= 0 or second < 0:
         return {}
     if math.isnan(half_width):
         return {"ratio": second / first}
     variances = [float(sample.var(ddof=1)) / len(sample) for sample in (one, other)]
-    share = variances[0] / sum(variances) if sum(variances) else 0.5
-    of_first, of_second = share * half_width**2, (1 - share) * half_width**2
-    a, b, c = first**2 - of_first, first * second, second**2 - of_second
-    root = math.sqrt(max(0.0, b * b - a * c))
-    return {
-        "ratio": second / first,
-        "ratio_low": c / (b + root) if c > 0 else 0.0,
-        "ratio_high": (b + root) / a if a > 0 else math.inf,
-    }
+    low, high = _measures.ratio_interval([first, second], variances, half_width)
+    return {"ratio": second / first, "ratio_low": low, "ratio_high": high}
 
 
 def _word(interval: Interval, first: float, differ: bool) -> str:

@@ -77,6 +77,7 @@ def document(found: Comparison, output: Path | None) -> dict[str, Any]:
     return {
         "schema": 1,
         "headline": found.headline,
+        "effects": found._answer.effects,
         "remarks": list(found.remarks),
         "first": found.names[0],
         "second": found.names[1],
@@ -96,11 +97,11 @@ def _plain(value: Any) -> Any:
 
 def show(found: Comparison, output: Path | None) -> None:
     from testbed.analysis.summaries.differences import words
-    from testbed.reports import text_tables
+    from testbed.reports import _effects_table, text_tables
     from testbed.reports.terminal import Terminal
 
     console = Terminal()
-    console.say(found.headline, style="bold")
+    _effects_table.show(console, found._answer)
     named = found.labels == found.names
     if not named:  # names of runs are too long for a column
         console.say("A: {}\nB: {}".format(*found.names))

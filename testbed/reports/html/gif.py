@@ -36,7 +36,7 @@ def picture(said: Content) -> bytes:
     if not shown:
         raise RunError(f"{said.name}: no epidemic to show; no run spread a multicast over time")
     last = max(each.epidemic.last for each in shown)
-    frames = [_frame(said.headline, shown, last, last * n / FRAMES) for n in range(FRAMES + 1)]
+    frames = [_frame(said._answer.title, shown, last, last * n / FRAMES) for n in range(FRAMES + 1)]
     # One palette for all frames, from two that have all colours together.
     both = Image.new("RGB", (WIDE, 2 * HIGH))
     both.paste(frames[FRAMES // 2])

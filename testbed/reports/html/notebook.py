@@ -1,4 +1,4 @@
-"""A result as a piece of HTML for a notebook: the headline, the tables and the main plot.
+"""A result as a piece of HTML for a notebook: the answer, the tables and the main plot.
 
 It has no styles or scripts, so it takes the notebook's look. All text is escaped.
 """
@@ -10,9 +10,10 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from testbed.analysis.summaries import _answer, _kinds, _settings, wording
+from testbed.analysis.summaries._answer import Answer
 from testbed.analysis.summaries.differences import Comparison
 from testbed.analysis.verdicts.verdict import BOUND, NOT_RUN, Verdict
-from testbed.reports import text_tables
+from testbed.reports import _effects_table, text_tables
 from testbed.reports.html import rendering
 from testbed.reports.text_tables import Column
 
@@ -31,8 +32,8 @@ def experiment(
     judged = wording.judgeable(verdicts)
     undecided = wording.undecided_claims(judged)
     decided = [row for row in judged if row.claim == BOUND or row.claim not in undecided]
-    remarks = [*_answer.of(summary, verdicts).remarks, *remarks]
-    return _html(headline, [*cells, _verdicts(decided)], remarks, png)
+    answer = _answer.of(summary, verdicts).with_headline(headline)
+    return _html(answer, [*cells, _verdicts(decided)], [*answer.remarks, *remarks], png)
 
 
 def _cells(summary: Rows, kind: str) -> tuple[list[text_tables.Column], list[str]]:
@@ -50,7 +51,7 @@ def _cells(summary: Rows, kind: str) -> tuple[list[text_tables.Column], list[str
 def validation(
     headline: str, verdicts: Sequence[Verdict], remarks: Sequence[str], png: bytes | None
 ) -> str:
-    return _html(headline, [_verdicts(verdicts)], remarks, png)
+    return _html(Answer([headline]), [_verdicts(verdicts)], remarks, png)
 
 
 def sweep(
@@ -59,14 +60,14 @@ def sweep(
     shown = rows[: text_tables.MOST_ROWS]
     columns = text_tables.of_trials(shown, keys, rows)
     below = [_settings.fixed_line(rows, keys), text_tables.explained(columns), _more(shown, rows)]
-    remarks = [*_answer.of(rows, swept=keys).remarks, *remarks]
-    return _html(headline, [(columns, below)], remarks, png)
+    answer = _answer.of(rows, swept=keys).with_headline(headline)
+    return _html(answer, [(columns, below)], [*answer.remarks, *remarks], png)
 
 
 def comparison(found: Comparison) -> str:
     names = "" if found.labels == found.names else "A: {}, B: {}".format(*found.names)
     below = [names, *text_tables.not_compared(found)]
-    return _html(found.headline, [(text_tables.of_differences(found), below)], ())
+    return _html(found._answer, [(text_tables.of_differences(found), below)], ())
 
 
 def _more(shown: Rows, rows: Rows) -> str:
@@ -84,12 +85,17 @@ def _verdicts(verdicts: Sequence[Verdict]) -> tuple[list[Column], list[str]]:
 
 
 def _html(
-    headline: str,
+    answer: Answer,
     tables: Sequence[tuple[Sequence[Column], Sequence[str]]],
     remarks: Sequence[str],
     png: bytes | None = None,
 ) -> str:
     picture = png and base64.b64encode(png).decode()
     return rendering.fill(
-        "notebook.html", headline=headline, tables=tables, remarks=remarks, picture=picture
+        "notebook.html",
+        answer=answer,
+        effects=_effects_table.for_page(answer),
+        tables=tables,
+        remarks=remarks,
+        picture=picture,
     )

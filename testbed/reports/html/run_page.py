@@ -35,7 +35,7 @@ def text(run_dir: Path) -> str:
     """The page of a run directory or a sweep. Raises `RunError` for one that cannot be read."""
     from testbed.analysis import claims
     from testbed.analysis.summaries import network_line, wording
-    from testbed.reports import plots, redraw
+    from testbed.reports import _effects_table, plots, redraw
     from testbed.reports.html import _claim_charts, charts, content, network_layout, rendering
 
     page, tables = content.of(run_dir)
@@ -60,6 +60,7 @@ def text(run_dir: Path) -> str:
     return rendering.render(
         "report.html",
         run=page,
+        **_effects_table.for_template(page._answer),
         networks=network_line.of_runs(tables) if len(page.experiments) == 1 else [],
         pictures=pictures,
         titles=titles,
@@ -84,7 +85,7 @@ def comparison(found: Comparison) -> str:
     from testbed.analysis.stats.estimates import Interval
     from testbed.analysis.summaries.differences import words
     from testbed.analysis.summaries.headline import ALIKE
-    from testbed.reports import text_tables
+    from testbed.reports import _effects_table, text_tables
     from testbed.reports.html import charts, rendering
 
     strips = [
@@ -99,6 +100,7 @@ def comparison(found: Comparison) -> str:
     return rendering.render(
         "compare.html",
         found=found,
+        **_effects_table.for_template(found._answer),
         strips=strips,
         words=words,
         texts=text_tables.difference_texts,

@@ -17,6 +17,7 @@ import sys
 from collections import deque
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -63,7 +64,7 @@ class Sweep:
     rows: list[dict[str, Any]]
     notes: list[str] = field(default_factory=list)
     headline: str = ""
-    """The result in a sentence."""
+    """The answer as one text."""
     keys: list[str] = field(default_factory=list)
     """The settings that are varied."""
     plots: dict[str, Path] = field(default_factory=dict)
@@ -71,16 +72,21 @@ class Sweep:
     networks: list[str] = field(default_factory=list)
     """A line on the network of each topology."""
 
+    @cached_property
+    def _answer(self) -> _answer.Answer:
+        return _answer.of(self.rows, swept=self.keys).with_headline(self.headline)
+
     @property
     def remarks(self) -> list[str]:
-        """Sentences that qualify the headline, and for which it has no room."""
-        return [*_answer.of(self.rows, swept=self.keys).remarks] if self.rows else []
+        """Sentences on the runs, which stand below the table."""
+        return [*self._answer.remarks]
 
     def document(self) -> dict[str, Any]:
         """The document that --json prints."""
         return {
             "schema": 1,
             "headline": self.headline,
+            "effects": self._answer.effects,
             "remarks": self.remarks,
             "sweep_dir": str(self.folder),
             "table": str(self.folder / TABLE),

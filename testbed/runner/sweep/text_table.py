@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from testbed.analysis.summaries import _settings
-from testbed.reports import text_tables
+from testbed.reports import _effects_table, text_tables
 from testbed.reports.terminal import Terminal
 from testbed.runner.sweep.entry import TABLE, Sweep
 
@@ -14,7 +14,7 @@ MOST = 40
 def show(sweep: Sweep, keys: list[str]) -> None:
     """Prints the first rows, and the path of the whole table."""
     console = Terminal()
-    console.say(sweep.headline, style="bold")
+    _effects_table.show(console, sweep._answer)
     if line := _settings.fixed_line(sweep.rows, keys):
         console.say(line, indent=2)
     rows = sweep.rows[:MOST]

@@ -72,7 +72,7 @@ def test_a_pending_report_breaks_only_a_bound_that_has_passed(
     result = simulate(text, protocols="cassandra", kind="stream", messages=4, interval_s=0.5)
     assert [row.verdict for row in result.verdicts] == [verdict]
     printed = " ".join([result.headline, *result.remarks])
-    assert "6 of 6 runs ended with failure reports outstanding; see" in printed
+    assert "the runs may have ended too early, with reports outstanding; see" in printed
 
 
 def test_a_bound_under_a_fault_that_never_came_stays_open(simulate: Simulate) -> None:
@@ -140,7 +140,7 @@ def test_stopped_runs_do_not_hide_the_largest_size(simulate: Simulate) -> None:
 
 def test_two_protocols_at_three_losses_get_a_headline_about_loss(simulate: Simulate) -> None:
     text = simulate(protocols=["push_pull", "pull"], loss_ratio=[0, 0.2, 0.4]).headline
-    assert re.match(r"From 0% to 40% loss, [^.]*push_pull.* pull ", text)
+    assert re.match(r"push_pull from 0% to 40% loss: .*\. Pull from 0% to 40% loss: ", text)
 
 
 def test_the_table_names_the_loss_of_a_fault(simulate: Simulate) -> None:
@@ -210,8 +210,8 @@ def test_a_bound_is_decided_only_by_what_the_runs_show(
 
 def test_rounds_of_different_lengths_are_not_compared(simulate: Simulate) -> None:
     result = simulate("round_s = { push_pull = 2.0, pull = 0.1 }", protocols=["push_pull", "pull"])
-    assert re.match(r"Pull .+ times as fast as push_pull .+ ms", result.headline)
-    assert "2 s for push_pull, 0.1 s for pull" in result.headline
+    assert re.match(r"Pull against push_pull: the time .+ ms \(1/\d", result.headline)
+    assert "Rounds differ (2 s for push_pull, 0.1 s for pull)" in result.headline
 
 
 def test_the_state_before_an_update_is_not_the_right_data(simulate: Simulate) -> None:

@@ -83,7 +83,7 @@ def test_the_busiest_router_and_link_are_named_and_bounded(simulate):
     result = simulate(f"{SATURATED}[expect]\n{bounds}")
     right = {"A-B": 10.11, "A-D": 3.37, "B-C": 16.84, "C-D": 10.11, "C-E": 13.47}
     assert per_link(result) == pytest.approx(right, abs=0.6)
-    assert result.headline.endswith("router was Ctown, and the busiest link was Btown-Ctown.")
+    assert result.remarks[-1].endswith("router was Ctown, and the busiest link was Btown-Ctown.")
     (row,) = result.summary
     assert row["busiest_link_packets_per_round"]["mean"] == pytest.approx(per_link(result)["B-C"])
     assert [row.verdict for row in result.verdicts] == ["refuted", VERIFIED]
@@ -99,23 +99,24 @@ def test_a_network_without_a_core_has_no_figure_of_the_core(simulate, kind, tmp_
 
 def test_a_core_of_several_routers_is_called_so(simulate):
     result = simulate(SATURATED.replace("300", "5"), topology="fat_tree")
-    assert "through the core routers together. The busiest router" in result.headline
+    assert result.headline.endswith("through the core routers together.")
+    assert result.remarks[-1].startswith("The busiest router")
     assert "traffic" not in [column.head for column in text_tables.measured(result.summary)]
 
 
 def test_a_switch_is_not_called_a_router(simulate, tmp_path):
     (tmp_path / "towns.py").write_text(RING.replace("label=", "switch=True, label="))
-    assert "The busiest switch was" in simulate(repeats=2).headline
+    assert "The busiest switch was" in simulate(repeats=2).remarks[-1]
 
 
 def test_hyphenated_labels_stay_apart_and_no_idle_link_is_the_busiest(simulate, tmp_path):
     (tmp_path / "two.csv").write_text("rtt_ms,eu-1,us-1\neu-1,2,80\nus-1,80,2\n")
     label = "eu-1 \N{EN DASH} us-1"
-    assert f"busiest link was {label}." in simulate(topology="./two.csv", repeats=2).headline
+    assert f"busiest link was {label}." in simulate(topology="./two.csv", repeats=2).remarks[-1]
     graph = catalog.build("./two.csv")
     assert graph.link_named(label) == graph.link_named("eu-1-us-1")
     idle = simulate(topology="./two.csv", repeats=2, weights="us*=0")
-    assert idle.headline.endswith("; no packet crossed a link between routers.")
+    assert idle.remarks[-1].endswith("; no packet crossed a link between routers.")
 
 
 @pytest.mark.parametrize(

@@ -1,11 +1,17 @@
-"""Each setting that varied gets a trend for each protocol, from its lowest to its highest."""
+"""Each setting that varied has a line of effects for each protocol, and so has each rival."""
 
 from __future__ import annotations
 
 import pytest
 
-from testbed.analysis.summaries import cell_summary, headline
-from tests.unit.testbed.analysis.summaries.test_headline import FAULT, SMALL, row, simulated
+from testbed.analysis.summaries import _answer, cell_summary, headline
+from tests.unit.testbed.analysis.summaries.test_headline import (
+    FAULT,
+    SMALL,
+    entries,
+    row,
+    simulated,
+)
 
 
 def test_the_load_of_one_protocol_grows_and_that_of_the_other_stays() -> None:
@@ -14,69 +20,130 @@ def test_the_load_of_one_protocol_grows_and_that_of_the_other_stays() -> None:
         for nodes in (64, 16, 32)
         for name, load in (("push", nodes + 1), ("topology_aware", 4))
     ]
-    assert headline.of(rows) == (
-        "From 16 to 64 hosts, the core's load grew like N for push (17 to 65 packets a round), "
-        "and stayed at 4 for topology_aware. With 64 hosts, topology_aware put 6.2% as much load "
-        "on the core as push (4 against 65 packets a round)."
-    )
+    assert entries(rows)["push from 16 to 64 hosts"] == ["17 to 65, like N"]
+    assert entries(rows)["topology_aware from 16 to 64 hosts"] == ["4, flat"]
+    assert entries(rows)["topology_aware against push, with 64 hosts"] == ["4 vs 65, 1/16"]
 
 
-def test_the_growth_of_each_protocol_is_followed_by_a_ranking() -> None:
+def test_the_growth_of_each_protocol_is_followed_by_the_rivals_at_each_size() -> None:
     times = {("push", 8): 2, ("push", 64): 5, ("pull", 8): 3, ("pull", 64): 4}
     rows = [row(name, rounds_to_all=x) | {"nodes": n} for (name, n), x in times.items()]
-    assert headline.of(rows) == (
-        "From 8 to 64 hosts, the time to reach all hosts grew 2.5-fold for push (2 to 5 rounds), "
-        "and grew 1.3-fold for pull (3 to 4). "
-        "With 64 hosts, pull was 1.2 times as fast as push (4 against 5 rounds)."
-    )
+    assert [*entries(rows).items()] == [
+        ("push from 8 to 64 hosts", ["2 to 5, 2.5 times"]),
+        ("pull from 8 to 64 hosts", ["3 to 4, 1.3 times"]),
+        ("pull against push, with 8 hosts", ["3 vs 2, 1.5 times"]),
+        ("pull against push, with 64 hosts", ["4 vs 5, 0.8 times"]),
+    ]
 
 
-def test_along_one_axis_the_others_are_held_and_named() -> None:
+def test_a_large_grid_holds_the_other_settings_and_counts_the_further_lines() -> None:
     rows = [
         row("push", rounds_to_all=nodes / b) | {"nodes": nodes, "fan_out": b}
-        for nodes in (8, 16)
+        for nodes in (4, 8, 16)
         for b in (1, 2, 4)
     ]
     assert headline.of(rows) == (
-        "With 16 hosts, from fan_out = 1 to 4, the time to reach all hosts fell 4-fold for push "
-        "(16 to 4 rounds). With fan_out = 2, from 8 to 16 hosts, the time to reach all hosts grew "
-        "2-fold for push (4 to 8 rounds)."
+        "Push from fan_out = 1 to 4, with 16 hosts: the time to reach all hosts fell from 16 to 4 "
+        "rounds (1/4). Push from 4 to 16 hosts, with fan_out = 2: the time to reach all hosts rose "
+        "from 2 to 8 rounds (like N). The report page has 4 more comparisons."
     )
+    assert len(entries(rows)) == 6
+
+
+def test_a_large_grid_hides_no_effect_in_the_other_direction() -> None:
+    rows = [
+        row("push", rounds_to_all=b if nodes == 4 else nodes / b) | {"nodes": nodes, "fan_out": b}
+        for nodes in (4, 8, 16)
+        for b in (1, 2, 4)
+    ]
+    assert "from fan_out = 1 to 4, with 4 hosts: the time to reach all hosts rose" in headline.of(
+        rows
+    )
+
+
+def test_a_random_search_shows_its_extremes() -> None:
+    times = [5, 6, 4, 7, 1, 3, 9, 8, 2]
+    rows = [row("push", rounds_to_all=x) | {"a": a, "b": -a} for a, x in enumerate(times)]
+    (table,) = _answer.of(rows, swept=["a", "b"]).tables
+    assert [line.effects[0].values for line in table.main_lines] == [[5, 1], [5, 9]]
+
+
+def test_each_measure_is_in_the_answer() -> None:
+    """More gossip between subnets saves time and messages, and loads the core."""
+    rows = [
+        row("biased", rounds_to_all=time, traffic=time, core_packets_per_round=load) | {"p": p}
+        for p, time, load in ((0.01, 7, 0.4), (0.3, 4, 10))
+    ]
+    assert headline.of(rows, swept=["p"]) == (
+        "Biased from p = 0.01 to 0.3: the time to reach all hosts fell from 7 to 4 rounds "
+        "(0.57 times), the core's load rose from 0.4 to 10 packets a round (25 times), and the "
+        "cost fell from 7 to 4 messages a host (0.57 times)."
+    )
+
+
+def test_a_network_is_a_condition_and_no_rival() -> None:
+    loads = {"push": (17, 3.8), "aware": (2, 2)}
+    rows = [
+        row(name, core_packets_per_round=load) | {"sources": "all", "settings": {"sizes": sizes}}
+        for name in loads
+        for load, sizes in zip(loads[name], ("even", "uneven"), strict=True)
+    ]
+    assert entries(rows) == {
+        "push from sizes = even to uneven, with 8 hosts": ["17 to 3.8, 1/4.5"],
+        "aware from sizes = even to uneven, with 8 hosts": ["2, flat"],
+        "aware against push, with 8 hosts and sizes = even": ["2 vs 17, 1/8.5"],
+        "aware against push, with 8 hosts and sizes = uneven": ["2 vs 3.8, 0.53 times"],
+    }
+
+
+def test_a_time_is_compared_as_far_as_all_hosts_were_reached() -> None:
+    rows = [
+        row("push", rounds_to_all=time, residue=0 if time else 0.5) | {"loss_ratio": loss}
+        for loss, time in ((0, 3), (0.3, 6), (0.9, None))
+    ]
+    assert entries(rows) == {
+        "push from 0% to 90% loss": ["3 to 6, 2 times from 0% to 30% only", "100% to 50%, lower"]
+    }
+
+
+def test_an_end_that_scatters_does_not_hide_a_clear_change_before_it() -> None:
+    rows = [
+        row("push", 9, half, rounds_to_all=x) | {"fan_out": b}
+        for b, x, half in ((1, 3, 0.1), (2, 6, 0.1), (3, 7, 9))
+    ]
+    assert entries(rows) == {"push from fan_out = 1 to 3": ["3 to 6, 2 times from 1 to 2 only"]}
 
 
 @pytest.mark.parametrize("swept", [[], ["access"]])
 def test_a_number_in_an_impairment_is_an_axis(swept: list[str]) -> None:
     links = {rate: {"access": f"delay_ms=1,rate_mbit={rate}"} for rate in (10, 2, 5)}
     rows = [row("push", rounds_to_all=20 / x) | a | {"parameters": a} for x, a in links.items()]
-    assert headline.of(rows, swept=swept) == (
-        "From access rate_mbit = 2 to 10, the time to reach all hosts fell 5-fold for push "
-        "(10 to 2 rounds)."
-    )
+    assert entries(rows, swept) == {"push from access rate_mbit = 2 to 10": ["10 to 2, 1/5"]}
 
 
-def test_settings_that_vary_together_are_no_axes() -> None:
+def test_settings_that_vary_together_are_named_together() -> None:
     rows = [row("push", rounds_to_all=x) | {"a": x, "b": -x} for x in (1, 2, 3)]
-    assert headline.of(rows, swept=["a", "b"]).startswith(
-        "Among the 3 variants, push (a = 1, b = -1) was the fastest"
-    )
+    assert entries(rows, ["a", "b"]) == {
+        f"push from a = 1 to {x} and from b = -1 to -{x}": [f"1 to {x}, {x} times"] for x in (2, 3)
+    }
 
 
 def test_a_setting_that_is_no_number_is_compared_for_each_protocol() -> None:
     times = {("push", "sync"): 5, ("push", "free"): 4, ("pull", "sync"): 2, ("pull", "free"): 3}
-    said = headline.of([row(n, rounds_to_all=x) | {"timing": t} for (n, t), x in times.items()])
-    assert "Push (free) reached all 8 hosts 1.2 times as fast as push (sync)" in said
-    assert "Pull (sync) reached all 8 hosts 1.5 times as fast as pull (free)" in said
+    said = entries([row(n, rounds_to_all=x) | {"timing": t} for (n, t), x in times.items()])
+    assert said["push from timing = sync to free"] == ["5 to 4, 0.8 times"]
+    assert said["pull from timing = sync to free"] == ["2 to 3, 1.5 times"]
 
 
 def test_a_fault_goes_from_the_fewest_to_the_most_dead_hosts(tmp_path) -> None:
     fault = FAULT.format("kill", "at_s = 0\nnodes = [0.5, 0.125, 0.25]")
     said = headline.of(simulated(tmp_path, SMALL.format('protocol = ["pull", "srm"]', fault)))
-    assert said.startswith("From kill nodes = 0.125 to 0.5, the time to reach all live hosts ")
-    assert "for pull" in said and "for srm" in said
-    assert said.endswith("Of the 16 hosts, 2 to 8 were dead at the end.")
+    assert said.startswith("Pull from kill nodes = 0.125 to 0.5: the time to reach all live hosts ")
+    assert "srm from kill nodes = 0.125 to 0.5: " in said
+    assert "Of the 16 hosts, 2 to 8 were dead at the end." in said
 
 
-def test_fewer_hosts_for_more_deaths_are_no_chance() -> None:
+def test_the_cell_with_the_most_deaths_is_named() -> None:
     rows = [
         row("push", 3, hosts_dead=dead)
         | {"faults": f"kill {dead}"}
@@ -84,15 +151,15 @@ def test_fewer_hosts_for_more_deaths_are_no_chance() -> None:
         for dead in (1, 6)
     ]
     said = headline.of(rows, swept=["dead"])
-    assert "With dead = 6" in said and "chance" not in said
+    assert "With dead = 6" in said
 
 
 @pytest.mark.parametrize(
     ("times", "words"),
     [
-        ((3, 9, 4), "peaked at 9 rounds for push with fan_out = 2 (3 and 4 at the ends)."),
-        ((5, 2, 5), "dipped to 2 rounds for push with fan_out = 2 (5 and 5 at the ends)."),
-        ((3, 4.1, 4), "grew 1.3-fold for push (3 to 4 rounds)."),
+        ((3, 9, 4), "went from 3 to 9 to 4 rounds (peak at 2)."),
+        ((5, 2, 5), "went from 5 to 2 to 5 rounds (dip at 2)."),
+        ((3, 4.1, 4), "rose from 3 to 4 rounds (1.3 times)."),
     ],
 )
 def test_a_curve_is_not_told_by_its_ends_if_the_middle_differs(times: tuple, words: str) -> None:
@@ -100,32 +167,31 @@ def test_a_curve_is_not_told_by_its_ends_if_the_middle_differs(times: tuple, wor
     assert headline.of(rows).endswith(words)
 
 
-@pytest.mark.parametrize(
-    ("half", "verb"), [(0.05, "grew like log N"), (9, "showed no clear trend")]
-)
+@pytest.mark.parametrize(("half", "verb"), [(0.05, "like log N"), (9, "unclear")])
 def test_a_law_is_named_only_if_the_runs_show_it(half: float, verb: str) -> None:
     rows = [row("push", 20, half, rounds_to_all=x) | {"nodes": 2**x} for x in range(3, 9)]
-    assert f"the time to reach all hosts {verb} for push (3 to 8 rounds)" in headline.of(rows)
+    assert entries(rows) == {"push from 8 to 256 hosts": [f"3 to 8, {verb}"]}
 
 
-def test_a_clear_but_tiny_change_is_no_growth() -> None:
+def test_a_clear_but_tiny_change_has_its_ratio() -> None:
     rows = [row("push", rounds_to_all=x) | {"nodes": n} for n, x in ((4, 6), (12, 6.2))]
-    assert headline.of(rows).endswith("stayed at 6 to 6.2 rounds for push.")
+    assert headline.of(rows).endswith("from 6 to 6.2 rounds (1.03 times).")
 
 
 @pytest.mark.parametrize(
-    ("half", "verb"), [(1, "grew 2-fold"), (2.2, "may have grown"), (4, "showed no clear trend")]
+    ("half", "verb"),
+    [(1, "(2 times)."), (2.2, "(unclear). About 2 more"), (4, "(unclear). About 15 more")],
 )
 def test_a_trend_that_only_just_fails_the_test_is_not_denied(half: float, verb: str) -> None:
     rows = [row("push", 5, half, rounds_to_all=x) | {"nodes": x} for x in (3, 6)]
-    assert f"{verb} for push (3 to 6 rounds)" in headline.of(rows)
+    assert f"from 3 to 6 rounds {verb}" in headline.of(rows)
 
 
-def test_cells_that_a_fault_struck_unequally_say_why_they_are_not_ranked() -> None:
+def test_cells_that_a_fault_struck_unequally_say_why_they_are_not_compared() -> None:
     rows = [row("push", rounds_to_all=4 / b) | {"fan_out": b} for b in (1, 2, 4)]
-    assert "ranked" not in headline.of(rows)
+    assert "comparable" not in headline.of(rows)
     rows[2]["late_faults"] = {"after_delivery": {"slow": 5}}
-    assert "struck unequally, so no cells are ranked." in headline.of(rows)
+    assert "struck unequally, so the cells are not comparable." in headline.of(rows)
 
 
 def test_fewer_but_longer_rounds_are_never_called_faster() -> None:
@@ -135,4 +201,7 @@ def test_fewer_but_longer_rounds_are_never_called_faster() -> None:
         for name, factor in (("push", 1), ("topology_aware", 2))
         for nodes, round_s, rounds in ((8, 0.1, 6), (16, 2, 4))
     ]
-    assert "fell 1.5-fold for push (6 to 4 rounds)" in headline.of(rows)
+    assert (
+        "from round_s = 0.1 to 2: the time to reach all hosts fell from 6 to 4 rounds"
+        in headline.of(rows)
+    )

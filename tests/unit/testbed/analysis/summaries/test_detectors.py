@@ -27,7 +27,7 @@ def simulated(folder, *settings: str, name: str = "failure_detection"):
 
 def test_a_detector_is_measured_without_a_multicast(tmp_path) -> None:
     outcome = simulated(tmp_path, "nodes=4,6", "loss_ratio=0,0.5", "duration_s=20")
-    assert outcome.headline.startswith("With 6 hosts, from 0% to 50% loss, the time to detect a ")
+    assert "wim from 0% to 50% loss, with 6 hosts: the time to detect a " in outcome.headline
     assert "multicast" not in outcome.headline
     assert [column.head for column in text_tables.measured(outcome.summary)[1:]] == [
         *("seconds to first notice", "seconds to last notice", "noticed"),
@@ -46,7 +46,7 @@ def test_a_detector_is_measured_without_a_multicast(tmp_path) -> None:
 def test_false_convictions_are_shown_beside_a_stream_without_a_death(tmp_path) -> None:
     (file := tmp_path / "calm.toml").write_text('[run]\nkind = "stream"\nduration_s = 10')
     outcome = simulated(tmp_path, "protocol=swim", "nodes=6", "loss_ratio=0.5", name=str(file))
-    assert "false convictions a run" in outcome.headline
+    assert "false convictions a run" in " ".join([outcome.headline, *outcome.remarks])
     assert "false per host-hour" in [each.head for each in text_tables.measured(outcome.summary)]
 
 
@@ -105,9 +105,9 @@ def test_the_conviction_of_a_paused_host_is_stated_with_its_time(tmp_path) -> No
 @pytest.mark.parametrize(
     ("kill", "rivals", "words"),
     [
-        (True, 2, r"and was [\d.]+ times as fast to convict a paused host \("),
-        (False, 2, r"as fast as slow to convict a paused host \(2 against 10 seconds"),
-        (False, 3, r"quick was the fastest to convict a paused host \(2 seconds"),
+        (True, 2, r"failure was 11 against 3 .+ to convict a paused host was 10 against 2 seconds"),
+        (False, 2, r"^Slow against quick: the time to convict a paused host was 10 against 2 "),
+        (False, 3, r"Slowest against quick: the time to convict a paused host was 20 against 2 "),
     ],
 )
 def test_a_comparison_names_the_time_to_convict_a_paused_host(kill, rivals, words) -> None:
@@ -127,7 +127,17 @@ def test_figures_have_the_order_of_the_setting() -> None:
         for nodes, rate in ((10, 12), (9, 152))
     ]
     assert headline.of(rows) == (
-        "From 9 to 10 hosts, the time to detect a failure grew 1.1-fold for swim "
-        "(4.5 to 5 seconds). The rate of mistakes fell 13-fold for swim "
-        "(152 to 12 false convictions per host-hour)."
+        "Swim from 9 to 10 hosts: the time to detect a failure rose from 4.5 to 5 seconds "
+        "(1.1 times), and the rate of mistakes fell from 152 to 12 false convictions per "
+        "host-hour (1/13)."
     )
+
+
+def test_mistakes_stand_beside_the_cost_of_avoiding_them() -> None:
+    rows = [
+        summary_row("swim", false_convictions=mistakes, sent_bytes_per_second=cost, noticed=1)
+        | {"helpers": helpers, "only_detects": True, "messages": 0}
+        for helpers, mistakes, cost in ((0, 98, 188), (3, 16, 419))
+    ]
+    said = headline.of(rows, swept=["helpers"])
+    assert "mistakes fell from 98 to 16 " in said and "cost rose from 188 to 419 " in said

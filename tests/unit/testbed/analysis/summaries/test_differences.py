@@ -101,9 +101,7 @@ def test_table_and_headline_have_the_same_units_and_each_interval_its_level(tmp_
     table = {column.head: column.cells for column in text_tables.of_differences(found)}
     assert "traffic" not in table["metric"] and "ms to all" in table["metric"]
     place = table["metric"].index("ms to all")
-    assert (
-        " against ".join(sorted([table["A"][place], table["B"][place]])) + " ms" in found.headline
-    )
+    assert f"{table['B'][place]} against {table['A'][place]} ms" in found.headline
     assert min(row.level for row in found.rows) > 0.95 and "95%" not in found.headline
     assert found.changed == {"idontwant": (False, True)}
 
@@ -153,12 +151,12 @@ def test_one_count_for_all_runs_is_shown_without_a_test(tmp_path: Path) -> None:
     assert "one count for all runs" in text_tables.not_compared(comparison)[0]
 
 
-def test_figures_without_a_test_are_counted_in_the_headline(tmp_path: Path) -> None:
+def test_the_headline_speaks_of_each_network(tmp_path: Path) -> None:
     tables = simulated(tmp_path, hosts_per_subnet=[[16, 16], [24, 8]])
     together = pool_batches(tables)
     comparison = of_protocols(dataclasses.replace(tables, batches=together))
-    assert "hosts_per_subnet = [" in comparison.headline
-    assert "2 have no test." in " ".join([comparison.headline, *comparison.remarks])
+    for network in ("[16,16]", "[24,8]"):
+        assert f"against push, with hosts_per_subnet = {network}: " in comparison.headline
 
 
 @pytest.mark.parametrize("seed", range(4))
@@ -166,11 +164,15 @@ def test_a_comparison_agrees_with_the_headline_of_its_run(seed: int, tmp_path: P
     """With these runs, the difference in time is near the border of the test."""
     given = {"nodes": 32, "repeats": 20, "seed": seed, "plots": False, "progress": False}
     result = testbed.simulate("latency", results=tmp_path, **given)
-    comparison = testbed.compare("topology_aware", "push", run=result)
+    comparison = testbed.compare("push", "topology_aware", run=result)
     assert comparison.headline == result.headline
     verdicts = comparison.differences.set_index("metric")["verdict"]
-    assert (verdicts["rounds_to_all"] == "lower") == ("times as fast" in result.headline)
-    assert verdicts["core_packets_per_round"] == "higher" and "load on the core" in result.headline
+    effects = result.effects.set_index("metric")
+    assert verdicts["rounds_to_all"] == effects["verdict"]["rounds_to_all"]
+    assert verdicts["core_packets_per_round"] == "lower" and "the core's load" in result.headline
+    row = comparison.differences.set_index("metric").loc["rounds_to_all"]
+    for name in ("ratio", "ratio_low", "ratio_high", "level"):
+        assert effects[name]["rounds_to_all"] == pytest.approx(row[name])
 
 
 def test_two_values_of_a_setting_are_compared_within_a_run(tmp_path: Path) -> None:
@@ -183,8 +185,9 @@ def test_two_values_of_a_setting_are_compared_within_a_run(tmp_path: Path) -> No
     times = result.cells["rounds_to_all_mean"]
     assert 1 < row.ratio_low < row.ratio < row.ratio_high
     assert row.ratio == pytest.approx(times[2] / times[0])
-    assert f"grew {row.ratio:.2g}-fold" in result.headline
-    assert f" {row.ratio:.2g} times as fast as push at 60% loss" in comparison.headline
+    assert f"rounds ({row.ratio:.2g} times)" in result.headline
+    assert comparison.headline.startswith("Push at 60% loss against push without loss: ")
+    assert f"rounds ({row.ratio:.2g} times)" in comparison.headline
     with pytest.raises(testbed.UsageError, match=r"no such cell; choose among 0, 0\.3, 0\.6"):
         testbed.compare("loss_ratio=0", "loss_ratio=0.5", run=result)
     with pytest.raises(testbed.UsageError, match="did not vary fan_out"):

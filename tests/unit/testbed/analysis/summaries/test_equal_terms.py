@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -24,6 +25,7 @@ pytestmark = pytest.mark.long
 UNTIL = "until the last host had it"
 BOUND = "[expect]\ntraffic = { most = 12, share = 0.5 }"
 FLOOD = """
+import re
 from dataclasses import make_dataclass
 from agents.api import Deliver, Message, Protocol, Send
 
@@ -51,6 +53,7 @@ class Reminder(push.Push):
         return super().on_round(k, now)
 """
 WITHOUT_OPTIONS = """
+import re
 from dataclasses import make_dataclass
 from agents.protocols import {name}
 
@@ -82,7 +85,7 @@ def compared(tables: RunTables, *metrics: str) -> Any:
 def test_push_costs_its_fan_out_times_its_rounds(tmp_path: Path) -> None:
     result = simulate(tmp_path, BOUND, fan_out=[2, 8])
     assert result.headline.startswith("1 of 2 bounds is kept, 1 is broken. ")
-    assert result.headline.endswith("The cost grew 4-fold for push.")
+    assert result.headline.endswith("the cost rose from 12 to 48 messages a host (4 times).")
     assert [*result.cells["traffic_mean"]] == [12, 48]
     older = replace(
         result.tables, runs=result.tables.runs.drop(columns=["quiet_ns", "until_quiet"])
@@ -97,7 +100,7 @@ def test_push_costs_its_fan_out_times_its_rounds(tmp_path: Path) -> None:
 def test_a_partial_cost_says_so_everywhere(linger: int, words: str, tmp_path: Path) -> None:
     result = simulate(tmp_path, BOUND, retention="forever", linger_rounds=linger)
     assert f"with a cost counted {words}." in result.headline
-    assert f"messages a host {words}." in result.headline
+    assert f"messages a host {words}, and " in result.headline
     assert f"counted {words}" in text_tables.explained(text_tables.of_cells(result.summary))
     assert (
         labels.describe_axis("traffic", _general.cells_of([result.tables]))[0] == f"traffic {words}"
@@ -122,13 +125,14 @@ def test_a_total_is_not_ranked_against_a_partial_cost(tmp_path: Path) -> None:
     assert "sent between subnets per round" in table(result.summary)
     untraced = [row | {"crossings_are_core_load": False} for row in result.summary]
     legend = text_tables.explained(text_tables.of_cells(untraced))
-    assert "load" not in headline.of(untraced)
+    assert "the core's load is not comparable" in headline.of(untraced)
     assert f"per round is the mean {UNTIL}, or until the end of a protocol that stops" in legend
     found = compared(result.tables, "traffic", "traffic_to_last")
     assert [row.tested for row in found.rows] == [False, True]
     assert f"(pull only {UNTIL})" in text_tables.not_compared(found)[0]
     stream = simulate(tmp_path, protocols=["push", "pull", "centralized"], kind="stream")
-    assert "cheapest" not in stream.headline and "load" not in stream.headline
+    costs = stream.effects.query("name == 'pull' and measure != 'time'")
+    assert set(costs["text"]) == {"not comparable"}
     best = figures.of(stream.summary).best(stream.summary)
     assert [row["protocol"] for row in best] == ["pull", "centralized"]
 
@@ -184,8 +188,8 @@ def test_rounds_that_we_chose_decide_no_comparison(tmp_path: Path) -> None:
     text = "[run]\nround_s = { push = 0.1, topology_aware = 0.3 }"
     given = simulate(tmp_path, text, protocols=["push", "topology_aware"])
     warning = "ounds differ (0.1 s for push, 0.3 s for topology_aware)"
-    assert given.headline.startswith("Push reached all 16 hosts 4.4 times as fast")
-    assert "0.1 s for push, 0.3 s for topology_aware" in given.headline
+    assert given.headline.startswith("topology_aware against push: the time to reach all hosts ")
+    assert " ms (4.4 times), the core's load is not comparable" in given.headline
     assert warning in given.headline
     assert compared(given.tables, "seconds_to_all").rows[0].verdict == "higher"
 
@@ -251,7 +255,7 @@ def test_coverage_differs_if_far_fewer_runs_reach_all(
     short["hosts_missed"] = cell_summary.describe(missed)
     short["residue"] = cell_summary.describe(hosts / 16 for hosts in missed)
     short["runs_reaching_all"] = complete
-    assert ("may have done better by chance" in headline.of([whole, short])) == is_chance
+    assert ("% to 100% (unclear)" in headline.of([whole, short])) == is_chance
 
 
 def test_similar_counts_do_not_hide_unequal_bytes(tmp_path: Path) -> None:
@@ -259,9 +263,9 @@ def test_similar_counts_do_not_hide_unequal_bytes(tmp_path: Path) -> None:
     for row, packets, size in zip(rows, (38, 46), (1400, 4300), strict=True):
         row["core_packets_per_multicast"] |= cell_summary.describe([packets - 20, packets + 20] * 3)
         row["sent_bytes"] |= cell_summary.describe([size - 20, size + 20] * 3)
-    assert ", but cost 33% as much (1.4 against 4.3 kB a host and" in headline.of(rows)
+    assert re.search(r"4.3 against 1.4 kB a host and multicast .*\(3.1 times\)", headline.of(rows))
     rows[1]["sent_bytes"] = rows[0]["sent_bytes"]
-    assert "kB" not in headline.of(rows)
+    assert re.search(r"1.4 against 1.4 kB a host and multicast [^(]*\(alike\)", headline.of(rows))
 
 
 @pytest.mark.short

@@ -1,11 +1,11 @@
-"""The first line of a result answers the question for which it was run, with true numbers."""
+"""The headline of a result answers the question for which it was run, with true numbers."""
 
 from __future__ import annotations
 
 import json
 import re
 import shlex
-import textwrap
+from collections.abc import Sequence
 from pathlib import Path
 
 import numpy as np
@@ -30,6 +30,7 @@ QUESTIONS = re.findall(r"^\| (.+\?) \| `testbed (simulate .+)` \|$", SLIDES.read
 
 KILLED_NS = 20e9
 
+TIME = "the time to reach all hosts"
 INTERVAL = r"\(95% interval \S+ to \S+\)"
 
 
@@ -47,18 +48,22 @@ def sends(tables: RunTables, **cell: object) -> int:
     return int((events["run"].isin(runs) & (events["event"] == "send")).sum())
 
 
+def times(ratio: float) -> str:
+    return f"1/{1 / ratio:.2g}" if ratio <= 0.5 else f"{ratio:.2g} times"
+
+
 def push_or_pull(tables: RunTables) -> str:
     push, pull = (rounds(tables, protocol=name) for name in ("push", "pull"))
     assert pull < push
-    faster = rf"Pull (?:was|reached all 64 hosts) {push / pull:.2g} times as fast as push"
-    return rf"{faster} \({pull:.2g} against {push:.2g} rounds\), but put .+ as much load .+"
+    time = rf"{TIME} was {pull:.2g} against {push:.2g} rounds \({times(pull / push)}\)"
+    return rf"Pull against push: {time}, the core's load was .+ \(\S+ times\), and the cost .+"
 
 
 def growth(tables: RunTables) -> str:
     few, many = (rounds(tables, nodes=nodes) for nodes in (8, 128))
     return (
-        rf"From 8 to 128 hosts, the time to reach all hosts grew {many / few:.2g}-fold "
-        rf"for push \({few:.2g} to {many:.2g} rounds\)\. The core's load grew .+"
+        rf"Push from 8 to 128 hosts: {TIME} rose from {few:.2g} to {many:.2g} rounds "
+        rf"\({times(many / few)}\), the core's load rose .+"
     )
 
 
@@ -72,10 +77,10 @@ def loss(tables: RunTables) -> str:
     calm, lossy = (rounds(tables, loss_ratio=loss) for loss in (0.0, 0.3))
     cost = [sends(tables, loss_ratio=loss) / 64 / 20 for loss in (0.0, 0.3)]
     return (
-        rf"From 0% to 30% loss, the time to reach all hosts grew {lossy / calm:.2g}-fold for push "
-        rf"\({calm:.2g} to {lossy:.2g} rounds\)\. "
-        rf"The cost grew {cost[1] / cost[0]:.2g}-fold for push "
-        rf"\({cost[0]:.2g} to {cost[1]:.2g} messages a host until the last host had it\)\."
+        rf"Push from 0% to 30% loss: {TIME} rose from {calm:.2g} to {lossy:.2g} rounds "
+        rf"\({times(lossy / calm)}\), the core's load went from .+, and the cost rose from "
+        rf"{cost[0]:.2g} to {cost[1]:.2g} messages a host until the last host had it "
+        rf"\({times(cost[1] / cost[0])}\)\."
     )
 
 
@@ -86,22 +91,21 @@ def fan_out(tables: RunTables) -> str:
         rf"With fan_out = 1, push "
         rf"reached {hosts[1]:.1f} of 64 hosts on average: "
         r"the multicast died out\. Runs with fan_out = 2, 3, 4, 5, 6 fell short too "
-        rf"\(coverage {hosts[2] / 64:.1%} to {hosts[6] / 64:.1%}\)\."
-        r" From fan_out = 3 .*"
+        rf"\(coverage {hosts[2] / 64:.1%} to {hosts[6] / 64:.1%}\)\. "
+        rf".*the share of hosts reached rose from {hosts[1] / 64:.1%} to {hosts[6] / 64:.1%}\."
     )
 
 
 def choice(tables: RunTables) -> str:
-    """The fastest protocol of those that delivered everything."""
+    """Each protocol that delivered everything has its time."""
     arrived = tables.deliveries.groupby("run").size() / (16 * 10)
-    times = {}
+    stated = []
     for (name, options), runs in tables.runs.groupby(["protocol", "options"]):
         if arrived[runs["run"]].min() == 1:
-            times[rounds(tables, protocol=name, options=options)] = name
-    cells = tables.runs["cell"].nunique()
-    fastest = rf"{times[min(times)]} was the fastest \({min(times):.2g} rounds\)"
-    among = rf"At 20% loss, among {len(times)} of the {cells} variants"
-    return rf"At 20% loss, .+ delivered \S+% of the multicasts.+\. {among}, {fastest}.*"
+            time = figures.number(rounds(tables, protocol=name, options=options))
+            stated.append(rf"(?=.*{name}[^:]*: the time to the last receiver [^(]*\b{time}\b)")
+    assert len(stated) > 2
+    return "".join(stated) + r"At 20% loss, .+ delivered \S+% of the multicasts.+"
 
 
 def core(tables: RunTables) -> str:
@@ -111,8 +115,8 @@ def core(tables: RunTables) -> str:
     means = load.groupby(batches["protocol"]).mean()
     aware, push = means["topology_aware"], means["push"]
     return (
-        rf"With 64 hosts, topology_aware put {100 * aware / push:.2g}% as much load on the core "
-        rf"as push \({aware:.2g} against {push:.2g} packets a round\)\."
+        r"topology_aware against push, with 64 hosts: the core's load was "
+        rf"{aware:.2g} against {push:.2g} packets a round \({times(aware / push)}\)\."
     )
 
 
@@ -164,6 +168,15 @@ def with_remarks(rows: list[dict]) -> str:
     return " ".join([answer.headline, *answer.remarks])
 
 
+def entries(rows: list[dict], swept: Sequence[str] = ()) -> dict[str, list[str]]:
+    """The entries of each line of the table of effects."""
+    found: dict[str, list[str]] = {}
+    for each in _answer.of(rows, swept=swept).effects:
+        line = ", ".join(filter(None, [f"{each['name']} {each['comparison']}", each["conditions"]]))
+        found.setdefault(line, []).append(each["text"])
+    return found
+
+
 def table(rows: list[dict]) -> dict[str, list[str]]:
     return {column.head: list(column.cells) for column in text_tables.of_cells(rows)}
 
@@ -188,23 +201,17 @@ def test_runs_that_do_not_decide_say_how_many_more_would() -> None:
         return headline.of([row(name, runs, half, rounds_to_all=x) for name, x in means.items()])
 
     few = said(10)
-    assert few.startswith("Pull was not clearly faster than push (1.2 against 1.3 rounds); ")
-    more = int(re.search(r"about (\d+) more runs of each would decide", few)[1])
+    assert few.startswith(f"Pull against push: {TIME} was 1.2 against 1.3 rounds (unclear). ")
+    more = int(re.search(r"About (\d+) more runs of each would decide", few)[1])
     assert "would decide" in said(10 + more // 2)
-    assert said(11 + more).startswith("Pull reached all 8 hosts 1.1 times as fast as push")
+    assert said(11 + more).endswith("was 1.2 against 1.3 rounds (0.92 times).")
 
 
-@pytest.mark.parametrize(
-    ("half", "said"),
-    [
-        (0.5, "the time to reach all hosts did not clearly differ (5.1 to 5.3 rounds)."),
-        (0.01, "A was the cheapest (5.1 messages a host), and c cost 1.04 times as much."),
-    ],
-)
+@pytest.mark.parametrize(("half", "said"), [(0.5, "unclear"), (0.01, "1.04 times")])
 def test_chance_does_not_choose_the_cheapest(half: float, said: str) -> None:
     costs = {"a": 5.1, "b": 5.2, "c": 5.3}
     rows = [row(name, half=half, rounds_to_all=x, traffic=x) for name, x in costs.items()]
-    assert headline.of(rows).endswith(said)
+    assert entries(rows)["c against a"] == [f"5.3 vs 5.1, {said}"] * 2
 
 
 @pytest.mark.long
@@ -221,7 +228,7 @@ def test_equal_protocols_seldom_have_a_winner(rivals: int, runs: int) -> None:
             }
             for n in range(rivals)
         ]
-        winners += bool(re.search(r"\d was the|times as (fast|much)|% as much", headline.of(rows)))
+        winners += any(each["verdict"] in ("higher", "lower") for each in _answer.of(rows).effects)
     assert winners <= binom.ppf(0.999, trials, 0.05)
 
 
@@ -234,7 +241,8 @@ def test_the_only_setting_that_reaches_everybody_is_not_the_cheapest() -> None:
     assert headline.of(rows) == (
         "With fan_out = 1, push reached 2 of 8 hosts. "
         "Runs with fan_out = 5 fell short too (coverage 87.5%). "
-        "With fan_out = 12, push reached all 8 hosts in a mean of 1 round, for 12 messages a host."
+        "With fan_out = 12, push reached all 8 hosts in a mean of 1 round, for 12 messages a host. "
+        "Push from fan_out = 1 to 12: the share of hosts reached rose from 25% to 100%."
     )
 
 
@@ -250,21 +258,21 @@ def test_a_network_with_lossy_links_is_never_without_loss() -> None:
         row("push", rounds_to_all=3 + loss) | {"loss_ratio": loss, "path_loss": ends}
         for loss, ends in ((0, [0, 0.1]), (0.3, [0.3, 0.37]))
     ]
-    assert headline.of(rows).startswith("From 0% to 30% added loss, ")
+    assert headline.of(rows).startswith("Push from 0% to 30% added loss: ")
     assert headline.of(rows[:1]).startswith("On lossy links, ")
     assert headline.of(rows[1:]).startswith("At 30% added loss (30% to 37% between hosts), ")
 
 
 def test_two_runs_do_not_say_how_many_more_would_decide() -> None:
     said = headline.of([row(n, 2, 40, rounds_to_all=x) for n, x in (("push", 1), ("pull", 8))])
-    assert said.endswith("; 2 runs show only large differences.")
+    assert said.endswith(". 2 runs show only large differences.")
 
 
-def test_remarks_do_not_crowd_out_one_of_two_rivals() -> None:
+def test_rivals_that_a_fault_missed_alike_are_compared() -> None:
     fault = {"late_faults": {"after_delivery": {"pause": 3}}}
     times = {"flood_gossip": 0.5, "topology_aware": 0}
     rows = [row(name, 3, rounds_to_all=x, hosts_dead=2) | fault for name, x in times.items()]
-    assert all(f"{name} reached" in headline.of(rows) for name in times)
+    assert entries(rows) == {"topology_aware against flood_gossip": ["0 vs 0.5, no test"]}
 
 
 @pytest.mark.parametrize(
@@ -279,9 +287,8 @@ def test_a_timing_that_keeps_hosts_from_asking_is_named(timing, payloads, is_cau
 def test_programs_are_compared_by_the_packets_that_a_multicast_adds() -> None:
     fast = row("fast", seconds_to_all=1, added_core_packets=20, core_packets_per_round=20)
     slow = row("slow", seconds_to_all=8, added_core_packets=40, core_packets_per_round=5)
-    assert headline.of([slow, fast]).endswith(
-        "and put 50% as much load on the core (20 against 40 packets a multicast)."
-    )
+    said = headline.of([each | {"timing": None} for each in (slow, fast)])
+    assert said.endswith("the core's load was 20 against 40 packets a multicast (1/2).")
 
 
 def test_cells_without_common_conditions_are_not_ranked() -> None:
@@ -297,13 +304,16 @@ def test_a_cell_whose_runs_are_all_void_is_not_said_to_have_reached_all_hosts() 
 
 def test_a_tie_hides_no_loser() -> None:
     times = {"rumor": 20, "srm": 1.0, "tree": 1.1, "pull": 19}
-    text = headline.of([row(name, half=0.5, rounds_to_all=x) for name, x in times.items()])
-    assert text.endswith("ranged from 1 round for srm to 20 for rumor, without a clear winner.")
+    assert entries([row(name, half=0.5, rounds_to_all=x) for name, x in times.items()]) == {
+        "srm against rumor": ["1 vs 20, 1/20"],
+        "tree against rumor": ["1.1 vs 20, 1/18"],
+        "pull against rumor": ["19 vs 20, 0.95 times"],
+    }
 
 
-def test_equal_rivals_are_about_as_fast_and_an_acronym_keeps_its_case() -> None:
-    assert headline.of([row(name, rounds_to_all=2) for name in ("srm", "tree")]) == (
-        "srm reached all 8 hosts about as fast as tree (2 against 2 rounds)."
+def test_equal_rivals_are_alike_and_an_acronym_keeps_its_case() -> None:
+    assert headline.of([row(name, rounds_to_all=2) for name in ("tree", "srm")]) == (
+        f"srm against tree: {TIME} was 2 against 2 rounds (alike)."
     )
 
 
@@ -311,7 +321,7 @@ def test_equal_rivals_are_about_as_fast_and_an_acronym_keeps_its_case() -> None:
 def test_noise_in_delivery_ratios_is_named(other: list[float], is_noise: bool) -> None:
     ratios = {"push": [0.85, 0.9, 1], "pull": other}
     rows = [row(n, 3) | {"delivery_ratio": cell_summary.describe(x)} for n, x in ratios.items()]
-    assert ("The other cell may have done better by chance." in headline.of(rows)) == is_noise
+    assert entries(rows)["pull against push"][-1].endswith("unclear" if is_noise else "lower")
 
 
 def test_noise_within_one_of_several_series_names_its_protocol() -> None:
@@ -321,18 +331,17 @@ def test_noise_within_one_of_several_series_names_its_protocol() -> None:
         | {"nodes": nodes, "rounds_to_all": cell_summary.describe([mean - 1, mean, mean + 1])}
         for (name, nodes), mean in times.items()
     ]
-    assert "grew 4.5-fold for push, and showed no clear trend for pull; " in headline.of(rows)
-    assert headline.of(rows[2:]).endswith("(3 to 3.1 rounds); 3 runs show only large differences.")
+    assert entries(rows)["push from 8 to 64 hosts"] == ["2 to 9, 4.5 times"]
+    assert entries(rows)["pull from 8 to 64 hosts"] == ["3 to 3.1, unclear"]
+    assert headline.of(rows).endswith(". 3 runs show only large differences.")
 
 
 def test_a_protocol_wins_by_the_partition_of_its_rival_only_if_that_is_named() -> None:
     push, pull = row("push", rounds_to_all=16), row("pull", rounds_to_all=3)
     parted = {"faults": "partition [s1] at_round 0; heal at_round 15"}
-    assert "Pull reached all 8 hosts 5.3 times as fast as push " in headline.of(
-        [push | parted, pull | parted]
-    )
+    assert entries([push | parted, pull | parted]) == {"pull against push": ["3 vs 16, 1/5.3"]}
     assert headline.of([push | parted, pull]).startswith(
-        f"Pull (no faults) reached all 8 hosts 5.3 times as fast as push ({parted['faults']})"
+        f"Pull (no faults) against push ({parted['faults']}): "
     )
 
 
@@ -342,22 +351,24 @@ def test_single_runs_show_no_trend() -> None:
         for name, runs in (("pull", 9), ("push", 1))
         for nodes, time in ((8, 2), (64, 4))
     ]
-    assert "for pull (2 to 4 rounds), and went from 2 to 4 for push." in headline.of(rows)
+    assert entries(rows)["pull from 8 to 64 hosts"] == ["2 to 4, 2 times"]
+    assert entries(rows)["push from 8 to 64 hosts"] == ["2 to 4, no test"]
     assert headline.of(rows[2:]).endswith("Each figure is from one run.")
 
 
 def test_rivals_that_met_different_faults_are_not_compared() -> None:
     spared = row("tree", rounds_to_all=1) | {"late_faults": {"after_end": {"loss": 5}}}
     assert headline.of([spared, row("push", residue=0.5)]) == (
-        "Push reached 4 of 8 hosts. 5 of 5 runs of tree ended before the fault loss took effect."
+        "Push reached 4 of 8 hosts. "
+        "Faults came too late or struck unequally, so the cells are not comparable. "
+        "5 of 5 runs of tree ended before the fault loss took effect."
     )
 
 
-def test_one_late_fault_takes_only_the_ranking_away() -> None:
+def test_one_late_fault_takes_only_the_test_away() -> None:
     spared = row("tree", rounds_to_all=1) | {"late_faults": {"partly": {"loss": 1}}}
     assert headline.of([spared, row("push", rounds_to_all=3)]) == (
-        "Tree reached all 8 hosts in a mean of 1 round. "
-        "Push reached all 8 hosts in a mean of 3 rounds. "
+        f"Push against tree: {TIME} was 3 against 1 rounds (no test). "
         "1 of 5 runs of tree met only some occurrences of the fault loss."
     )
 
@@ -365,10 +376,11 @@ def test_one_late_fault_takes_only_the_ranking_away() -> None:
 def test_the_rival_that_missed_the_most_hosts_comes_first() -> None:
     residues = {"tree": 0, "push": 0.25, "pull": 0.5}
     rows = [row(name, 1, residue=x) | {"path_loss": [0, 0.1]} for name, x in residues.items()]
-    assert headline.of(rows) == (
+    assert headline.of(rows).startswith(
         "On lossy links, pull reached 4 of 8 hosts. Push fell short too (coverage 75%). "
-        "On lossy links, tree reached all 8 hosts. Each figure is from one run."
     )
+    assert entries(rows)["pull against tree, on lossy links"] == ["50% vs 100%, no test"]
+    assert headline.of(rows).endswith("Each figure is from one run.")
 
 
 def test_a_source_without_receivers_has_no_time() -> None:
@@ -390,13 +402,13 @@ def test_a_protocol_without_load_is_named_beside_one_with_load() -> None:
     assert headline.of(rows).endswith(". srm sent no packets through the core router.")
 
 
-def test_unclear_pairs_of_variants_do_not_hide_the_ranking() -> None:
+def test_unclear_pairs_of_variants_do_not_hide_the_rivals() -> None:
     rows = [
         row(name) | {"settings": {"timing": timing}, "rounds_to_all": cell_summary.describe(times)}
         for name, times in (("tree", [1, 2, 3, 2, 1]), ("pull", [31, 52, 43, 32, 41]))
         for timing in ("free", "poisson")
     ]
-    assert headline.of(rows).startswith("Among the 4 variants, the time to reach all hosts ranged")
+    assert entries(rows)["pull against tree, with timing = free"] == ["40 vs 1.8, 22 times"]
 
 
 @pytest.mark.parametrize("topic", ["misled", "noticed"])
@@ -413,8 +425,8 @@ def test_a_fault_that_came_too_late_has_no_trend() -> None:
         | {key: {"heal at_round": at} for key in ("settings", "fault_settings")}
         for at in (0, 9)
     ]
-    assert "From heal" not in headline.of(rows)
-    assert headline.of([each | {"late_faults": {}} for each in rows]).startswith("From heal")
+    assert "from heal" not in headline.of(rows)
+    assert headline.of([each | {"late_faults": {}} for each in rows]).startswith("Tree from heal")
 
 
 def test_hosts_that_were_cut_off_do_not_seem_to_be_missed() -> None:
@@ -440,7 +452,7 @@ def test_a_dead_source_is_named_beside_missed_hosts() -> None:
     assert "(2 dead). A source was dead at the end of 5 of 5 runs." in headline.of(rows)
 
 
-def test_a_dead_source_keeps_its_room_beside_long_names() -> None:
+def test_a_dead_source_is_named_beside_long_names() -> None:
     rows = [row(letter * 70, residue=0.5, died_out=1) for letter in "ab"]
     rows[0]["runs_with_failed_source"] = 5
     assert "A source was dead at the end of 5 of " in headline.of(rows)
@@ -461,15 +473,6 @@ def test_hosts_that_were_cut_off_explain_a_stream_that_fell_short() -> None:
     assert headline.of(rows).partition(". ")[0].endswith(": 2 hosts were cut off")
 
 
-def test_variants_with_equal_figures_share_a_clause() -> None:
-    rows = [
-        row(name, 1) | {"nodes": nodes, "rounds_to_all": cell_summary.describe([time])}
-        for name, times in (("tree", (2, 4)), ("star", (2, 4)), ("mail", (1, 1)))
-        for nodes, time in zip((8, 64), times, strict=True)
-    ]
-    assert "from 2 to 4 rounds for tree and star, and stayed at 1 for mail" in headline.of(rows)
-
-
 def test_a_peak_names_the_setting_that_is_paired_with_its_size() -> None:
     rows = [
         row("tree", 1)
@@ -477,14 +480,14 @@ def test_a_peak_names_the_setting_that_is_paired_with_its_size() -> None:
         | {"settings": {"check_ms": check_ms}}
         for nodes, check_ms, time in ((4, 0, 1), (6, 300, 9), (12, 8, 2))
     ]
-    assert "peaked at 9 rounds for tree with 6 hosts and check_ms = 300" in headline.of(rows)
-    assert "from check_ms = 0 via 300 to 8" in headline.of(rows)
+    assert entries(rows) == {
+        "tree from 4 to 12 hosts and from check_ms = 0 via 300 to 8": ["1 to 9 to 2, no test"]
+    }
 
 
-@pytest.mark.parametrize("letters", [10, 60, 160])
-def test_the_worst_cell_never_seems_the_only_one_that_failed(letters: int) -> None:
-    rows = [row("a" * letters, residue=0.75, died_out=1), row("b", residue=0.5, died_out=1)]
-    assert re.search(r"(too|2 of 2 cells fell short) \(coverage", headline.of(rows))
+def test_the_worst_cell_never_seems_the_only_one_that_failed() -> None:
+    rows = [row("a", residue=0.75, died_out=1), row("b", residue=0.5, died_out=1)]
+    assert "B fell short too (coverage 50%)." in headline.of(rows)
 
 
 @pytest.mark.parametrize(
@@ -501,11 +504,11 @@ def test_a_detector_is_not_blamed_for_outages_that_it_may_ignore() -> None:
 def test_only_given_rounds_are_compared_in_seconds() -> None:
     push = row("push", rounds_to_all=2, seconds_to_all=4) | {"round_s": 2, "given_round_s": 2}
     pull = row("pull", rounds_to_all=4, seconds_to_all=2) | {"round_s": 0.5, "given_round_s": None}
-    assert "(2 against 4 rounds). Rounds differ (2 s for push, 0.5 s for" in headline.of(
+    assert "4 against 2 rounds (2 times). Rounds differ (2 s for push, 0.5 s for" in headline.of(
         [push, pull]
     )
     given = pull | {"given_round_s": 0.5}
-    assert headline.of([push, given]).startswith("Pull reached all 8 hosts 2 times as fast as")
+    assert " was 2,000 against 4,000 ms (1/2)." in headline.of([push, given])
 
 
 def test_a_cell_without_a_healthy_run_is_named() -> None:
@@ -599,7 +602,7 @@ def test_a_rumor_that_nobody_spreads_has_died_out_although_hosts_still_call(
     assert not table(rows)["rounds to all"][0].startswith(">")
 
 
-def test_remarks_that_do_not_fit_into_three_lines_are_kept() -> None:
+def test_no_remark_is_dropped() -> None:
     counts = dict.fromkeys(
         (
             "runs_with_forgotten",
@@ -610,18 +613,26 @@ def test_remarks_that_do_not_fit_into_three_lines_are_kept() -> None:
         2,
     )
     answer = _answer.of([row("push", rounds_to_all=3) | counts])
-    assert len(textwrap.wrap(answer.headline, 80)) == 3 and answer.remarks
     assert " ".join([answer.headline, *answer.remarks]).count("2 of 5 runs") == len(counts)
 
 
-def test_missed_hosts_come_first_also_if_a_name_leaves_no_room() -> None:
-    answer = _answer.of([row("a" * 230, residue=0.5), row("push", rounds_to_all=3)])
-    assert answer.headline.startswith(
-        "1 of 2 cells fell short (coverage 50%). Push reached all 8 hosts"
-    )
-    assert answer.remarks[0].endswith("a reached 4 of 8 hosts.")
+def test_runs_that_ended_too_early_are_the_cause_of_missing_reports() -> None:
+    early = {"only_detects": True, "runs_with_reports_due": 5, "duration_s": 30, "messages": 0}
+    rows = [
+        row(name, noticed=share, hosts_dead=1) | early for name, share in (("a", 1), ("b", 0.1))
+    ]
+    rows[0]["runs_with_reports_due"] = 0
+    assert (
+        "gave 10% of the failure reports that were due: "
+        "the runs ended too early, with reports outstanding; raise duration_s."
+    ) in headline.of(rows).partition(". ")[0] + "."
 
 
-def test_names_that_leave_no_room_give_way_to_a_count() -> None:
-    rows = [row(letter * 120, rounds_to_all=n) for n, letter in enumerate("ab", 1)]
-    assert headline.of(rows) == "2 protocols ran with 8 hosts, and reached all hosts."
+def test_a_program_without_rounds_is_stopped_after_seconds() -> None:
+    stopped = {"stopped_runs": 5, "stopped_after_rounds": 20, "timing": None, "has_period": False}
+    rows = [
+        row("mine", residue=0.5, seconds_to_all=None) | stopped | {"round_s": 1.0},
+        row("push", seconds_to_all=0.3) | {"round_s": 0.1},
+    ]
+    assert "the runs ended at horizon_rounds, after 20 s. " in headline.of(rows)
+    assert "A round of push lasts 0.1 s." in headline.of(rows)

@@ -100,7 +100,7 @@ def test_a_row_is_named_by_what_differs(key: str, values: list, words: list[str]
 def test_a_list_that_is_paired_with_the_sizes_is_shown(tmp_path: Path) -> None:
     run = "run = { repeats = 3, check_ms = [0, 400] }"
     rows = simulated(tmp_path, f'grid = {{ protocol = "pull", nodes = [4, 8] }}\n{run}')
-    assert headline.of(rows).startswith("From 4 to 8 hosts and from check_ms = 0 to 400, ")
+    assert headline.of(rows).startswith("Pull from 4 to 8 hosts and from check_ms = 0 to 400: ")
     assert table(rows)["check_ms"] == ["0", "400"]
     assert "check_ms is paired with nodes" in text_tables.explained(text_tables.of_cells(rows))
     assert list(frames.cells(rows)["check_ms"]) == [0, 400]

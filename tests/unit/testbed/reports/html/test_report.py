@@ -142,8 +142,8 @@ def test_text_of_users_stays_text(stored: Path) -> None:
 def test_the_heading_is_the_answer(stored: Path) -> None:
     text = html.write(stored / SIMULATED).read_text()
     assert (
-        "<h1>From 8 to 16 hosts, the time to reach all hosts showed no clear trend "
-        "for push (2.1 to 2.8 rounds)" in text
+        "<h1>Push from 8 to 16 hosts: the time to reach all hosts went from 2.1 to 2.8 rounds "
+        "(unclear)" in text
     )
 
 

@@ -61,7 +61,7 @@ def test_the_list_has_all_runs_with_their_answers(home: ResultsServer) -> None:
         news["headlines"] |= missing
     assert len(news["headlines"]) == whole
     assert news["headlines"][RUN].startswith(
-        "From 8 to 16 hosts, the time to reach all hosts showed no clear trend for push (2.1 to "
+        "Push from 8 to 16 hosts: the time to reach all hosts went from 2.1 to 2.8 rounds (unclear)"
     )
     assert news["headlines"][RUN] in get(home, "/")[1]
 
@@ -76,12 +76,12 @@ def test_an_answer_that_an_earlier_version_kept_is_worded_anew(home: ResultsServ
 
 
 def test_a_run_and_a_comparison_open_from_the_list(home: ResultsServer) -> None:
-    assert "<h1>From 8 to 16 hosts, the time" in get(home, f"/run/{RUN}")[1]
+    assert "<h1>Push from 8 to 16 hosts: the time" in get(home, f"/run/{RUN}")[1]
     status, text = get(home, f"/compare?run={RUN}&run={OTHER}")
     assert status == 200, text
     # Their rounds last 0.5 s and 0.2 s.
-    assert "<h1>Push (emulated, round_s = 0.2) reached all 8 hosts 2.1 times as fast as " in text
-    assert "push (simulated, round_s = 0.5), at 507 against 1,058 ms" in text
+    assert "<h1>Push (emulated, round_s = 0.2) against push (simulated, round_s = 0.5)" in text
+    assert "the time to reach all hosts was 507 against 1,058 ms (1/2.1)" in text
     assert text.count(RUN) == text.count(OTHER) == 1  # in the heads, they would widen the table
 
 

@@ -21,8 +21,9 @@ def test_times_are_those_of_rumors_and_loads_those_of_saturated_runs(tmp_path: P
     ]
     live = [replace(r.tables, manifest={**r.tables.manifest, "script": {}}) for r in results]
     rows = [row for tables in live for row in cell_summary.rows(tables)]
-    time, load = results[0].headline.split(". ")[0], results[1].headline.replace("From", "from")
-    assert headline.of(rows) == f"{time}. While all hosts gossip, {load}"
+    time, load = (result.headline.split(". ")[0].removesuffix(".") for result in results)
+    load = load.replace(" hosts: ", " hosts, while all hosts gossip: ")
+    assert headline.of(rows).startswith(f"{time}. {load}.")
     panels = overview.draw(live).axes
     shown = (panels[0], "rounds_to_all"), (panels[-1], "core_packets_per_round")
     for result, (axes, metric) in zip(results, shown, strict=True):

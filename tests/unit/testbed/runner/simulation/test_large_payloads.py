@@ -37,7 +37,7 @@ def test_large_messages_are_compared_in_milliseconds_and_bytes(tmp_path: Path) -
     protocols = ["gossipsub", "push", "plumtree"]
     rows = summary(tmp_path, "wide_area", variant="quick", protocols=protocols)
     assert rows[0]["data_bytes"]["mean"] == 131_072 + 98 * (52 + 28)
-    assert " ms for " in headline.of(rows) and figures.of(rows).cost.metric == "sent_bytes"
+    assert " ms (" in headline.of(rows) and figures.of(rows).cost.metric == "sent_bytes"
     assert {"ms to 95%", "kB sent a host"} <= {each.head for each in text_tables.of_cells(rows)}
     assert "processor" not in with_remarks(rows)
     rows[0]["receive_p99_s"] = 0.09  # as on busy hosts

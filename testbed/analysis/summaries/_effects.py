@@ -1,0 +1,342 @@
+"""The effects of a result: a line for each comparison of cells, with an entry for each measure.
+
+Nothing is ranked. A ratio, a law or a peak is stated only if a test has shown the difference. The
+lines of one setting share the error rate of each measure by Holm's procedure.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import cached_property
+from typing import Any
+
+from testbed.analysis.stats import _growth, estimates
+from testbed.analysis.summaries import _measures, _settings, figures, wording
+from testbed.analysis.summaries._axes import RIVALS, Cell, Grid, group
+from testbed.analysis.summaries._measures import CHANCE, CLEAR, COVERAGE, SAME, UNTESTED, Measure
+from testbed.analysis.summaries._results import join_clauses
+from testbed.analysis.summaries.figures import Mean
+
+Gaps = Mapping[tuple[str, int], Mean]
+"""Differences between two rivals that a caller has judged, by metric and size."""
+
+HIGHER, LOWER = "higher", "lower"
+UNFAIR = "not comparable"
+FIELDS = (
+    *(
+        "setting",
+        "name",
+        "comparison",
+        "conditions",
+        "measure",
+        "metric",
+        "unit",
+        "counted",
+        "cells",
+        "trials",
+    ),
+    *("first", "second", "ratio", "ratio_low", "ratio_high", "level", "verdict", "text"),
+)
+"""The keys of a record, so that a DataFrame without rows has its columns."""
+
+_MOST_PRINTED = 10
+"""A table with more lines and headings shows only its `main_lines`."""
+_MOST_VALUES = 6
+"""With more networks or variants of one protocol, the extremes stand for all."""
+
+
+@dataclass(frozen=True)
+class Effect:
+    """What one measure did in one comparison."""
+
+    measure: Measure
+    cells: Sequence[Cell] = ()
+    """The two ends, and a peak or a dip between them. Empty if there is nothing to compare."""
+    result: str = UNTESTED
+    tests: int = 1
+    """The number of tests that share the measure's error rate."""
+    shape: str = ""
+    """A law, or the place of a peak or a dip. Without `cells`, the reason."""
+    part: str = ""
+    """The span of the `cells`, if they are not the ends of their line."""
+
+    @property
+    def values(self) -> list[float]:
+        return [self.measure.value(cell.row) for cell in self.cells]
+
+    @property
+    def is_constant(self) -> bool:
+        return all(math.isclose(value, self.values[0]) for value in self.values)
+
+    @property
+    def ratio(self) -> float:
+        """Of the last mean to the first one."""
+        return self.values[-1] / self.values[0] if self.cells and self.values[0] else math.nan
+
+    @property
+    def verdict(self) -> str:
+        """In the words of `compare`, and `peak`, `dip`, or `none` without a test."""
+        if self.result != CLEAR:
+            return {SAME: "alike", CHANCE: "open", UNTESTED: "none"}[self.result]
+        rises = self.values[1] > self.values[0]
+        return (("dip", "peak") if len(self.cells) > 2 else (LOWER, HIGHER))[rises]
+
+    @property
+    def interval(self) -> tuple[float, float]:
+        """Fieller's interval of the `ratio`, at the level of the test; NaN without a test."""
+        if self.result == UNTESTED or math.isnan(self.ratio) or self.measure.kind == COVERAGE:
+            return math.nan, math.nan
+        ends = [self.measure.figure.mean(self.cells[at].row).estimate for at in (0, -1)]
+        if not all(math.isfinite(each.se) for each in ends):  # one count for all runs
+            return math.nan, math.nan
+        low, high = estimates.combine([-1.0, 1.0], ends).interval(self.level)
+        means, variances = [self.values[0], self.values[-1]], [each.se**2 for each in ends]
+        return _measures.ratio_interval(means, variances, (high - low) / 2)
+
+    @property
+    def level(self) -> float:
+        return 1 - self.measure.alpha / self.tests
+
+    def change(self, *, of_rivals: bool) -> str:
+        """`2.6 times`, `1/8`, `like N`, `flat` or `unclear`."""
+        if self.shape:
+            return self.shape
+        if self.result != CLEAR:
+            same = "alike" if of_rivals else "flat"
+            return {SAME: same, CHANCE: "unclear", UNTESTED: "no test"}[self.result]
+        if self.measure.kind == COVERAGE or not self.ratio > 0:
+            return self.verdict
+        if self.ratio <= 0.5:
+            return f"1/{figures.number(1 / self.ratio)}"
+        return f"{figures.numbers([self.ratio, 1])[0]} times"
+
+
+@dataclass(frozen=True, eq=False)
+class Line:
+    """One comparison: a protocol along a setting, or against a rival."""
+
+    axis: str
+    cells: Sequence[Cell]
+    name: str
+    span: str
+    """`from 8 to 64 hosts`, or `against push`."""
+    conditions: str
+    effects: Sequence[Effect]
+    is_held: bool
+    """Whether the other settings have their typical values."""
+
+    @property
+    def heading(self) -> str:
+        return ", ".join(filter(None, [self.span, self.conditions]))
+
+    def entry(self, effect: Effect, *, interval: bool = False) -> tuple[str, str]:
+        """The means and the change, for a table: `3.7 to 9.6` and `2.6 times`."""
+        change = effect.change(of_rivals=self.axis == RIVALS)
+        if interval and change[0].isdigit() and not math.isnan(effect.interval[0]):
+            low, high = effect.interval
+            ends = figures.numbers([low, min(high, 1e9), 1])
+            change += f" [{ends[0]}, {ends[1] if math.isfinite(high) else '∞'}]"
+        return self._amounts(effect, " vs ", unit=False), f"{change} {effect.part}".rstrip()
+
+    @property
+    def sentence(self) -> str:
+        """The same entries in one fixed wording."""
+        clauses = []
+        for effect in self.effects:
+            noun, amounts = effect.measure.noun, self._amounts(effect, " against ", unit=True)
+            if amounts:
+                verb = {HIGHER: "rose from", LOWER: "fell from"}.get(effect.verdict, "went from")
+                verb = "was" if self.axis == RIVALS or effect.is_constant else verb
+                change = self.entry(effect)[1]
+                is_said = verb != "was" and change in (HIGHER, LOWER)
+                clauses.append(f"{noun} {verb} {amounts}" + f" ({change})" * (not is_said))
+            elif effect.shape == UNFAIR:
+                clauses.append(f"{noun} is {UNFAIR}")
+        return f"{self.name} {self.heading}: {join_clauses(clauses) or 'nothing can be compared'}"
+
+    def _amounts(self, effect: Effect, against: str, *, unit: bool) -> str:
+        rows, joint = [cell.row for cell in effect.cells], " to "
+        if not rows:
+            return ""
+        if self.axis == RIVALS:
+            rows, joint = rows[::-1], against
+        elif effect.is_constant:
+            rows = rows[:1]
+        return effect.measure.amounts(rows, joint, unit=unit, apart=effect.result == CLEAR)
+
+    def records(self) -> Iterator[dict[str, Any]]:
+        """The entries as data, for JSON and DataFrames."""
+        for effect in self.effects:
+            cells, figure = effect.cells or self.cells, effect.measure.figure
+            values = effect.values or [math.nan]
+            numbers = {"first": values[0], "second": values[-1], "ratio": effect.ratio}
+            numbers |= dict(zip(("ratio_low", "ratio_high"), effect.interval, strict=True))
+            yield {
+                "setting": self.axis,
+                "name": self.name,
+                "comparison": self.span,
+                "conditions": self.conditions,
+                "measure": effect.measure.kind,
+                "metric": figure.metric,
+                "unit": effect.measure.head,
+                "counted": figure.counted([cell.row for cell in cells]),
+                "cells": [cell.row.get("cell") for cell in cells],
+                "trials": [cell.row["trial"] for cell in cells if "trial" in cell.row],
+                **{key: value if math.isfinite(value) else None for key, value in numbers.items()},
+                "level": effect.level,
+                "verdict": effect.verdict,
+                "text": ", ".join(filter(None, self.entry(effect))),
+            }
+
+
+@dataclass(frozen=True)
+class Table:
+    """The effects among cells that measure the same kind of thing."""
+
+    measures: Sequence[Measure]
+    lines: Sequence[Line]
+
+    @property
+    def heads(self) -> list[tuple[str, str]]:
+        """The head of each column, and until when it was counted if it is a partial cost."""
+        rows = [cell.row for cell in dict.fromkeys(c for line in self.lines for c in line.cells)]
+        return [(measure.head, measure.figure.counted(rows)) for measure in self.measures]
+
+    @cached_property
+    def main_lines(self) -> Sequence[Line]:
+        """The lines for a screen. Of a large grid, each setting and protocol has those that are
+        held. If these lack a clear rise or fall of a measure, the largest one is added."""
+        if len(self.lines) + len({line.heading for line in self.lines}) <= _MOST_PRINTED:
+            return self.lines
+        chosen: set[Line] = set()
+        for own in group(self.lines, lambda line: (line.axis, line.cells[-1].row["protocol"])):
+            held = [line for line in own if line.is_held]
+            main = held if len(held) <= _MOST_VALUES else []
+            findings: dict[tuple[int, str], dict[Line, float]] = {}
+            for line in own:
+                for place, effect in enumerate(line.effects):
+                    if effect.result == CLEAR:
+                        findings.setdefault((place, effect.verdict), {})[line] = _size(effect)
+            chosen.update(main)
+            for sizes in findings.values():
+                if chosen.isdisjoint(sizes) or len(held) > _MOST_VALUES:
+                    chosen.add(max(sizes, key=sizes.__getitem__))
+            chosen.update(own[-1:] if chosen.isdisjoint(own) else ())
+        return [line for line in self.lines if line in chosen]
+
+    @property
+    def more(self) -> str:
+        """A sentence on the lines that are not among the `main_lines`; "" if there are none."""
+        count = len(self.lines) - len(self.main_lines)
+        return f"the report page has {count:,} more comparison{'s' * (count > 1)}" * bool(count)
+
+
+def _size(effect: Effect) -> float:
+    low, *_, high = sorted(effect.values)
+    return high / low if low else math.inf
+
+
+def find(
+    grid: Grid,
+    measures: Sequence[Measure],
+    axis: str,
+    compared: Sequence[Sequence[Cell]],
+    gaps: Gaps,
+    kind: str = "",
+) -> list[Line]:
+    """A line for each of the `compared` series along an axis, or pairs of rivals. The words for
+    the `kind` of their runs end the conditions."""
+    columns = []
+    for measure in measures:
+        tests, before = len(compared), 0
+        while tests != before:  # a test that has found a difference passes its share on
+            column = [_find_effect(measure, axis, cells, tests, gaps) for cells in compared]
+            undecided = sum(effect.result in (CHANCE, SAME) for effect in column)
+            tests, before = min(tests, max(1, undecided)), tests
+        columns.append(column)
+    # A load means nothing without the size, so that is named even if all rows have it.
+    with_size = len({c.row["nodes"] for c in grid.cells}) > 1 or measures[0].kind == _measures.LOAD
+    lines = [
+        Line(
+            axis,
+            cells,
+            *grid.describe(axis, cells),
+            f"{grid.conditions(cells, with_size=with_size)} {kind}".strip(),
+            effects,
+            grid.is_held(cells),
+        )
+        for cells, *effects in zip(compared, *columns, strict=True)
+    ]
+    return [line for alike in group(lines, lambda line: line.heading) for line in alike]
+
+
+def _find_effect(
+    measure: Measure, axis: str, line: Sequence[Cell], tests: int, gaps: Gaps
+) -> Effect:
+    cells = [cell for cell in line if measure.applies(cell.row)]
+    if len(cells) < 2:
+        return Effect(measure, shape=max(measure.obstacle(cell.row) for cell in line))
+    rows = [cell.row for cell in cells]
+    if not measure.is_fair(rows):
+        return Effect(measure, shape=UNFAIR)
+    result = measure.test(rows[0], rows[-1], tests)
+    if axis == RIVALS and (gap := gaps.get((measure.figure.metric, rows[0]["nodes"]))):
+        result = CLEAR if gap.low * gap.high > 0 else CHANCE
+    if axis == RIVALS and not _measures.is_level(rows, measure.shown):
+        result = UNTESTED
+    effect = Effect(measure, [cells[0], cells[-1]], result, tests)
+    if len(cells) > 2:
+        effect = _examine_middle(effect, axis, cells)
+    if (effect.cells[0], effect.cells[-1]) != (line[0], line[-1]):
+        first, last = (_describe_point(axis, effect.cells[at]) for at in (0, -1))
+        effect = replace(effect, part=f"from {first} to {last} only")
+    return effect
+
+
+def _examine_middle(ends: Effect, axis: str, cells: Sequence[Cell]) -> Effect:
+    """The effect of a whole series, which may be a peak, a law, or a change in only a part."""
+    measure, (first, *middle, last) = ends.measure, cells
+    tests = ends.tests * len(middle)
+
+    def value(cell: Cell) -> float:
+        return measure.value(cell.row)
+
+    def test(one: Cell, other: Cell, tests: int) -> str:
+        is_large = measure.is_large(one.row, other.row)
+        return measure.test(one.row, other.row, tests) if is_large else SAME
+
+    for word, pick in (("peak", max), ("dip", min)):
+        extreme, nearer_end = pick(cells, key=value), pick(first, last, key=value)
+        if (result := test(extreme, nearer_end, tests)) in (CLEAR, UNTESTED):
+            shape = f"{word} at {_describe_point(axis, extreme)}" * (result == CLEAR)
+            return replace(ends, cells=[first, extreme, last], result=result, shape=shape)
+    if ends.result == CLEAR and axis == "nodes" and measure.kind != COVERAGE:
+        means = {cell.row["nodes"]: measure.figure.mean(cell.row).estimate for cell in cells}
+        if (growth := _growth.Growth(means)).law in (_growth.LOG, _growth.LINEAR):
+            law = growth.words.removeprefix("grows ").replace("no faster than", "at most")
+            return replace(ends, shape=law)
+        if growth.law == _growth.CONSTANT and not measure.is_large(first.row, last.row):
+            return replace(ends, shape="flat")
+    if ends.result in (CHANCE, SAME):  # the runs of one end may scatter too much to show a change
+        parts = [*([first, cell] for cell in middle[::-1]), *([cell, last] for cell in middle)]
+        for one, other in parts:
+            if test(one, other, 2 * tests) == CLEAR:
+                return replace(ends, cells=[one, other], result=CLEAR, tests=2 * tests)
+    if ends.result == SAME and any(measure.test(first.row, c.row) != SAME for c in middle):
+        return replace(ends, result=CHANCE)
+    return ends
+
+
+def _describe_point(axis: str, cell: Cell) -> str:
+    value = cell.settings[axis]
+    return f"{100 * value:.4g}%" if axis == "loss_ratio" else _settings.value_words(value)
+
+
+def describe_axes(tables: Sequence[Table]) -> str:
+    """A title: `the effects of the loss and the protocol`."""
+    nouns = {"nodes": "the size", "loss_ratio": "the loss", RIVALS: "the protocol"}
+    axes = dict.fromkeys(line.axis for table in tables for line in table.lines)
+    named = wording.listed([nouns.get(axis, axis) for axis in axes] or ["nothing"], "settings")
+    return f"the effects of {named}"
