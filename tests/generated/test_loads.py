@@ -47,7 +47,9 @@ def draw(kind: str, topology: str) -> generator.Case:
         fault["link"] = generator.LINKS[topology]
     elif "nodes" in fields:
         fault["nodes"] = 0.25
-    protocols = PROTOCOLS if kind != "flip" else ["state_gossip"]
+    # The answer is a sentence for two protocols, and a table for three.
+    protocols = PROTOCOLS + ["pull"] * (topology != "two_subnets")
+    protocols = protocols if kind != "flip" else ["state_gossip"]
     experiment = {
         "grid": {"protocol": protocols, "topology": topology, "nodes": 12},
         "protocol": {"push": {"fan_out": 4}} if "push" in protocols else {},
@@ -101,12 +103,12 @@ def in_table(output: str, cells: Sequence[Cell]) -> Iterator[Printed]:
 def in_answer(output: str, cells: Sequence[Cell]) -> Iterator[Printed]:
     """The means in each clause on a load, and in each column whose head names one. Ratios are no
     means."""
-    lines = output.partition("\n\n")[0].splitlines()
+    lines = re.split(r"\n(?:settings: |\s*\n)", output)[0].splitlines()
     for name, amounts in CLAUSE.findall(" ".join(lines)):
         yield from ((name, each, cells) for each in re.findall(NUMBER, amounts))
     for index, line in enumerate(lines):
         for head in re.finditer(r"\S+(?: \S+)*", line) if line.startswith("  ") else ():
-            if "load" in head[0].split():
+            if LOAD.search(head[0]):
                 entries = (each[head.start() :] for each in lines[index:] if each[:2] == "  ")
                 text = " ".join(each.partition("  ")[0] for each in entries)
                 means = re.sub(rf"1/{NUMBER}|{NUMBER} times|[a-z]\w*", "", text)
@@ -119,7 +121,7 @@ def in_comparison(run_dir: Path, cells: Sequence[Cell]) -> Iterator[Printed]:
         columns = {each.head: each.cells for each in text_tables.of_differences(found)}
         for index, name in enumerate(columns["metric"]):
             if is_load(name, " ".join(text_tables.not_compared(found))):
-                yield from ((name, columns[cell.protocol][index], [cell]) for cell in cells)
+                yield from ((name, columns[cell.protocol][index], [cell]) for cell in cells[:2])
 
 
 def in_overview(run_dir: Path, cells: Sequence[Cell]) -> Iterator[Printed]:
@@ -154,3 +156,4 @@ def test_each_printed_load_was_counted(kind: str, topology: str, tmp_path: Path)
     ]
     assert not wrong, "\n".join([case.text, output.screen, *wrong])
     assert places["table"]
+    assert all(places.values()) or kind != "kill", "a place was not read"

@@ -89,7 +89,9 @@ class Figure:
 
     def counted(self, rows: Sequence[Row]) -> str:
         """What follows the unit of a cost that is no total in all these rows; otherwise ""."""
-        return UNTIL_LAST if self.metric == _TO_LAST else _equal_terms.cost_words(self.metric, rows)
+        if self.metric in (_TO_LAST, "core_crossings_per_round"):
+            return UNTIL_LAST
+        return _equal_terms.cost_words(self.metric, rows)
 
     def say(self, numbers: str) -> str:
         """One number or several, with the unit."""
