@@ -11,7 +11,7 @@ import stat
 from collections.abc import Iterable
 from pathlib import Path
 
-OUTSIDE = "outside your folder"
+HIDDEN, OUTSIDE = "hidden", "outside your folder"
 
 _SYSTEM = ("/usr/", "/bin/", "/sbin/", "/etc/")
 
@@ -19,8 +19,8 @@ _SYSTEM = ("/usr/", "/bin/", "/sbin/", "/etc/")
 def why_private(file: Path, folders: Iterable[Path]) -> str:
     """Returns why a file must not be copied; "" if it may be copied from one of the user's
     `folders`. A symbolic link is judged by its own path and by its target."""
-    reasons = [_why_private_in(folder, file) for folder in folders if folder.parent != folder]
-    return min(reasons, key=lambda reason: (bool(reason), reason == OUTSIDE), default=OUTSIDE)
+    reasons = [_why_private_in(folder, file) for folder in folders]
+    return min(reasons, key=lambda reason: (bool(reason), reason == OUTSIDE))
 
 
 def _why_private_in(folder: Path, file: Path) -> str:
@@ -29,7 +29,7 @@ def _why_private_in(folder: Path, file: Path) -> str:
         return OUTSIDE
     below = target.relative_to(real_folder)
     if any(part[0] == "." for part in (*file.relative_to(folder).parts, *below.parts)):
-        return "hidden"
+        return HIDDEN
     can_enter = all((real_folder / up).stat().st_mode & stat.S_IXOTH for up in below.parents[:-1])
     return "" if can_enter and target.stat().st_mode & stat.S_IROTH else "others may not read it"
 

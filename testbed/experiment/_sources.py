@@ -22,7 +22,13 @@ from typing import Any
 
 from agents import _opened_files
 from testbed.experiment import experiment_file
-from testbed.experiment._private_files import OUTSIDE, find_environment, is_users, why_private
+from testbed.experiment._private_files import (
+    HIDDEN,
+    OUTSIDE,
+    find_environment,
+    is_users,
+    why_private,
+)
 from testbed.experiment.files import text
 from testbed.experiment.programs import _program_files, _user_modules, catalog
 from testbed.experiment.programs.description import MAELSTROM
@@ -284,7 +290,8 @@ def _divide_opened(script: Path, modules: Iterable[Path]) -> tuple[list[Path], l
 def _list_folders(script: Path) -> list[Path]:
     """The user's folders: that of a script, the working directory, and those on PYTHONPATH."""
     on_path = os.environ.get("PYTHONPATH", "").split(os.pathsep)
-    return [script.parent, Path.cwd(), *(Path(os.path.abspath(each)) for each in on_path)]
+    others = {os.path.abspath(each) for each in (".", *on_path)} - {"/"}  # a container starts in /
+    return [script.parent, *map(Path, sorted(others))]
 
 
 def _find_private(files: Iterable[Path], script: Path) -> dict[Path, str]:
@@ -308,7 +315,8 @@ def _add_program(sources: Sources, program: str, description: Path) -> None:
         private = {file: why_private(file, [file.parent]) for file in files}
     else:
         environments = _program_files.environments(description)
-        files, private, _ = _program_files.divide(description)
+        files, private, others = _program_files.divide(description)
+        private |= {file: HIDDEN for file in others if file.name[0] == "." and file.is_file()}
     sources.environments |= {*map(str, environments)}
     files = {file for file in files if os.path.isfile(file) and not private.get(file)}
     code = {file for file in code if os.path.isfile(file) and environments.isdisjoint(file.parents)}

@@ -125,7 +125,8 @@ class Extension:
         for key, value in now.items():
             if manifest[key] != value:
                 what = "the testbed's code" if key == "testbed_code" else f"the version of {key}"
-                self._refuse(f"{what} has changed since, from {manifest[key]} to {value}")
+                remedy = "repeat it by the command in its manifest, and extend the repeat"
+                self._refuse(f"{what} has changed since, from {manifest[key]} to {value}", remedy)
 
     def _check_protocols(self, earlier: Sequence[Experiment], wanted: Experiment) -> None:
         """Refuses other code under a stored protocol's name, such as ./push.py for push."""

@@ -257,6 +257,13 @@ def _list_changes(old: Any, new: Any, place: Iterable[str] = ()) -> Iterator[str
     elif len(old) != len(new):
         yield f"it had {len(old)} {' '.join(place)} and has {len(new)}"
     else:
-        for was, now in zip(old, new, strict=True):
-            name = was.get("name") or f"{was.get('upper')}-{was.get('lower')}"
-            yield from _list_changes(was, now, (name,))
+        was, now = ({_name_part(part): part for part in parts} for parts in (old, new))
+        for name in filter(now.__contains__, was):
+            yield from _list_changes(was[name], now[name], (name,))
+        if moved := [f"{a} is now {b}" for a, b in zip(was, now, strict=False) if a != b]:
+            yield f"among its {' '.join(place)}, {moved[0]}"
+
+
+def _name_part(part: Mapping[str, Any]) -> str:
+    """The name of a router, subnet, host or link in a network's JSON."""
+    return str(part.get("name") or f"{part.get('upper')}-{part.get('lower')}")

@@ -46,7 +46,8 @@ def test_the_clock_starts_at_the_broadcast(tmp_path: Path) -> None:
 def test_a_figure_is_counted_or_missing(tmp_path: Path) -> None:
     outcome = run(tmp_path, "", "neighbours=total", "linger_rounds=1")
     found = means(outcome)
-    assert (found["maelstrom_valid"], found["msgs_per_op"], outcome.notes[1:]) == (1, 2, ())
+    remarks = [note for note in outcome.notes[1:] if not note.startswith(("Kept in", "Not copied"))]
+    assert (found["maelstrom_valid"], found["msgs_per_op"], remarks) == (1, 2, [])
     unknown = {"duplicates_per_message", "most_sends", "most_early_sends", "busiest_node"}
     assert not unknown & found.keys()
     events = run_directory.load(outcome.run_dir).events

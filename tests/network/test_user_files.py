@@ -52,7 +52,7 @@ def read_figures(folder: Path) -> dict[str, Any]:
 
 
 def mark_case(name: str) -> Any:
-    has_hosts = CASES[name]["command"].startswith(("run ", "shell "))
+    has_hosts = CASES[name]["command"].startswith(("run ", "shell ")) or "hosts" in CASES[name]
     return pytest.param(name, marks=[pytest.mark.network] * has_hosts)
 
 

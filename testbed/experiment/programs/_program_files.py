@@ -58,7 +58,7 @@ def choose(description: Path) -> tuple[set[Path], str]:
 
 def divide(description: Path) -> tuple[set[Path], dict[Path, str], set[Path]]:
     """Returns the program's files that may be copied, its private files with the reason for each,
-    and the other entries of their folders."""
+    and the other entries of their folders. A hidden entry is listed only if code names it."""
 
     def reason(file: Path) -> str:
         # A path such as `{here}/../common` makes the folder above one of the user's.

@@ -6,13 +6,14 @@ import shlex
 import shutil
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 import pandas as pd
 import pytest
 
 import testbed
-from testbed.errors import UsageError
+from testbed.errors import Notice, UsageError
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.runner import tasks
@@ -361,3 +362,11 @@ def test_a_repeat_refuses_runs_that_missed_a_file_outside_the_folder(folder):
     outside.unlink()
     with pytest.raises(UsageError, match=r"the stored runs read .*keep.txt, and these did not"):
         repeat()
+
+
+@pytest.mark.long
+def test_data_that_were_edited_during_the_runs_get_a_warning():
+    write(STUDY)
+    os.utime("code/late.txt", (time.time() + 3600,) * 2)
+    with pytest.warns(Notice, match=r"late.txt was edited after the runs began"):
+        simulate(protocols="./code/tuned.py", repeats=2)

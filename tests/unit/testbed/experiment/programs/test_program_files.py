@@ -41,6 +41,8 @@ def test_other_files_stay_and_are_named(tmp_path: Path) -> None:
     sent, notice = chosen(tmp_path, "{here}/a.py", files)
     assert {file.name for file in sent} == {"a.py", "my.toml"}
     assert notice.startswith("my.toml is sent without plugin7.py, .env, secrets.txt; ")
+    sources = experiment.load("latency", protocols=[str(tmp_path / "my.toml")]).sources
+    assert sources.reasons == {".env": "hidden"}
 
 
 def test_a_plain_word_sends_a_program_but_no_data(tmp_path: Path) -> None:
