@@ -5,14 +5,12 @@ from __future__ import annotations
 import os
 import stat
 import sys
-import warnings
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any
 
-from testbed.errors import Notice
 from testbed.experiment import Experiment
 from testbed.experiment._sources import FOLDER, PLACEHOLDER, Sources
 from testbed.records import atomic_files, unfinished
@@ -77,8 +75,6 @@ def keep_for_command(
     if not sources.contents:
         return {}
     entries = sources.describe()
-    for line in describe_copies(entries):
-        warnings.warn(line, Notice, stacklevel=1)
     if sys.argv[1:2] == [verb]:
         typed = _rewrite_command_line(sys.argv[2:], sources)
         entries["repeat"] = [[*_make_command_prefix(sources), verb, *typed, "--seed", str(seed)]]

@@ -37,6 +37,7 @@ from testbed.records.fidelity import health
 from testbed.reports import _clock_lines, text_tables
 from testbed.runner import emulation, fast_imports, simulation
 from testbed.runner._process_pool import Answer, Pool, Workers
+from testbed.runner._repetition import describe_copies
 from testbed.runner.preflight import allow_encoding
 from testbed.runner.remote.dask_cluster import Cluster, ClusterWorkers
 from testbed.runner.remote.job import Job
@@ -201,7 +202,8 @@ def run(
             networks=network_line.of_cells(
                 cell for trial in plan.trials for cell in trial.experiment.manifest()["cells"]
             )
-            + _health_notes(plan, place),
+            + _health_notes(plan, place)
+            + [*describe_copies(schema_checks.document(place / plans.FILE))],
         )
 
 

@@ -27,7 +27,7 @@ from testbed.records.tables import RunTables
 from testbed.reports.outcome import Outcome
 from testbed.runner import _work_queue, emulation, simulation
 from testbed.runner._process_pool import Workers, run_parallel
-from testbed.runner._repetition import keep_for_command
+from testbed.runner._repetition import describe_copies, keep_for_command
 from testbed.runner._work_queue import Task, WorkQueue
 from testbed.runner.emulation.load_control import LoadController
 from testbed.runner.preflight import preflight_check
@@ -198,6 +198,7 @@ def _conclude(
             *user_protocols.compared(_clocks.judged(tables), _settings.name_arms),
             *clock_notes,
             *_notes(plan, ledger),
+            *describe_copies(repetition),
         ),
     )
     run_directory.keep_headline(final, outcome.headline)
