@@ -37,6 +37,8 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     if tables[0].manifest["experiment"]["name"] in {*plots.names()} - {OF_ALL}:
         return None
     cells = make_comparable([cell for cell in cells_of(tables[:1]) if figures.has_result(cell.row)])
+    if len(cells) < FEWEST:
+        return None
     conditions = trade_off.find_conditions(cells)
     rivals = _select_rivals(cells, conditions)
     rows = [cell.row for cell in rivals]
