@@ -36,9 +36,10 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     # An experiment with a plot of its own asks another question.
     if tables[0].manifest["experiment"]["name"] in {*plots.names()} - {OF_ALL}:
         return None
-    cells = make_comparable([cell for cell in cells_of(tables[:1]) if figures.has_result(cell.row)])
+    cells = [cell for cell in cells_of(tables[:1]) if figures.has_result(cell.row)]
     if len(cells) < FEWEST:
         return None
+    cells = make_comparable(cells)
     conditions = trade_off.find_conditions(cells)
     rivals = _select_rivals(cells, conditions)
     rows = [cell.row for cell in rivals]
