@@ -128,7 +128,7 @@ def _record(reader: str, typed: str, flags: int) -> None:
     path = os.path.abspath(source_from_cache(typed) if typed.endswith(".pyc") else typed)
     if (reader, path) in _logged:
         return
-    if flags & (os.O_WRONLY | os.O_TRUNC | os.O_EXCL):
+    if flags & (os.O_WRONLY | os.O_APPEND | os.O_TRUNC | os.O_EXCL):
         _logged.add((reader, path))
     elif os.path.isfile(path):
         _logged.add((reader, path))

@@ -107,7 +107,7 @@ class Sources:
             has_place = inside and path.is_relative_to(root)
             name = names[path] = path.relative_to(root).as_posix() if has_place else str(path)
             group.names[path.resolve()] = name
-            if reason := private.get(path):
+            if reason := private.get(path) or ("" if has_place else OUTSIDE):
                 group.left_out[name], group.reasons[name] = file_digest(path), reason
             else:
                 group.contents[name] = _shared(path.read_bytes())

@@ -48,6 +48,7 @@ class Extension:
         self._manifest = schema_checks.document(self._run_dir / run_directory.MANIFEST)
         self._check_origin(evidence, engine)
         self.stored = StoredResult(self._run_dir, self._manifest, self._option)
+        self.stored.check_files(may_use_originals=True)
         cells = self._manifest["experiment"]["cells"]
         self._cells: dict[str, StoredCell] = {_key(cell): cell for cell in cells}
         if len(self._cells) < len(cells):
@@ -62,7 +63,6 @@ class Extension:
 
     def missing_runs(self, typed: Arguments) -> Experiment:
         """An experiment with only the runs that the stored one lacks."""
-        self.stored.check_files()
         steps = [*map(self.stored.locate, self._manifest["arguments"])]
         wanted = load(**_combined([*steps, typed]))
         self.stored.check_loaded(wanted.sources, wanted.cells)

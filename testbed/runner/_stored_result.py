@@ -43,9 +43,6 @@ class StoredResult:
         self._not_copied: Mapping[str, str] = manifest.get("not_copied", {})
         self._paths = {name: str(self.folder / FOLDER / name) for name in (*self._digests, ".")}
         """Where each file lies, by its name. "." is the working directory of the user's code."""
-        originals = manifest.get("originals", {})
-        if option and all(os.access(path, os.R_OK) for path in originals.values()):
-            self._paths |= originals  # a private file has no copy, and lies beside the originals
 
     def refuse(self, reason: str, remedy: str = "") -> NoReturn:
         anew = f"start a new run without {_spelling.option('extend')}"
@@ -58,10 +55,10 @@ class StoredResult:
         """Returns stored arguments with the paths of the files, and lets Python find the modules.
         They come last on its path, so an original that was edited is still found, and refused."""
         copies = str(self.folder / FOLDER)
-        if copies not in sys.path and any(
-            MODULE_PATH in w for w in self.manifest.get("repeat", ())
-        ):
-            sys.path.append(copies)
+        if any(MODULE_PATH in words for words in self.manifest.get("repeat", ())):
+            modules = (name for name in self._not_copied if name.endswith(".py"))
+            roots = {copies, *(self._paths[name].removesuffix(name) for name in modules)}
+            sys.path += sorted(roots - {"", *sys.path})
 
         def locate_word(word: str) -> str:
             for name in sorted(self._digests, key=len, reverse=True):
@@ -91,22 +88,35 @@ class StoredResult:
         origin = {**loaded.origin, "repeats": str(self.folder)}
         return replace(loaded, cells=tuple(cells), origin=origin)
 
-    def check_files(self) -> None:
-        """Refuses if a stored file is missing or has changed."""
+    def check_files(self, *, may_use_originals: bool = False) -> None:
+        """Refuses if a stored file is missing or has changed. A private file has no copy, and lies
+        beside the originals, so `locate` may give these as long as they are unchanged."""
+        originals = self._find_originals() if may_use_originals else {}
         for name, digest in self._digests.items():
             path = self._paths[name]
             is_code = name in self._opened or name.endswith(".py")
-            may_lie_elsewhere = os.path.isabs(name) and is_code and not self._option
-            is_original = path != str(self.folder / FOLDER / name)
-            # The original of an experiment's file may differ from its copy; its cells are compared.
-            if may_lie_elsewhere or (is_original and name == self.manifest.get("experiment_file")):
-                continue
-            if not os.path.isfile(path):
+            if os.path.isabs(name) and is_code and not self._option:
+                continue  # it may lie elsewhere on this machine
+            if os.path.isfile(path):
+                if file_digest(Path(path)) != digest:
+                    self.refuse(f"{name} has changed since", "undo the edit")
+            elif name not in originals:
                 why = self._not_copied.get(name)
                 problem = f"was not copied ({why})" if why else "is missing"
                 self.refuse(f"it needs {name}, which {problem}", f"put that file at {path}")
-            if file_digest(Path(path)) != digest:
-                self.refuse(f"{name} has changed since", "undo the edit")
+        self._paths |= originals
+
+    def _find_originals(self) -> Mapping[str, str]:
+        """The path of each original by its name; empty if one of them is gone or was edited. The
+        copy of an experiment's file may have other paths, and an extension compares its cells."""
+        originals: Mapping[str, str] = self.manifest.get("originals", {})
+        exempt = (".", self.manifest.get("experiment_file") if self._option else ".")
+        is_unchanged = all(
+            os.access(path, os.R_OK)
+            and (name in exempt or file_digest(Path(path)) == self._digests.get(name))
+            for name, path in originals.items()
+        )
+        return originals if is_unchanged else {}
 
     def check_loaded(self, sources: Sources, cells: Sequence[Cell]) -> None:
         """Refuses if the loaded experiment has other files or networks. Its own file may differ,
@@ -162,7 +172,7 @@ class StoredResult:
         chosen: dict[str, Any] = {"round_s": float(runs["round_s"].mode().max())}
         together = [
             len(timeline["runs"])
-            for timeline in self.manifest["timelines"]
+            for timeline in self.manifest.get("timelines", ())
             if timeline["cell"] == index and any(step["at_s"] > 0 for step in timeline["steps"])
         ]
         if cell.run.kind == "saturated":

@@ -140,6 +140,9 @@ def _load_experiment(
     additional runs. `evidence` is "emulated" or "simulated".
     """
     stored, as_stored = _stored_result.find_copies(load_arguments, seed, results)
+    is_repeat = stored and extend is None and _stored_result.is_repeat(stored, as_stored, seed)
+    if repeated := stored if is_repeat else None:
+        repeated.check_files(may_use_originals=True)
     arguments = stored.locate(as_stored) if stored else load_arguments
     uses_only_copies = not _stored_result.names_other_files(as_stored)
     if extend is not None:
@@ -148,9 +151,6 @@ def _load_experiment(
         extension = Extension(extend, results, evidence=evidence, engine=engine)
         folder = extension.stored.working_directory if uses_only_copies else ""
         return _in_folder(folder, extension.missing_runs)(arguments), extension.seed(seed), folder
-    repeated = stored if stored and _stored_result.is_repeat(stored, as_stored, seed) else None
-    if repeated:
-        repeated.check_files()
     folder = stored.working_directory if stored and (repeated or uses_only_copies) else ""
     loaded = _in_folder(folder, experiment.load)(**arguments, network=engine in ("", "event"))
     loaded = _repetition.with_arguments(loaded, arguments)

@@ -347,6 +347,8 @@ def test_a_private_file_is_hashed_and_needed_but_never_copied(kind, folder):
     assert len(whole.runs) == 2
     assert not any(b"MARKER" in f.read_bytes() for f in Path("results").rglob("*") if f.is_file())
     os.chdir(first.run_dir)
+    assert_same_runs(repeat(), first.tables)  # its owner still has the original
+    (folder / "nets/net.ini").write_text("[net]\nsubnets = 2")
     with pytest.raises(UsageError, match=r"it needs net.ini, which was not copied"):
         repeat()
     Path("sources/net.ini").write_text(secret)
@@ -370,3 +372,36 @@ def test_data_that_were_edited_during_the_runs_get_a_warning():
     os.utime("code/late.txt", (time.time() + 3600,) * 2)
     with pytest.warns(Notice, match=r"late.txt was edited after the runs began"):
         simulate(protocols="./code/tuned.py", repeats=2)
+
+
+@pytest.mark.long
+def test_a_file_above_the_working_directory_is_left_alone(folder):
+    write({"../tuned.py": TUNED.replace("data/keep.txt", "../keep.txt"), "../keep.txt": "1"})
+    before = os.stat("../keep.txt").st_mtime_ns
+    first = simulate(protocols="../tuned.py", repeats=1)
+    assert os.stat("../keep.txt").st_mtime_ns == before
+    assert [*first.manifest["not_copied"]] == [str(folder.with_name("keep.txt"))]
+
+
+@pytest.mark.long
+def test_an_extension_uses_the_copies_if_an_original_was_edited(folder):
+    outside = folder.with_name("keep.txt")
+    write({"tuned.py": TUNED.replace("data/keep.txt", str(outside)), outside: "1"})
+    simulate(protocols="./tuned.py", repeats=1)
+    Path("tuned.py").write_text("the next version")
+    whole = testbed.simulate("", extend="latest", repeats=2, plots=False, progress=False)
+    assert len(whole.runs) == 2
+
+
+@pytest.mark.long
+def test_the_owner_of_private_modules_repeats_by_the_stored_command():
+    write({"helper.py": "", "mine.py": f"{PUSH}\nimport helper\nopen('log.txt', 'a+').close()\n"})
+    write({"log.txt": "an output"})
+    Path("helper.py").chmod(0o600)  # as with umask 077
+    command = [str(Path(sys.executable).with_name("testbed")), "simulate", "--no-plots"]
+    first = ["latency", "--protocol", "./mine.py", "--set", "nodes=4", "--repeats", "1"]
+    subprocess.run([*command, *first], check=True, env={**os.environ, "PYTHONPATH": "."})
+    os.chdir("results/latency/latest")
+    stored = run_directory.load(Path.cwd())
+    assert [*stored.manifest["not_copied"]] == ["helper.py"] and not stored.manifest["opened"]
+    assert_same_runs(give_command(), stored)
