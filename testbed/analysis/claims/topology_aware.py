@@ -139,9 +139,9 @@ CLAIM = Claim(
             margin=Interval(-math.inf, EACH_SIZE.high),
             reason="datagrams a round between the subnets until the last node is infected, over "
             "2b, at every size; the verdicts show the datagrams at the size with the most. The "
-            "bound is that of saturated rounds. On other networks than two subnets, the core's own "
-            "count is compared with its predicted load. A user's protocol is compared with its own "
-            "saturated load, if that is constant. "
+            "bound is that of saturated rounds. On other networks than two subnets, or with loss "
+            "before the core, the core's own count is compared with its predicted load. A user's "
+            "protocol is compared with its own saturated load, if that is constant. "
             "A higher load passes only if it does not grow, by the rule of `load: "
             "form`",
             experiments=("latency",),
@@ -227,7 +227,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         return assess_slowdown(arm, next((b for b in baselines if b.matches(stated)), None))
 
     def while_spreading(arm: Arm) -> Finding:
-        if arm.meets(assume.TWO_SUBNETS):
+        if arm.meets(assume.TWO_SUBNETS) and arm.meets(assume.LOSS_AFTER_CORE):
             return assess_spreading(arm, own_load)
         counted = (c for t in (usual, tables) for c in _size_series.joined(spreading(t, aware)))
         same = next((c for c in counted if c.cells == arm.cells), None)
@@ -327,7 +327,7 @@ def assess_spreading(arm: Arm, own_load: float = 0.0) -> Finding:
 
 def _counted_spreading(arm: Arm, counted: Arm | None, own_load: float) -> Finding:
     """The same from the core's own counts. The senders' traces do not tell which datagrams get to
-    the core of any network."""
+    the core of another network, or past a loss before the core."""
     if blocks := arm.blocks():
         return CLAIM.finding(SPREADING, arm, blocks=blocks)
     if counted is not None:

@@ -11,6 +11,7 @@ import pytest
 from agents import registry
 from testbed import experiment
 from testbed.analysis import claims
+from testbed.analysis.summaries import cell_summary
 from testbed.analysis.verdicts.verdict import Verdict
 from testbed.progress import Progress
 from testbed.records import run_directory
@@ -197,3 +198,16 @@ def test_a_subnet_that_stays_small_refutes_the_time(first: int | None, tmp_path:
     assert (time.verdict == "refuted") == bool(first)
     assert any("rounds for one, about N/" in reason for reason in time.reasons) == bool(first)
     assert time.refutation.endswith("about N/16" if first else "")
+
+
+@pytest.mark.long
+def test_packets_that_are_lost_before_the_core_are_not_its_load(tmp_path: Path) -> None:
+    settings = ["nodes=16", "loss_ratio=0.3", "loss=per_link"]
+    loaded = experiment.load("latency", protocols=["topology_aware"], settings=settings, repeats=10)
+    tables = run_directory.load(
+        simulation.simulate(loaded, seed=1, folder=tmp_path, progress=Progress())
+    )
+    (row,) = cell_summary.rows(tables)
+    counted, sent = (row[f"core_{kind}_per_round"]["mean"] for kind in ("packets", "crossings"))
+    assert counted < 0.7 * sent
+    assert judged(tables)["load: while spreading"].measured == pytest.approx(counted, rel=0.15)
