@@ -107,9 +107,7 @@ class Measure:
         metric = self.figure.metric
         if self.kind == TIME and _equal_terms.rounds_distort(metric, rows):
             return False
-        is_rate = metric.endswith("_per_round") and not figures.is_saturated(rows)
-        rounds = {(row["nodes"], row.get("given_round_s")) for row in rows}
-        if is_rate and len(rounds) > len(dict(rounds)):
+        if figures.mixes_rounds(metric, rows):
             return False
         has_one_window = metric == _loads.CROSSINGS or _equal_terms.is_fair_load(metric, rows)
         return has_one_window and not faults_distort(rows, self.shown)

@@ -13,7 +13,7 @@ from typing import NamedTuple
 from testbed.analysis import metrics
 from testbed.analysis.summaries import _equal_terms
 from testbed.analysis.summaries.cell_summary import LEVEL
-from testbed.analysis.summaries.figures import Mean, Row
+from testbed.analysis.summaries.figures import Mean, Row, mixes_rounds
 
 _COST_UNITS = (
     *("seconds", "periods", "rounds", "hops"),
@@ -70,4 +70,5 @@ def _beats(winner: Rival, loser: Rival) -> bool:
 
 
 def _is_comparable(metric: str, rows: Sequence[Row]) -> bool:
-    return _equal_terms.is_fair_load(metric, rows) and not _equal_terms.rounds_distort(metric, rows)
+    has_unequal_rounds = _equal_terms.rounds_distort(metric, rows) or mixes_rounds(metric, rows)
+    return _equal_terms.is_fair_load(metric, rows) and not has_unequal_rounds

@@ -37,6 +37,16 @@ def test_a_cell_is_beaten_only_by_a_clear_and_fair_advantage(case):
     assert find_unbeaten(rivals) == unbeaten
 
 
+@pytest.mark.parametrize(("round_s", "is_unbeaten"), [(0.1, False), (0.4, True)])
+def test_a_load_per_round_is_compared_only_between_equal_rounds(round_s, is_unbeaten):
+    """With rounds of 0.4 s, 9 packets a round are fewer a second than 8 with rounds of 0.1 s."""
+    rivals = [
+        rival(3, 2, core_packets_per_round=load)._replace(row={"nodes": 8, "given_round_s": given})
+        for load, given in ((8, 0.1), (9, round_s))
+    ]
+    assert find_unbeaten(rivals) == [True, is_unbeaten]
+
+
 def test_a_metric_that_is_neither_cost_nor_success_has_no_direction():
     names = ("core_mbit_per_second", "residue", "delivery_ratio", "hosts_dead", "member_throughput")
     assert [*map(direction, names)] == [1, 1, -1, 0, 0]
