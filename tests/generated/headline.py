@@ -640,7 +640,7 @@ class Headline:
         rf"the report page has ({NUMBER}) more comparisons?": _more_lines,
         r"(?:(\d) runs|so few rounds) show only large differences"
         rf"|about {NUMBER} more runs of each would decide on (?:{comparisons.NOUN})": _few_runs,
-        "(?:there is no core|the chosen core is in doubt)[^;]*; "
+        "(?:there is no core|the chosen core is in doubt|topology_aware spares the chosen)[^;]*; "
         "the busiest (?:router|switch) is (.+)": _busiest_for_core,
         r"faults left (?:no|hardly any) receiver in (\d+) of (\d+) cells": _no_receiver,
         r"(?:(\d+) of \d+ cells|runs (.+)|(.+)) broke (?:a bound|the bound on .+)": _broke,

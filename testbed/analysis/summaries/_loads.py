@@ -18,6 +18,9 @@ from testbed.analysis.summaries.figures import Figure, Row
 CROSSINGS = "core_crossings_per_round"
 """From the senders' traces. It ends at the last delivery, also for a protocol that stops later."""
 
+_SPARES_CORE = "topology_aware"
+"""It stays within the groups below any core, so a busier router is no evidence against that one."""
+
 _PER_ROUND, _PER_MULTICAST = "packet{s} a round", "packet{s} a multicast"
 _OF_CORE = {
     figures.LOAD: _PER_ROUND,
@@ -99,16 +102,18 @@ def notes(rows: Sequence[Row]) -> list[str]:
     device = figures.device(rows)
     reason = "there is no core" + " in some cells" * any("core_routers" in row for row in rows)
     if busier := [*dict.fromkeys(filter(None, map(busier_router, rows)))]:
-        some = "" if all(map(busier_router, rows)) else "in some cells, "
-        reason = (
-            f"the chosen core is in doubt: {some}{wording.listed(busier, 'others')} carried more "
-            "of the packets between subnets"
-        )
+        cause, own = "the chosen core is in doubt", rows
+        if {row["protocol"] for row in rows if busier_router(row)} == {_SPARES_CORE}:
+            cause = f"{_SPARES_CORE} spares the chosen core"
+            own = [row for row in rows if row["protocol"] == _SPARES_CORE]
+        some = "" if all(map(busier_router, own)) else "in some cells, "
+        routers = wording.listed(busier, "others")
+        reason = f"{cause}: {some}{routers} carried more of the packets between subnets"
     protocols: dict[str, dict[str, None]] = {}
     for row in rows:
         if "busiest_router" in row:
             protocols.setdefault(row["protocol"], {})[row["busiest_router"]] = None
-    names = {protocol: " or ".join(own) for protocol, own in protocols.items()}
+    names = {protocol: " or ".join(each) for protocol, each in protocols.items()}
     named = ", ".join(f"{name} for {protocol}" for protocol, name in names.items())
     if len({*names.values()}) == 1:
         named = next(iter(names.values()))

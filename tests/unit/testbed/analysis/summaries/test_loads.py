@@ -78,6 +78,16 @@ def test_a_router_that_carries_more_than_the_chosen_core_is_named(
     assert f"in doubt: {busiest['label']} carried more" in _loads.notes(cut.summary)[0]
 
 
+@pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
+def test_a_protocol_that_spares_the_core_does_not_put_it_in_doubt(tmp_path: Path) -> None:
+    """Six floors send 12 packets a round through their building. Only 6 cross the hub."""
+    (campus := tmp_path / "campus.py").write_text(CAMPUS)
+    rows = simulate(tmp_path, "core_load", topology=str(campus), rounds=20).summary
+    (note,) = _loads.notes(rows)
+    assert note.startswith("topology_aware spares the chosen core: b")
+    assert len(_loads.of(rows)) == 2
+
+
 def test_without_a_core_the_busiest_router_has_the_load(tmp_path: Path) -> None:
     regions = tmp_path / "regions.csv"
     regions.write_text("rtt_ms,r1,r2,r3\nr1,2,20,40\nr2,20,2,30\nr3,40,30,4\n")
