@@ -89,7 +89,10 @@ def _draw(axes: Axes, tables: Sequence[RunTables], arm: Arm, name: str) -> set[s
             widths = [(start, max(end - start, _NARROWEST * length_s)) for start, end, _ in strips]
             shades = [to_rgba(colour, 0.15 + 0.85 * count / (nodes - 1)) for *_, count in strips]
             axes.broken_barh(widths, (places[host] + low, 0.36), facecolors=shades)
-    axes.set_yticks([*places.values()], [f"h{host + 1}" for host in hosts])
+    named = run_tables.hosts
+    named = named[named["boot"] == row["boot"]] if "boot" in named else named
+    names = dict(zip(named["node"], named["name"], strict=True))
+    axes.set_yticks([*places.values()], [names.get(host, f"h{host + 1}") for host in hosts])
     axes.set_ylim(0.4 - len(hosts), 0.6)
     axes.set_xlim(0, length_s)
     axes.set_xlabel("seconds since the start of the run")

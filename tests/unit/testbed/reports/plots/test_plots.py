@@ -14,7 +14,7 @@ from matplotlib.figure import Figure
 from testbed.errors import UsageError
 from testbed.records.tables import RunTables
 from testbed.reports import plots
-from testbed.reports.plots import _lines, _style
+from testbed.reports.plots import _lines, _style, beliefs
 from testbed.simulator.oracles.reference import draw
 from tests import synthetic
 from tests.unit.testbed.analysis.claims import test_naks as naks
@@ -416,3 +416,11 @@ def test_voided_runs_alone_are_not_drawn(name: str, simulated: dict[str, list[Ru
     (one,) = simulated[name]
     spoilt = dataclasses.replace(one, runs=one.runs.assign(voided=True))
     assert plots.load(name).draw([spoilt]) is None
+
+
+def test_beliefs_call_hosts_by_their_names(simulated: dict[str, list[RunTables]]) -> None:
+    """In a network from a file, node 2 need not be h3."""
+    (tables,) = simulated["beliefs"]
+    hosts = tables.hosts.assign(name="pc" + tables.hosts["node"].astype(str))
+    axes = beliefs.draw([dataclasses.replace(tables, hosts=hosts)]).axes[0]
+    assert [label.get_text() for label in axes.get_yticklabels()][:2] == ["pc0", "pc1"]
