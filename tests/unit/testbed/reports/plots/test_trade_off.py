@@ -1,5 +1,7 @@
 """A metric on the x axis, and the plot of which one to choose."""
 
+from dataclasses import replace
+
 import pytest
 
 from testbed.analysis.summaries import cell_summary
@@ -101,6 +103,11 @@ def test_the_choice_begins_with_the_core_and_greys_only_a_loser_of_all_panels(ru
 def test_the_variants_of_one_protocol_get_a_choice(runs):
     figure = choice.draw([runs(*FAN_OUTS, "protocol=push")])
     assert "of 3?" in figure.get_suptitle()
+
+
+def test_runs_that_are_all_void_get_no_choice(runs):
+    tables = runs(*FAN_OUTS)
+    assert choice.draw([replace(tables, runs=tables.runs.assign(voided=True))]) is None
 
 
 def test_where_many_points_coincide_some_stay_without_a_name():
