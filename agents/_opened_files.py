@@ -39,6 +39,8 @@ _logged: set[tuple[str, str]] = set()
 """The readers and paths that this process must not log, because it has logged or written them."""
 _opened: dict[str, dict[str, str]] = {}
 """The result of `opened_by` for each reader alone."""
+_modified_ns: dict[str, int] = {}
+"""By path, the modification time that a file had when it was read."""
 
 _real_path: Callable[[str], str] = cache(os.path.realpath)
 
@@ -86,9 +88,20 @@ def has_read_data(file: str | os.PathLike[str]) -> bool:
     return any(not path.endswith(".py") for path in opened_by(file))
 
 
+def has_read_edited_file(file: str | os.PathLike[str]) -> bool:
+    """Whether a file has changed since a watched file or its modules have read it."""
+    try:
+        return any(os.stat(path).st_mtime_ns != _modified_ns[path] for path in opened_by(file))
+    except OSError:
+        return True
+
+
 def forget(file: str | os.PathLike[str]) -> None:
-    """Drops the records of a file and its modules, before they are executed again."""
-    for reader in (file, *opened_by(file)):
+    """Drops the records of a file and its modules, before they are executed again. A module that
+    stays imported keeps its records, because it still has the data."""
+    if modules := {path for path in opened_by(file) if path.endswith(".py")}:
+        modules -= {getattr(module, "__file__", "") for module in [*sys.modules.values()]}
+    for reader in (file, *modules):
         _opened.pop(os.path.realpath(reader), None)
     _logged.clear()
 
@@ -100,7 +113,8 @@ def _read_log() -> None:
     *lines, _ = os.pread(_log, os.fstat(_log).st_size - _read_bytes, _read_bytes).split(b"\n")
     for line in lines:
         _read_bytes += len(line) + 1
-        reader, path, folder = json.loads(line)
+        reader, path, folder, modified_ns = json.loads(line)
+        _modified_ns[path] = modified_ns
         _opened.setdefault(reader, {})[path] = folder
 
 
@@ -138,4 +152,5 @@ def _record(reader: str, typed: str, flags: int) -> None:
         if path.endswith(".py"):
             _watched.add(real_path)
         folder = "" if os.path.isabs(typed) else os.getcwd()
-        os.write(_log, json.dumps([reader, path, folder]).encode() + b"\n")
+        line = json.dumps([reader, path, folder, os.stat(path).st_mtime_ns])
+        os.write(_log, line.encode() + b"\n")

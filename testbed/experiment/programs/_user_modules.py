@@ -47,10 +47,13 @@ def files(protocol: Path) -> list[str]:
 
 
 def forget_edited() -> None:
-    """If one of these modules was edited, or has read data that may have been, all are imported
-    again, because they share names. A protocol that has read data is loaded again, too."""
-    modules = _first_read.values()
-    stale = any(_text(path) != text or _opened_files.has_read_data(path) for path, text in modules)
+    """If one of these modules or its data was edited, all are imported again, because they share
+    names. Otherwise they stay, because a notebook may have set their variables. A protocol that has
+    read data is always loaded again."""
+    stale = any(
+        _text(path) != text or _opened_files.has_read_edited_file(path)
+        for path, text in _first_read.values()
+    )
     for protocol in [*filter(_opened_files.has_read_data, _protocols)]:
         _opened_files.forget(protocol)
         registry.forget_edited(everything=True)

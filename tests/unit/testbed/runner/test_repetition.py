@@ -13,6 +13,7 @@ import pandas as pd
 import pytest
 
 import testbed
+from testbed import experiment
 from testbed.errors import Notice, UsageError
 from testbed.progress import Progress
 from testbed.records import run_directory
@@ -405,3 +406,19 @@ def test_the_owner_of_private_modules_repeats_by_the_stored_command():
     stored = run_directory.load(Path.cwd())
     assert [*stored.manifest["not_copied"]] == ["helper.py"] and not stored.manifest["opened"]
     assert_same_runs(give_command(), stored)
+
+
+def test_a_module_keeps_its_variables_until_its_data_are_edited(folder, monkeypatch):
+    helper = "from pathlib import Path\nKEEP = int(Path('keep.txt').read_text())\n"
+    write({"keep.txt": "1", "tuning.py": helper, "mine.py": f"{PUSH}\nimport tuning\n"})
+    monkeypatch.syspath_prepend(folder)
+
+    def load():
+        assert experiment.load("latency", protocols=["./mine.py"]).sources.opened == {"keep.txt"}
+        return sys.modules["tuning"]
+
+    load().KEEP = 2  # as in a notebook
+    assert load().KEEP == 2
+    write({"keep.txt": "3"})
+    assert load().KEEP == 3
+    del sys.modules["tuning"]
