@@ -66,6 +66,9 @@ def draw(seed: int) -> dict[str, Any]:
         "grid": {"protocol": rng.sample(PROTOCOLS, rng.choice([1, 2])), "nodes": 16},
         "run": {"repeats": 12, **run},
     }
+    if "fan_out" in names:  # rumor has no such option
+        protocols = experiment["grid"]["protocol"]
+        experiment["grid"]["protocol"] = [p for p in protocols if p != "rumor"] or ["push"]
     for name in names:
         table, values = VARIED[name]
         own = experiment.setdefault(table, {})

@@ -655,7 +655,7 @@ class Cell:
                 ratio(8e-6 * row.core_bytes, round_s * max(row.rounds, not is_stream))
                 for row in rows
             )
-        elif metric == "core_packets_per_multicast":
+        elif metric in ("core_packets_per_multicast", "added_core_packets"):  # none is idle
             found = (ratio(row.core_packets, self._sent_in(row)) for row in _at_core(self.batches))
         elif metric == "busiest_router_packets_per_multicast":
             label, rows = label or self.busiest("router")[0], self.loads["router"]

@@ -88,7 +88,9 @@ class Grid:
             for axis in self.axes
             if len({frozenset(c.settings.get(axis) for c in own) for own in protocols}) == 1
         ]
-        for level in group(cells, lambda cell: cell.values([*_SIZE_AND_LOSS, *shared])):
+        levels = group(cells, lambda cell: cell.values([*_SIZE_AND_LOSS, *shared]))
+        ordered = [axis for axis in reversed(shared) if axis in self.numeric]
+        for level in sorted(levels, key=lambda own: [own[0].settings.get(a, 0) for a in ordered]):
             first = min(level, key=lambda cell: cell in failed)
             for cell in level:
                 is_same_protocol = cell.row["protocol"] == first.row["protocol"]

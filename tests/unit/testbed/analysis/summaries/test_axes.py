@@ -26,7 +26,7 @@ def test_the_load_of_one_protocol_grows_and_that_of_the_other_stays() -> None:
 
 
 def test_the_growth_of_each_protocol_is_followed_by_the_rivals_at_each_size() -> None:
-    times = {("push", 8): 2, ("push", 64): 5, ("pull", 8): 3, ("pull", 64): 4}
+    times = {("push", 64): 5, ("push", 8): 2, ("pull", 64): 4, ("pull", 8): 3}
     rows = [row(name, rounds_to_all=x) | {"nodes": n} for (name, n), x in times.items()]
     assert [*entries(rows).items()] == [
         ("push from 8 to 64 hosts", ["2 to 5, 2.5 times"]),

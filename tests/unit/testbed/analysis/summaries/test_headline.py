@@ -92,7 +92,7 @@ def fan_out(tables: RunTables) -> str:
         rf"reached {hosts[1]:.1f} of 64 hosts on average: "
         r"the multicast died out\. Runs with fan_out = 2, 3, 4, 5, 6 fell short too "
         rf"\(coverage {hosts[2] / 64:.1%} to {hosts[6] / 64:.1%}\)\. "
-        rf".*the share of hosts reached rose from {hosts[1] / 64:.1%} to {hosts[6] / 64:.1%}\."
+        rf".*the share of hosts reached rose from {hosts[1] / 0.64:.3g}% to {hosts[6] / 64:.1%}\."
     )
 
 
@@ -103,7 +103,7 @@ def choice(tables: RunTables) -> str:
     for (name, options), runs in tables.runs.groupby(["protocol", "options"]):
         if arrived[runs["run"]].min() == 1:
             time = figures.number(rounds(tables, protocol=name, options=options))
-            stated.append(rf"(?=.*{name}[^:]*: the time to the last receiver [^(]*\b{time}\b)")
+            stated.append(rf"(?=.*(?i:{name})[^:]*: the time to the last receiver [^(]*\b{time}\b)")
     assert len(stated) > 2
     return "".join(stated) + r"At 20% loss, .+ delivered \S+% of the multicasts.+"
 
