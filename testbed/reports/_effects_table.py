@@ -68,7 +68,10 @@ def show(console: Terminal, answer: Answer) -> None:
             for text, is_heading in _lay_out(table, console.width):
                 console.say(text, style="bold") if is_heading else console.unbroken(text)
         terms = dict.fromkeys(terms for table in answer.tables for _, terms in table.heads if terms)
-        footnotes = [f"* counted {each.strip('()')}." for each in terms]
+        footnotes = [
+            f"* counted {each.replace('(', 'for ', each[0] == '(').removesuffix(')')}."
+            for each in terms
+        ]
         if text := " ".join([*footnotes, answer.closing]).strip():
             console.say(text)
 

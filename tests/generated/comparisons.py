@@ -183,7 +183,7 @@ def _check_ends(effect: Effect, values: Samples) -> None:
 def check_effect(effect: Effect, cells: Sequence[Cell], topic: str, tests: int) -> None:
     """`cells` are those of the effect. So many `tests` may share its error rate."""
     if effect["first"] is None:
-        is_missed = effect["text"] in ("hosts missed", "reports missing")
+        is_missed = effect["text"].endswith(("hosts missed", "reports missing"))
         require(not is_missed or not all(is_whole(c, topic) for c in cells), "nothing was missed")
         return
     metric = effect["metric"]

@@ -136,8 +136,13 @@ class _Writer:
     def compare_all(self, gaps: Gaps) -> list[Line]:
         """The lines of each varied setting, and then those of the rivals."""
         compared = {axis: [*self.grid.series(axis, self.cells)] for axis in self.grid.axes}
-        compared[RIVALS] = [*self.grid.rivals(self.cells, {*self.failed})]
+        compared[RIVALS] = [*self.grid.rivals(self.cells, self._count_missing_measures)]
         return [line for axis in compared for line in self.compare(axis, compared[axis], gaps)]
+
+    def _count_missing_measures(self, cell: Cell) -> int:
+        """A cell that missed hosts counts as one that lacks all."""
+        has_failed = _results.has_failed(cell.row, self.shown)
+        return sum(has_failed or not measure.applies(cell.row) for measure in self.measures)
 
     def compare(self, axis: str, compared: Sequence[Sequence[Cell]], gaps: Gaps) -> list[Line]:
         if not (compared and self.measures):

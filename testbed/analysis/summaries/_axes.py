@@ -7,7 +7,7 @@ earlier axes, as a list in `[run]` does with the size, is no axis of its own.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, TypeVar
 
@@ -79,9 +79,9 @@ class Grid:
                 elif len(line) > 1:
                     yield line
 
-    def rivals(self, cells: Sequence[Cell], failed: Collection[Cell]) -> Iterator[list[Cell]]:
-        """Pairs of the first protocol and each other one, under the same conditions. A cell that
-        `failed` has no time to compare with, so it is the first only if all did."""
+    def rivals(self, cells: Sequence[Cell], lacks: Callable[[Cell], int]) -> Iterator[list[Cell]]:
+        """Pairs of one protocol and each other one, under the same conditions. It is the first one
+        that `lacks` the fewest measures, because nobody can be compared with it in these."""
         protocols = group(self.cells, lambda cell: cell.row["protocol"])
         shared = [
             axis
@@ -91,7 +91,7 @@ class Grid:
         levels = group(cells, lambda cell: cell.values([*_SIZE_AND_LOSS, *shared]))
         ordered = [axis for axis in reversed(shared) if axis in self.numeric]
         for level in sorted(levels, key=lambda own: [own[0].settings.get(a, 0) for a in ordered]):
-            first = min(level, key=lambda cell: cell in failed)
+            first = min(level, key=lacks)
             for cell in level:
                 is_same_protocol = cell.row["protocol"] == first.row["protocol"]
                 if cell is not first and not (

@@ -276,6 +276,9 @@ def _find_effect(
     measure: Measure, axis: str, line: Sequence[Cell], tests: int, gaps: Gaps
 ) -> Effect:
     cells = [cell for cell in line if measure.applies(cell.row)]
+    if axis == RIVALS and cells == [line[-1]]:  # or the obstacle would seem to be its own
+        own = measure.amounts([line[-1].row], unit=False)
+        return Effect(measure, shape=f"{own} vs {measure.obstacle(line[0].row)}")
     if len(cells) < 2:
         return Effect(measure, shape=max(measure.obstacle(cell.row) for cell in line))
     rows = [cell.row for cell in cells]

@@ -106,6 +106,18 @@ def test_a_time_is_compared_as_far_as_all_hosts_were_reached() -> None:
     }
 
 
+def test_a_cost_that_was_cut_short_takes_no_other_comparison_away() -> None:
+    rows = [row(name, rounds_to_all=3, traffic=x) for name, x in (("a", 9), ("b", 4), ("c", 8))]
+    rows = [each | {"cost_until": "until the runs ended"} for each in rows]
+    rows[0]["runs_cut_short"] = 5
+    assert entries(rows) == {
+        "a against b": ["3 vs 3, alike", "cut short"],
+        "c against b": ["3 vs 3, alike", "8 vs 4, 2 times"],
+    }
+    said = _answer.of_pairs(rows[:1], rows[1:2]).effects
+    assert said[-1]["text"] == "4 vs cut short"
+
+
 def test_an_end_that_scatters_does_not_hide_a_clear_change_before_it() -> None:
     rows = [
         row("push", 9, half, rounds_to_all=x) | {"fan_out": b}
