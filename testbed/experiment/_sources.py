@@ -137,11 +137,14 @@ class Sources:
         self.has_modules |= other.has_modules
         return folder
 
-    def add_script(self, script: Path, beside: list[Path], relative: list[Path]) -> None:
+    def add_script(self, script: Path, beside: list[Path], relative: list[Path], top: Path) -> None:
         """Copies a topology script or a protocol with its files. Those `beside` it keep their paths
-        from the script, and the `relative` ones their paths from the working directory."""
+        from the script, and the `relative` ones their paths from the working directory. The names
+        begin at the folder `top`, or above it if a file needs that."""
         private = _find_private([*beside, *relative], script)
-        self._note_data(self.add([script, *beside], private=private))
+        inside = (file.parent for file in beside if private[file] != OUTSIDE)
+        root = Path(os.path.commonpath([top, *inside]))
+        self._note_data(self.add([script, *beside], root, private))
         self._note_data(self.add(relative, Path.cwd(), private) if relative else {})
 
     def add_opened_in_runs(self, protocol: Path) -> None:
@@ -149,13 +152,27 @@ class Sources:
         copies = (name for name in self.contents if Path(name).name == protocol.name)
         # On another machine, the protocol has another path. Cells made in Python have no copy yet.
         copy = Path(self.names.get(protocol) or next(copies, "") or self.add([protocol])[protocol])
-        beside, relative = _divide_opened(protocol, map(Path, _user_modules.files(protocol)))
+        modules, known = [*map(Path, _user_modules.files(protocol))], {*self.names}
+        beside, relative = _divide_opened(protocol, modules)
         for file in (*beside, *relative):
             if file.resolve() not in self.names:
                 root = protocol.parents[len(copy.parts) - 1]
                 if file in relative or not file.is_relative_to(root):
                     root = Path.cwd()
                 self._note_data(self.add([file], root, _find_private([file], protocol)))
+        self.add_modules(protocol, modules, known)
+
+    def add_modules(
+        self, protocol: Path, modules: list[Path], known: Collection[Path] = ()
+    ) -> None:
+        """Copies a protocol's modules to where Python imports them, each with the files that it has
+        opened beside itself. Files with a real path in `known` are skipped."""
+        for module in modules:
+            root = next(up for up in module.parents if not (up / "__init__.py").exists())
+            data = (file for file in _divide_opened(module, ())[0] if root in file.parents)
+            files = [file for file in (module, *data) if file.resolve() not in known]
+            self._note_data(self.add(files, root, _find_private(files, protocol)))
+            self.has_modules = True
 
     def _note_data(self, names: Mapping[Path, str]) -> None:
         self.opened |= {name for name in names.values() if not name.endswith(".py")}
@@ -255,16 +272,25 @@ def _add_topology_script(sources: Sources, script: Path) -> None:
     files = (Path(file) for module in loaded if (file := getattr(module, "__file__", None)))
     modules = [f for f in files if script.parent in f.parents and not _user_modules.is_installed(f)]
     beside, relative = _divide_opened(script, modules)
-    sources.add_script(script, [*beside, *modules], relative)
+    sources.add_script(script, [*beside, *modules], relative, script.parent)
 
 
 def _add_protocol(sources: Sources, protocol: Path) -> None:
     modules = [*map(Path, _user_modules.files(protocol))]
-    sources.add_script(protocol, *_divide_opened(protocol, modules))
-    for module in modules:
-        root = next(folder for folder in module.parents if not (folder / "__init__.py").exists())
-        sources.add([module], root, _find_private([module], protocol))
-        sources.has_modules = True
+    sources.add_script(protocol, *_divide_opened(protocol, modules), _find_top(protocol))
+    sources.add_modules(protocol, modules)
+
+
+def _find_top(protocol: Path) -> Path:
+    """Returns the folder at which the name of a protocol's copy begins. That is the working
+    directory if possible, so that `../data/x`, first opened in the runs, also has a place."""
+    folders = Path(os.path.abspath(protocol)).parents
+    for folder in folders[:-1]:
+        if folder.name == FOLDER or folder == Path.cwd():
+            return folder
+        if folder.name[0] == ".":
+            break
+    return folders[0]
 
 
 def _divide_opened(script: Path, modules: Iterable[Path]) -> tuple[list[Path], list[Path]]:

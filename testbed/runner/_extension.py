@@ -21,7 +21,7 @@ from testbed.analysis.queries.cell_conditions import from_cell
 from testbed.analysis.queries.networks import UNIMPAIRED
 from testbed.errors import UsageError
 from testbed.experiment import Cell, Experiment, load
-from testbed.experiment._sources import PLACEHOLDER
+from testbed.experiment._sources import PLACEHOLDER, file_digest
 from testbed.experiment.programs import catalog as programs
 from testbed.records import provenance, run_directory, schema_checks, unfinished
 from testbed.runner import _message_types
@@ -131,9 +131,9 @@ class Extension:
     def _check_protocols(self, earlier: Sequence[Experiment], wanted: Experiment) -> None:
         """Refuses other code under a stored protocol's name, such as ./push.py for push."""
         stored = {name: code for each in earlier for name, code in _name_code(each).items()}
-        for name, code in _name_code(wanted).items():
-            if stored.get(name, code) != code:
-                self._refuse(f"the code of {name} was {stored[name]} and is {code}")
+        for name, (words, identity) in _name_code(wanted).items():
+            if name in stored and stored[name][1] != identity:
+                self._refuse(f"the code of {name} was {stored[name][0]} and is {words}")
 
     def _runnable(self, experiment: Experiment) -> list[Cell]:
         """The cells without those that the stored run has left out, such as programs in a
@@ -186,13 +186,14 @@ def _load_again(steps: Sequence[Arguments], typed: Arguments) -> list[Experiment
         return [load(**_combined([*steps[:count], longer])) for count in range(1, len(steps) + 1)]
 
 
-def _name_code(experiment: Experiment) -> dict[str, str]:
-    """Returns the source of each protocol in words that do not depend on where its files lie."""
-    relocate = experiment.sources.relocate
-    return {
-        cell.protocol: relocate(cell.protocol_source).replace(PLACEHOLDER, ".")
-        for cell in experiment.cells
-    }
+def _name_code(experiment: Experiment) -> dict[str, tuple[str, str]]:
+    """Returns the source of each protocol in words, and what identifies it wherever it lies: the
+    hash of a Python file, or else these words."""
+    named = {}
+    for name, source in {cell.protocol: cell.protocol_source for cell in experiment.cells}.items():
+        words = experiment.sources.relocate(source).replace(PLACEHOLDER, ".")
+        named[name] = words, (source.endswith(".py") and file_digest(Path(source))) or words
+    return named
 
 
 def _size_settings(wanted: Experiment, typed: Arguments) -> set[str]:

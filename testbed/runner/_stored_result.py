@@ -137,7 +137,7 @@ class StoredResult:
                 now = json.loads(cell.network)
                 changes = min(([*_list_changes(json.loads(n), now)] for n in networks), key=len)
                 if changes:
-                    more = f", and {len(changes) - 1} more values differ" * (len(changes) > 1)
+                    more = f" ({len(changes)} values differ)" * (len(changes) > 1)
                     self.refuse(f"the network {cell.topology} has changed: {changes[0]}{more}")
 
     def check_opened(self, sources: Sources, cells: Sequence[Cell], *, is_complete: bool) -> None:

@@ -267,7 +267,7 @@ def test_the_command_of_a_sweep_needs_only_its_folder(folder):
 def test_a_result_keeps_the_files_that_its_code_opened_and_repeats_from_them(folder):
     write(STUDY)
     first = simulate(**OWN)
-    kept = {"net.py", "net.ini", "tuned.py", "late.txt", "data/keep.txt"}
+    kept = {"net.py", "net.ini", "code/tuned.py", "code/late.txt", "data/keep.txt"}
     assert {*first.manifest["sources"]} == kept and not first.manifest["not_copied"]
     move_away(folder)
     assert_same_runs(repeat(), first)
@@ -276,12 +276,27 @@ def test_a_result_keeps_the_files_that_its_code_opened_and_repeats_from_them(fol
 
 
 @pytest.mark.long
+def test_files_opened_in_the_runs_keep_their_places_beside_the_code(folder):
+    reads = "import os\ndef read(name):\n    open(f'{os.path.dirname(__file__)}/{name}').close()\n"
+    draws = f"{reads}from agents.protocols.push import Push\nimport tools\nclass Own(Push):\n"
+    draws += "    def draw(self):\n        read('own.txt'), read('../data/shared.txt')\n"
+    draws += "        tools.read('table.txt')\n        return super().draw()\n"
+    write({"a/one.py": draws, "b/two.py": draws, "lib/tools.py": reads, "lib/table.txt": "0"})
+    write({"a/own.txt": "1", "b/own.txt": "2", "data/shared.txt": "3"})
+    command = [str(Path(sys.executable).with_name("testbed")), "simulate", "latency", "--no-plots"]
+    command += ["--protocol=a/one.py", "--protocol=b/two.py", "--set=nodes=4", "--repeats=1"]
+    subprocess.run(command, check=True, env={**os.environ, "PYTHONPATH": "lib"})
+    move_away(folder)
+    assert_same_runs(give_command(), run_directory.load(Path.cwd()))
+
+
+@pytest.mark.long
 def test_files_count_that_only_a_worker_process_has_opened(monkeypatch):
     monkeypatch.setattr("testbed.runner.simulation._events._SMALL_S", 0)
     monkeypatch.setattr("testbed.machine.processors", lambda: 2)
     in_worker = f"os.getpid() != {os.getpid()}"
     write(STUDY | {"code/tuned.py": TUNED.replace("self.view.me % 2", in_worker)})
-    assert "late.txt" in simulate(protocols="./code/tuned.py", repeats=2).manifest["opened"]
+    assert "code/late.txt" in simulate(protocols="./code/tuned.py", repeats=2).manifest["opened"]
 
 
 @pytest.mark.long
@@ -298,7 +313,7 @@ def test_an_extension_reads_the_stored_data_and_refuses_edited_originals():
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("name", ["net.ini", "data/keep.txt", "late.txt"])
+@pytest.mark.parametrize("name", ["net.ini", "data/keep.txt", "code/late.txt"])
 def test_a_repeat_refuses_an_edited_copy_by_name(name, folder):
     write(STUDY)
     simulate(**OWN)
