@@ -125,12 +125,21 @@ class StoredResult:
             if name != sources.experiment and self._digests.get(name, digest) != digest:
                 self.refuse(f"{name} has changed since", "undo the edit")
         self.check_opened(sources, cells, is_complete=False)
+        self._check_networks(cells, has_stored_settings=not self._option)
+
+    def check_trials(self, cells_by_seed: Mapping[int, Sequence[Cell]]) -> None:
+        """Refuses if a trial with the seed and settings of a stored sweep's has another network."""
+        for manifest in map(schema_checks.document, run_directory.complete_runs(self.folder)):
+            cells = cells_by_seed.get(manifest["seed"], ())
+            StoredResult(self.folder, manifest)._check_networks(cells, has_stored_settings=False)
+
+    def _check_networks(self, cells: Sequence[Cell], *, has_stored_settings: bool) -> None:
         stored = self.manifest["experiment"]["cells"]
         for cell in cells:
             given = {name: getattr(cell, name) for name in _OF_NETWORK}
             given = json.loads(json.dumps(given, default=str))
             alike = [each for each in stored if all(each[name] == given[name] for name in given)]
-            if not (alike or self._option):  # an extension compares such settings by itself
+            if has_stored_settings and not alike:
                 alike = [each for each in stored if each["topology"] == cell.topology]
             networks = dict.fromkeys(filter(None, (each.get("network") for each in alike)))
             if cell.network and networks and cell.network not in networks:

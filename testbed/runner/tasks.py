@@ -259,6 +259,8 @@ def sweep(
 
     arguments, results, working_directory = _use_copies(sweep_arguments, results)
     plan = _in_folder(working_directory, sweeps.prepare)(simulated=simulated, **arguments)
+    if stored := _stored_result.find_copies(sweep_arguments, None, results)[0]:
+        stored.check_trials({trial.seed: trial.experiment.cells for trial in plan.trials})
     run_directory.check_writable(results)
     if resume and not (folder := plan.folder(results)).is_dir():
         flag = _spelling.option("resume", True)

@@ -264,6 +264,21 @@ def test_the_command_of_a_sweep_needs_only_its_folder(folder):
 
 
 @pytest.mark.long
+def test_the_repeat_of_a_sweep_refuses_another_network(monkeypatch):
+    write({"net.py": "import os" + SCRIPT.replace("=2", "=int(os.environ['SUBNETS'])")})
+    given = "sweep latency --simulate --protocol push --over nodes=8 --repeats 1 --no-plots"
+    command = [str(Path(sys.executable).with_name("testbed")), *given.split(), "--set"]
+    monkeypatch.setenv("SUBNETS", "2")
+    subprocess.run([*command, "topology=./net.py"], check=True)
+    (stored,) = Path("results/sweeps").glob("latency-*")
+    monkeypatch.setenv("SUBNETS", "4")
+    again = subprocess.run(
+        [*command, "topology=./sources/net.py"], cwd=stored, capture_output=True, text=True
+    )
+    assert again.returncode == 2 and "the network net has changed" in again.stderr
+
+
+@pytest.mark.long
 def test_a_result_keeps_the_files_that_its_code_opened_and_repeats_from_them(folder):
     write(STUDY)
     first = simulate(**OWN)
