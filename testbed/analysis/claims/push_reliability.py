@@ -190,12 +190,17 @@ def _mean(part: str, arm: Arm, each: Mapping[int, Estimate], unit: str) -> Findi
     if missing := [n for n, estimate in each.items() if not math.isfinite(estimate.value)]:
         because = f"N={missing[0]}: no run left a node out at that time; more repeats"
         return CLAIM.finding(part, arm, doubts=(because,))
+    low, high = CLAIM.parts[part].margin  # theory itself may put a small group outside
     return CLAIM.finding(
         part,
         arm,
         predicted=_predicted(part, {**arm.conditions, "sizes": arm.sizes}),
         measured=estimates.combine([1 / len(each)] * len(each), list(each.values())),
-        each_size={f"N={n}": estimate for n, estimate in each.items()},
+        each_size={
+            f"N={n}": estimate
+            for n, estimate in each.items()
+            if low < _predicted(part, {**arm.conditions, "sizes": [n]}) < high
+        },
         unit=unit,
         notes=(", ".join(f"N={n}: {estimate.value:.2f}" for n, estimate in each.items()),),
         curves=() if part == CONSTANT else (_missing_curve(arm, max(each), part == SYNCHRONOUS),),
