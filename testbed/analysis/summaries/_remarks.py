@@ -77,7 +77,8 @@ def of_runs(rows: Sequence[Row], shown: Figures) -> Iterator[str]:
     silent = [row["protocol"] for row in rows if row.get("only_detects") and row["messages"]]
     for name in dict.fromkeys(silent):
         yield f"{name} reported no delivery, so it counts only as a failure detector"
-    if len(rows) == 1 and (shown.is_whole(rows[0]) or figures.is_saturated(rows)):
+    is_described = len(rows) == 1 and _results.has_figures(rows[0], shown)
+    if is_described and (shown.is_whole(rows[0]) or figures.is_saturated(rows)):
         yield from _busiest(rows[0])
 
 
