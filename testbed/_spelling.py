@@ -6,10 +6,18 @@ the few phrases in constants and stored results are replaced later, by `testbed.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 
 _in_python = False
+
+_TCLINK_OPTIONS = {
+    "rate_mbit": "bw",
+    "queue_packets": "max_queue_size",
+    "delay_ms": "delay",
+    "jitter_ms": "jitter",
+    "loss_ratio": "loss",
+}
 
 
 @contextmanager
@@ -43,6 +51,13 @@ def entry(name: str, key: str, value: str) -> str:
 def setting(key: str, value: str | bool) -> str:
     """`--set timing=sync`, or `timing="sync"`."""
     return either(f"--set {key}={'true' if value is True else value}", _keyword(key, value))
+
+
+def link_field(name: str, parameters: Mapping[str, object]) -> str:
+    """`rate_mbit`, or `bw` if it comes from a script for Mininet. `parameters` are those of the
+    topology; only a script has `wait_s`."""
+    is_from_script = "wait_s" in parameters and name not in str([*parameters.values()])
+    return _TCLINK_OPTIONS.get(name, name) if is_from_script else name
 
 
 def results() -> str:

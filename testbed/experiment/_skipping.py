@@ -25,8 +25,8 @@ _STEPS = {
 """The steps of faults that hosts can do between two events."""
 
 
-_LIMITS = {"rate_mbit": "bw", "queue_packets": "max_queue_size"}
-"""The fields of links that hosts can leave out, and their names in a script for Mininet."""
+_LIMITS = ("rate_mbit", "queue_packets")
+"""The fields of links that hosts can leave out."""
 
 
 def skips(cell: Cell) -> bool:
@@ -39,10 +39,9 @@ def with_clock(cell: Cell, clock: str) -> Cell:
 
 def limits(cell: Cell) -> list[str]:
     """The limits that the cell's links have, by the names that the user wrote."""
-    is_script, settings = "wait_s" in cell.parameters, str([*cell.parameters.values()])
     return [
-        word if is_script and name not in settings else name
-        for name, word in _LIMITS.items()
+        _spelling.link_field(name, cell.parameters)
+        for name in _LIMITS
         if any(getattr(link, name) for link in cell.graph().impairments())
     ]
 

@@ -142,3 +142,19 @@ def test_a_subnet_of_one_host_passes_the_check_of_targets(tmp_path):
     tables = simulated(tmp_path, "core_load", "protocol=topology_aware", "rounds=400", *star)
     (check,) = (row for row in verdicts("C12", tables) if row.part == "check: targets")
     assert check.verdict == VERIFIED
+
+
+@pytest.mark.long
+def test_a_remedy_names_the_option_of_a_script_for_mininet(tmp_path):
+    (tmp_path / "slow.py").write_text(
+        "from mininet.topo import Topo\n\n\n"
+        "class Slow(Topo):\n"
+        "    def build(self):\n"
+        "        switches = self.addSwitch('s1'), self.addSwitch('s2')\n"
+        "        self.addLink(*switches, bw=0.001)\n"
+        "        for n in range(4):\n"
+        "            self.addLink(switches[n % 2], self.addHost(f'h{n + 1}'))\n"
+    )
+    settings = "protocol=push", "nodes=4", "rounds=20", f"topology={tmp_path / 'slow.py'}"
+    (cell,) = cell_conditions.of(simulated(tmp_path, "core_load", *settings)).values()
+    assert assume.SPARE_CAPACITY.remedy(cell) == "remove bw from the links of slow"
