@@ -84,7 +84,7 @@ class Plain(Progress):
     """Only prints lines, for a log. `RemoteProgress` does that for another machine."""
 
     _total = _done = 0.0
-    _text = "starting"
+    _text = ""
 
     def expect(self, seconds: float) -> None:
         self._total += seconds
@@ -99,23 +99,25 @@ class Plain(Progress):
         print(text, file=sys.stderr, flush=True)
 
     def _estimate(self, elapsed_s: float) -> tuple[float, str]:
-        """Returns the share of the work that is done, and the present step with the time left."""
+        """Returns the share of the work that is done, and the time left in words, if known."""
         share = min(1.0, self._done / self._total) if self._total else 0.0
         if not 0 < share < 1 or self._text.endswith(" s"):  # a sweep names its own time
-            return share, self._text
+            return share, ""
         left_s = elapsed_s * (1 / share - 1)
         left = f"{left_s:.0f} s" if left_s < 120 else f"{left_s / 60:.0f} min"
-        return share, f"{self._text}; about {left} left"
+        return share, f"about {left} left"
 
     def _write_lines(self, finished: threading.Event) -> None:
         """Runs in a thread, so that a single long step is not silent either."""
         began = time.monotonic()
         while not finished.wait(_LINE_INTERVAL_S):
-            share, text = self._estimate(time.monotonic() - began)
-            done = f"{int(100 * share)}% done" if 0 < share < 1 else "still working"
+            share, left = self._estimate(time.monotonic() - began)
+            line = f"{int(100 * share)}% done" if 0 < share < 1 else "still working"
+            line += f", {left}" if left else ""
+            line += f" ({self._text})" if self._text else ""
             # Not through sys.stderr: a fork meanwhile would leave its lock held in the child.
             with suppress(OSError):
-                os.write(2, f"{done}: {text}\n".encode(errors="replace"))
+                os.write(2, f"{line}\n".encode(errors="replace"))
 
 
 class NotebookProgress(Plain):
@@ -141,7 +143,8 @@ class NotebookProgress(Plain):
             self._place.update(self._bundle(), raw=True)
 
     def _bundle(self) -> dict[str, str]:
-        share, text = self._estimate(time.monotonic() - self._began)
+        share, left = self._estimate(time.monotonic() - self._began)
+        text = "; ".join(filter(None, (self._text, left))) or "starting"
         return {
             "text/html": f'<progress value="{share:.3f}"></progress> {html.escape(text)}',
             "text/plain": f"{share:.0%} {text}",

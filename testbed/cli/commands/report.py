@@ -79,6 +79,7 @@ def plot(
     Without these and without a PLOT, it draws all plots that fit the run. The numbers of each plot
     are written beside it as CSV.
     """
+    from testbed.progress import progress_bar
     from testbed.runner import background, fast_imports
 
     with fast_imports.imports("pandas"):
@@ -91,15 +92,17 @@ def plot(
     )
     view = plots.View(x, tuple(name.strip() for each in y for name in each.split(",")), hue, col)
     fast_imports.import_matplotlib()
-    drawn = redraw.redraw(
-        run_dir,
-        names,
-        others,
-        view=view,
-        formats=formats,
-        size=size or "",
-        start_task=background.in_background,
-    )
+    with progress_bar() as progress:
+        progress.note("drawing plots")
+        drawn = redraw.redraw(
+            run_dir,
+            names,
+            others,
+            view=view,
+            formats=formats,
+            size=size or "",
+            start_task=background.in_background,
+        )
     files = {name: str(path) for name, path in drawn.items()}
     if as_json:
         print_json({"schema": 1, "run_dir": str(run_dir), "plots": files})
@@ -129,11 +132,14 @@ def report(run: str, output: Path | None, results: Path, as_json: bool) -> int:
 
     RUN is named as for `testbed plot`. The default is the newest run of all.
     """
+    from testbed.progress import progress_bar
     from testbed.records import run_directory
     from testbed.reports import html
 
     run_dir = run_directory.sweep(run, results) or run_directory.find(run, results)
-    file = html.write(run_dir, output)
+    with progress_bar() as progress:
+        progress.note("making the page")
+        file = html.write(run_dir, output)
     if as_json:
         print_json({"schema": 1, "run_dir": str(run_dir), "report": str(file)})
     else:

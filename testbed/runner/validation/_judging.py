@@ -239,16 +239,12 @@ def conclude(
     left = {name: task for name, task in tasks.items() if name not in done and name not in queue}
     progress.expect(sample_s(plan) * (len(left) + 2))
     progress.note("judging and drawing plots")
-
-    def told(_: str, more: int) -> None:
-        progress.note(f"judging: {more} of {len(left) + 2} steps left")
-        progress.advance(sample_s(plan))
-
     both: dict[str, Callable[[], Any]] = {
         ON_RUNS: partial(_on_runs, rest, planned, plan),
         PLOTS: draw,
     }
-    answers = {**done, **run_parallel({**left, **both}, told), **queue.results(tasks)}
+    answers = run_parallel({**left, **both}, lambda *_: progress.advance(sample_s(plan)))
+    answers = {**done, **answers, **queue.results(tasks)}
     families, family_of = [*families], claim_registry.families()
     for name in dict.fromkeys(claim_registry.load(claim).CLAIM.family for claim in rest):
         family = Family(name, plan.claims_of(name), seed)

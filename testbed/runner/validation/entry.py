@@ -421,6 +421,7 @@ class PlanExecutor:
     def _look(self, family: Family, steps: Sequence[Step], level: float) -> bool:
         """Returns whether the look has decided a claim."""
         tables = self.tables([step.name for step in steps])
+        self.progress.note("judging")
         decided = family.look([*tables.values()], self.plan, level)
         self._early.update(family, decided, self.progress)
         return bool(decided)
@@ -440,6 +441,8 @@ class PlanExecutor:
         expected_s = {step.name: step.expected_s for step in steps}
         left = {name: task for name, task in tasks.items() if name not in done}
         self.progress.expect(sum(expected_s[name] for name in left))
+        if left:
+            self.progress.note("simulating")
         outcomes = run_parallel(left, lambda name, _: self.progress.advance(expected_s[name]))
         for name in tasks:
             self.ledger.add(name, {**done, **outcomes}[name])

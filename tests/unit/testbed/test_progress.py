@@ -24,10 +24,10 @@ def test_a_long_line_breaks_between_words():
 @pytest.mark.parametrize(
     ("done", "line"),
     [
-        (0, "still working: push, 32 nodes"),
-        (10, "10% done: push, 32 nodes; about 9 min left"),
-        (75, "75% done: push, 32 nodes; about 20 s left"),
-        (100, "still working: push, 32 nodes"),
+        (0, "still working (push, 32 nodes)"),
+        (10, "10% done, about 9 min left (push, 32 nodes)"),
+        (75, "75% done, about 20 s left (push, 32 nodes)"),
+        (100, "still working (push, 32 nodes)"),
     ],
 )
 def test_a_line_after_a_minute_has_the_step_and_the_time_left(monkeypatch, capfd, done, line):
@@ -48,7 +48,7 @@ def test_lines_come_while_a_single_step_blocks(monkeypatch):
     monkeypatch.setattr(progress, "_LINE_INTERVAL_S", 0.01)
     monkeypatch.setattr("sys.stderr.isatty", lambda: False)
     with progress.progress_bar():
-        assert re.match(b"still working: starting\n", os.read(read_end, 100))
+        assert re.match(b"still working\n", os.read(read_end, 100))
 
 
 def test_short_work_is_silent(capfd):
