@@ -78,6 +78,14 @@ def _choose(units: dict[str, str], rows: Sequence[Row], head: str) -> Figure | N
     return Figure(metric, head, units[metric]) if counts[metric] else None
 
 
+def mixes_rounds(metric: str, rows: Sequence[Row]) -> bool:
+    """Whether a metric is a rate per round, and rows of one size were given different rounds."""
+    if not metric.endswith("_per_round") or figures.is_saturated(rows):
+        return False
+    rounds = {(row["nodes"], row.get("given_round_s")) for row in rows}
+    return len(rounds) > len(dict(rounds))
+
+
 def has_crossings(rows: Sequence[Row]) -> bool:
     """Whether all rows have `CROSSINGS`, and the core's counts confirm them."""
     return all(CROSSINGS in row and row.get("crossings_are_core_load") for row in rows)

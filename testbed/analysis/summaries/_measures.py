@@ -107,7 +107,7 @@ class Measure:
         metric = self.figure.metric
         if self.kind == TIME and _equal_terms.rounds_distort(metric, rows):
             return False
-        if figures.mixes_rounds(metric, rows):
+        if _loads.mixes_rounds(metric, rows):
             return False
         has_one_window = metric == _loads.CROSSINGS or _equal_terms.is_fair_load(metric, rows)
         return has_one_window and not faults_distort(rows, self.shown)

@@ -11,9 +11,9 @@ from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from testbed.analysis import metrics
-from testbed.analysis.summaries import _equal_terms
+from testbed.analysis.summaries import _equal_terms, _loads
 from testbed.analysis.summaries.cell_summary import LEVEL
-from testbed.analysis.summaries.figures import Mean, Row, mixes_rounds
+from testbed.analysis.summaries.figures import Mean, Row
 
 _COST_UNITS = (
     *("seconds", "periods", "rounds", "hops"),
@@ -70,5 +70,6 @@ def _beats(winner: Rival, loser: Rival) -> bool:
 
 
 def _is_comparable(metric: str, rows: Sequence[Row]) -> bool:
-    has_unequal_rounds = _equal_terms.rounds_distort(metric, rows) or mixes_rounds(metric, rows)
-    return _equal_terms.is_fair_load(metric, rows) and not has_unequal_rounds
+    if _equal_terms.rounds_distort(metric, rows) or _loads.mixes_rounds(metric, rows):
+        return False
+    return _equal_terms.is_fair_load(metric, rows)

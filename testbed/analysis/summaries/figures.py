@@ -380,14 +380,6 @@ def is_saturated(rows: Sequence[Row]) -> bool:
     )
 
 
-def mixes_rounds(metric: str, rows: Sequence[Row]) -> bool:
-    """Whether a metric is a rate per round, and rows of one size were given different rounds."""
-    if not metric.endswith("_per_round") or is_saturated(rows):
-        return False
-    rounds = {(row["nodes"], row.get("given_round_s")) for row in rows}
-    return len(rounds) > len(dict(rounds))
-
-
 def device(rows: Sequence[Row]) -> str:
     """What the busiest router of the rows is."""
     return "switch" if all(row.get("busiest_is_switch") for row in rows) else "router"
