@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import textwrap
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import lru_cache
 from itertools import chain, groupby, zip_longest
@@ -64,13 +64,14 @@ def show(console: Terminal, answer: Answer) -> None:
     if answer.opening:
         console.say(answer.opening, style="bold")
     if answer.is_table:
-        for table in answer.tables:
-            for text, is_heading in _lay_out(table, console.width):
-                console.say(text, style="bold") if is_heading else console.unbroken(text)
         terms = dict.fromkeys(terms for table in answer.tables for _, terms in table.heads if terms)
+        marks = {each: "*" * count for count, each in enumerate(terms, 1)}
+        for table in answer.tables:
+            for text, is_heading in _lay_out(table, marks, console.width):
+                console.say(text, style="bold") if is_heading else console.unbroken(text)
         footnotes = [
-            f"* counted {each.replace('(', 'for ', each[0] == '(').removesuffix(')')}."
-            for each in terms
+            f"{mark} counted {each.replace('(', 'for ', each[0] == '(').removesuffix(')')}."
+            for each, mark in marks.items()
         ]
         if text := " ".join([*footnotes, answer.closing]).strip():
             console.say(text)
@@ -81,11 +82,11 @@ def _groups(lines: Sequence[Line]) -> Iterator[tuple[str, list[Line]]]:
         yield capitalize(heading), [*alike]
 
 
-def _lay_out(table: Table, width: int) -> Iterator[tuple[str, bool]]:
+def _lay_out(table: Table, marks: Mapping[str, str], width: int) -> Iterator[tuple[str, bool]]:
     """Each text to print, and whether it is a heading. An entry that is too wide breaks after
-    its means."""
+    its means. `marks` has the mark of each footnote."""
     entries = {line: [*map(line.entry, line.effects)] for line in table.main_lines}
-    heads = [head + "*" * bool(terms) for head, terms in table.heads]
+    heads = [head + marks.get(terms, "") for head, terms in table.heads]
     names = [len(line.name) for line in entries if len(line.name) <= _LONGEST_NAME]
     indent = len(_GAP) + max(names, default=0)
     widths = _choose_widths([*entries.values()], heads, width - indent)

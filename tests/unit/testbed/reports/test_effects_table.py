@@ -66,3 +66,11 @@ def test_a_page_has_the_interval_of_each_ratio() -> None:
 def test_a_headline_that_a_caller_gives_is_shown() -> None:
     assert "<strong>Mine &lt;b&gt;</strong>" in notebook.validation("Mine <b>", [], [], None)
     assert _answer.of(grid()).with_headline("Mine.").opening == "Mine."
+
+
+def test_different_footnotes_have_different_marks(monkeypatch: pytest.MonkeyPatch) -> None:
+    heads = [("time", ""), ("load", "(pull only until then)"), ("cost", "until then")]
+    monkeypatch.setattr(_effects.Table, "heads", heads)
+    lines = printed(grid())
+    assert lines[0].split() == ["time", "load*", "cost**"]
+    assert lines[-1] == "* counted for pull only until then. ** counted until then."
