@@ -31,6 +31,7 @@ def of_cells(skipping: Sequence[bool], health: Iterable[Mapping[str, Any]]) -> l
 def limits_left_out(health: Iterable[Mapping[str, Any]]) -> list[str]:
     """The line on rates and queues that hosts left out. Cells that came near a limit have no
     entry, because their runs are void."""
+    health = [*health]
     cells = [cell for each in health for cell in each.get("limits_left_out", ())]
     if not cells:
         return []
@@ -42,7 +43,9 @@ def limits_left_out(health: Iterable[Mapping[str, Any]]) -> list[str]:
             f"a message would take at most {_round_up(neglected_ms)} ms longer",
             f"no link would be busy for over {_round_up(busy_percent)}% of a round",
         ]
-    line = f"clock = skip left out {names}: {', '.join([*findings, 'no queue would overflow'])}"
+    findings.append("no queue would overflow")
+    scope = "in the runs that are not void, " if any(each.get("voided") for each in health) else ""
+    line = f"clock = skip left out {names}: {scope}{', '.join(findings)}"
     if any(cell["neglected_ms"] > 1000 * NEGLIGIBLE * cell["round_s"] for cell in cells):
         line += (
             f". That time is over {NEGLIGIBLE:.0%} of a round, so measure times with "

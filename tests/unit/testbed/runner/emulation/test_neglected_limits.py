@@ -1,10 +1,12 @@
 """The bound on the time that `clock = skip` neglects, and the line that gives it."""
 
+from dataclasses import asdict
+
 import pandas as pd
 import pytest
 
 from testbed import experiment
-from testbed.analysis.queries import _link_use
+from testbed.analysis.queries import _link_use, cell_conditions
 from testbed.reports import _clock_lines
 
 
@@ -43,3 +45,18 @@ def test_the_line_rounds_bounds_up_and_advises_real_time_for_long_waits():
     )
     (line,) = _clock_lines.limits_left_out([{"limits_left_out": [cell, cell | {"round_s": 0.1}]}])
     assert line.endswith("over 2% of a round, so measure times with --set clock=real")
+
+
+def test_the_line_promises_nothing_of_void_runs():
+    cell = {"limits": ["queue_packets"], "busy_ratio": 0, "neglected_ms": 0, "round_s": 0.5}
+    assert _clock_lines.limits_left_out(iter([{"limits_left_out": [cell]}, {"voided": 3}])) == [
+        "clock = skip left out queue_packets: in the runs that are not void, no queue would "
+        "overflow"
+    ]
+
+
+@pytest.mark.parametrize(("evidence", "loses"), [("emulated", False), ("simulated", True)])
+def test_a_queue_that_was_left_out_loses_no_packets(evidence, loses):
+    settings = ["nodes=8", "clock=skip", "access=rate_mbit=1,queue_packets=5"]
+    cell = asdict(experiment.load("latency", settings=settings).cells[0])
+    assert cell_conditions.from_cell(cell, evidence).loses_packets == loses
