@@ -32,11 +32,16 @@ OF_ALL = "third_approach"
 COPIES = "duplicates_per_message"
 
 
+def fits(tables: Sequence[RunTables]) -> bool:
+    """A sweep may have hundreds of trials, so rivals in separate trials are drawn only by name."""
+    return len(cells_of(tables[:1])) >= FEWEST
+
+
 def draw(tables: Sequence[RunTables]) -> Figure | None:
     # An experiment with a plot of its own asks another question.
     if tables[0].manifest["experiment"]["name"] in {*plots.names()} - {OF_ALL}:
         return None
-    cells = [cell for cell in cells_of(tables[:1]) if figures.has_result(cell.row)]
+    cells = [cell for cell in cells_of(tables) if figures.has_result(cell.row)]
     if len(cells) < FEWEST:
         return None
     cells = make_comparable(cells)

@@ -409,6 +409,12 @@ def resolve_metric(cells: Sequence[Cell], name: str, role: str = "y") -> str:
         raise UsageError(f"{option(role, name)}: {reason}")
     if not measured_metrics:
         raise UsageError("all runs are void, so there is nothing to draw; run the experiment again")
+    rows = [cell.row for cell in cells]
+    has_core = any("core_routers" in row for row in rows)
+    if name.startswith("core_") and not has_core and (busiest := _loads.busiest(rows)):
+        raise UsageError(
+            f"{option(role, name)}: the network has no core; try {option(role, busiest.metric)}"
+        )
     raise UsageError(
         f"{option(role, name)}: these runs have no such metric;"
         f"{_suggest_name(name, measured_metrics)} they have {', '.join(measured_metrics)}"

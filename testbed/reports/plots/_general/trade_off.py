@@ -21,7 +21,7 @@ from matplotlib.lines import Line2D
 
 from testbed._spelling import option
 from testbed.analysis import metrics
-from testbed.analysis.summaries import _pareto, figures
+from testbed.analysis.summaries import _equal_terms, _pareto, figures
 from testbed.analysis.summaries._settings import join_words
 from testbed.errors import UsageError
 from testbed.reports.plots import _frame, _style
@@ -244,6 +244,9 @@ class TradeOffPlot(drawing.Plot):
         for name in self.layout.y:
             if not _pareto.direction(name):
                 yield f"No point is marked, since {name} has no better or worse end."
+        rows = [cell.row for cell in self.cells]
+        if not all(_equal_terms.is_fair_load(name, rows) for name in self.layout.y):
+            yield "Loads and costs that were counted over unequal times are ranked apart."
         unplaced = {
             cell
             for panel in self.grid.values()

@@ -17,6 +17,7 @@ pytestmark = pytest.mark.long
 LOAD, TIME = "core_packets_per_round", "rounds_to_all"
 FAN_OUTS = ("latency", "nodes=32", "fan_out=1,2,4", "repeats=15")
 LOSSES = ("latency", "nodes=16", "protocol=push", "loss_ratio=0,0.3,0.6", "repeats=5")
+STOPS = "protocol.push.retention=rounds"
 
 
 @pytest.fixture(scope="module")
@@ -103,6 +104,27 @@ def test_the_choice_begins_with_the_core_and_greys_only_a_loser_of_all_panels(ru
 def test_the_variants_of_one_protocol_get_a_choice(runs):
     figure = choice.draw([runs(*FAN_OUTS, "protocol=push")])
     assert "of 3?" in figure.get_suptitle()
+
+
+def test_the_trials_of_a_sweep_are_rivals_in_the_choice(runs):
+    small = ("latency", "nodes=8", "protocol=push", "repeats=3")
+    trials = [runs(*small, f"fan_out={fan_out}") for fan_out in (1, 2, 4)]
+    assert "of 3?" in choice.draw(trials).get_suptitle()
+
+
+def test_a_network_without_a_core_proposes_the_busiest_router(runs, tmp_path):
+    grid = [f"r{a},r{b}" for a in range(9) for b in [a + 1] * (a % 3 < 2) + [a + 3] * (a < 6)]
+    (tmp_path / "grid.csv").write_text("\n".join(["source,target", *grid]))
+    tables = runs("latency", f"topology={tmp_path}/grid.csv", "nodes=9", "repeats=2")
+    with pytest.raises(UsageError, match=r"no core; try .*busiest_router_packets_per_round"):
+        overview.draw([tables], View(x=LOAD))
+
+
+def test_the_footnote_says_that_loads_over_unequal_times_are_ranked_apart(runs):
+    mixed = runs(*FAN_OUTS[:2], "protocol=push,pull", STOPS, "repeats=2")
+    for tables, is_said in ((mixed, True), (runs(*FAN_OUTS), False)):
+        texts = (text.get_text() for text in overview.draw([tables], View(x=LOAD)).texts)
+        assert ("ranked apart" in " ".join(" ".join(texts).split())) == is_said
 
 
 def test_runs_that_are_all_void_get_no_choice(runs):
