@@ -21,7 +21,8 @@ from matplotlib.lines import Line2D
 
 from testbed._spelling import option
 from testbed.analysis import metrics
-from testbed.analysis.summaries import _equal_terms, _pareto, figures
+from testbed.analysis.summaries import _equal_terms, _loads, _pareto, figures
+from testbed.analysis.summaries._answer import capitalize
 from testbed.analysis.summaries._settings import join_words
 from testbed.errors import UsageError
 from testbed.reports.plots import _frame, _style
@@ -245,8 +246,13 @@ class TradeOffPlot(drawing.Plot):
             if not _pareto.direction(name):
                 yield f"No point is marked, since {name} has no better or worse end."
         rows = [cell.row for cell in self.cells]
-        if not all(_equal_terms.is_fair_load(name, rows) for name in self.layout.y):
+        if any(
+            _loads.mixes_rounds(name, rows) or not _equal_terms.is_fair_load(name, rows)
+            for name in self.layout.y
+        ):
             yield "Loads and costs that were counted over unequal times are ranked apart."
+        if any(name.startswith(("core_", "busiest_router_")) for name in self.layout.y):
+            yield from (f"{capitalize(note)}." for note in _loads.notes(rows))
         unplaced = {
             cell
             for panel in self.grid.values()

@@ -29,6 +29,10 @@ def lines(axes, gid):
     return [[*map(tuple, line.get_xydata())] for line in axes.lines if line.get_gid() == gid]
 
 
+def text_of(figure):
+    return " ".join(word for text in figure.texts for word in text.get_text().split())
+
+
 def point(row):
     return row[LOAD]["mean"], row[TIME]["mean"]
 
@@ -118,13 +122,14 @@ def test_a_network_without_a_core_proposes_the_busiest_router(runs, tmp_path):
     tables = runs("latency", f"topology={tmp_path}/grid.csv", "nodes=9", "repeats=2")
     with pytest.raises(UsageError, match=r"no core; try .*busiest_router_packets_per_round"):
         overview.draw([tables], View(x=LOAD))
+    figure = overview.draw([tables], View(x="busiest_router_packets_per_round"))
+    assert "There is no core; the busiest router is" in text_of(figure)
 
 
 def test_the_footnote_says_that_loads_over_unequal_times_are_ranked_apart(runs):
     mixed = runs(*FAN_OUTS[:2], "protocol=push,pull", STOPS, "repeats=2")
     for tables, is_said in ((mixed, True), (runs(*FAN_OUTS), False)):
-        texts = (text.get_text() for text in overview.draw([tables], View(x=LOAD)).texts)
-        assert ("ranked apart" in " ".join(" ".join(texts).split())) == is_said
+        assert ("ranked apart" in text_of(overview.draw([tables], View(x=LOAD)))) == is_said
 
 
 def test_runs_that_are_all_void_get_no_choice(runs):
