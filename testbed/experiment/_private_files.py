@@ -12,6 +12,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 HIDDEN, OUTSIDE = "hidden", "outside your folder"
+UNREADABLE = "others may not read it"
 
 _SYSTEM = ("/usr/", "/bin/", "/sbin/", "/etc/")
 
@@ -31,7 +32,7 @@ def _why_private_in(folder: Path, file: Path) -> str:
     if any(part[0] == "." for part in (*file.relative_to(folder).parts, *below.parts)):
         return HIDDEN
     can_enter = all((real_folder / up).stat().st_mode & stat.S_IXOTH for up in below.parents[:-1])
-    return "" if can_enter and target.stat().st_mode & stat.S_IROTH else "others may not read it"
+    return "" if can_enter and target.stat().st_mode & stat.S_IROTH else UNREADABLE
 
 
 def is_users(file: Path) -> bool:

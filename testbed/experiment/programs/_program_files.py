@@ -15,7 +15,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from pathlib import Path
 
-from testbed.experiment._private_files import find_environment, is_users, why_private
+from testbed.experiment._private_files import UNREADABLE, find_environment, is_users, why_private
 from testbed.experiment.programs import catalog
 
 _MODULES = {".py", ".js", ".mjs", ".cjs", ".ts", ".rb", ".lua", ".pm", ".class", ".beam", ".so"}
@@ -53,6 +53,7 @@ def choose(description: Path) -> tuple[set[Path], str]:
     more = f" and {len(left) - _NAMED} more" if len(left) > _NAMED else ""
     remedies = ["if it needs one, add a line `# {here}/NAME` to that file"] * (left != {*private})
     remedies += ["put a private file on the machine yourself, and give its path"] * bool(private)
+    remedies += ["`chmod o+rX` lets a file or folder be sent"] * (UNREADABLE in private.values())
     return sent, f"{description.name} is sent without {names}{more}; {'; '.join(remedies)}"
 
 

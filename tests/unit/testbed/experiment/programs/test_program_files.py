@@ -79,6 +79,7 @@ def test_private_files_and_virtual_environments_are_named_and_stay(tmp_path: Pat
     sent, notice = choose(folder / "my.toml")
     assert sent == {folder / "my.toml", folder / "app/main.py"}
     assert "app/.env (hidden)" in notice and "venv (a virtual environment)" in notice
+    assert "chmod o+rX" in notice
     sources = experiment.load("latency", protocols=[str(folder / "my.toml")]).sources
     assert {*sources.contents} == {"my.toml", "app/main.py"}
     assert sources.environments == {str(folder / "venv")}
