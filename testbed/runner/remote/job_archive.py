@@ -89,10 +89,12 @@ def _pack(job: Job, said: set[str]) -> bytes:
 
 def _place_protocol(protocol: Path, sources: Sources, said: set[str]) -> dict[Path, str]:
     """The protocol and the data that it has opened so far, with their paths in the job's folder."""
-    if modules := ", ".join(catalog.files(str(protocol))[1:]):
+    catalog.load(str(protocol))  # loading a sweep's later trials has dropped what this one opened
+    readers = catalog.files(str(protocol))
+    if modules := ", ".join(readers[1:]):
         remedy = "make them importable on the other machine"
         _warn_once(f"{protocol.name} is sent without {modules}; {remedy}", said)
-    opened = {Path(path).resolve() for path in _opened_files.opened_by(protocol)}
+    opened = {Path(path).resolve() for file in readers for path in _opened_files.opened_by(file)}
     data = {path: name for path, name in sources.list_opened().items() if path in opened}
     for path, name in [*data.items()]:
         if reason := sources.reasons.get(name):
