@@ -1,6 +1,7 @@
 """The bound on the time that `clock = skip` neglects, and the line that gives it."""
 
 from dataclasses import asdict
+from types import SimpleNamespace
 
 import pandas as pd
 import pytest
@@ -8,6 +9,7 @@ import pytest
 from testbed import experiment
 from testbed.analysis.queries import _link_use, cell_conditions
 from testbed.reports import _clock_lines
+from testbed.runner.emulation import _neglected_limits
 
 
 def longest_wait_ms(setting, rows):
@@ -60,3 +62,15 @@ def test_a_queue_that_was_left_out_loses_no_packets(evidence, loses):
     settings = ["nodes=8", "clock=skip", "access=rate_mbit=1,queue_packets=5"]
     cell = asdict(experiment.load("latency", settings=settings).cells[0])
     assert cell_conditions.from_cell(cell, evidence).loses_packets == loses
+
+
+@pytest.mark.parametrize(("second_ms", "is_void"), [(501, True), (999, False)])
+def test_a_burst_across_the_end_of_a_round_must_fit_into_the_queue(second_ms, is_void):
+    """Twice five frames of 1 ms: 2 ms apart, eight of them would wait in a queue for five."""
+    settings = ["nodes=8", "clock=skip", "access_up=rate_mbit=1,queue_packets=5"]
+    cell = experiment.load("latency", settings=settings).cells[0]
+    times_ns = [499 * 10**6] * 5 + [second_ms * 10**6] * 5
+    sends = {"event": "send", "run": 1, "time_ns": times_ns, "host": 0, "peer": 1, "bytes": 83}
+    run = SimpleNamespace(order=SimpleNamespace(round_s=0.5), reasons=[])
+    entries = _neglected_limits.check(cell, [run], pd.DataFrame(sends))
+    assert (bool(run.reasons), bool(entries)) == (is_void, not is_void)
