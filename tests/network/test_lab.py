@@ -20,6 +20,7 @@ import pytest
 
 from testbed.emulator import lab
 from testbed.emulator.kernel import namespaces
+from testbed.emulator.lab import supervisor
 from testbed.errors import LabError
 
 pytestmark = pytest.mark.network
@@ -261,6 +262,22 @@ def test_a_refusing_kernel_is_a_problem_of_one_line(monkeypatch: pytest.MonkeyPa
     assert problem and "unshare" in problem and "user.max_" in problem and "\n" not in problem
     with pytest.raises(LabError):
         lab.run(lambda: 0)
+
+
+def test_ctrl_c_during_the_test_for_a_problem_is_not_lost(monkeypatch: pytest.MonkeyPatch) -> None:
+    write_maps = supervisor._write_maps
+
+    def interrupt_and_write_maps(child: int) -> None:
+        signal.raise_signal(signal.SIGINT)
+        write_maps(child)
+
+    monkeypatch.setattr(supervisor, "_write_maps", interrupt_and_write_maps)
+    before = signal.signal(signal.SIGINT, signal.default_int_handler)
+    try:
+        with pytest.raises(KeyboardInterrupt):
+            lab.problem()
+    finally:
+        signal.signal(signal.SIGINT, before)
 
 
 @pytest.mark.in_lab

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import pickle
+import signal
 import sys
 import tempfile
 import traceback
@@ -97,7 +98,10 @@ def problem() -> str | None:
     It makes a lab to find out. That takes 10 ms, or 50 ms if pandas is loaded.
     """
     try:
-        status = run(lambda: 0)
+        supervisor = _make_supervisor()
+        status = supervisor.run(lambda: 0)
     except LabError as error:
         return str(error)
+    if supervisor._asked:  # the signal was meant for the caller, which would work on
+        signal.raise_signal(supervisor._asked)
     return None if status == 0 else f"a lab was made, but ended with status {status}; run it again"
