@@ -355,6 +355,10 @@ def _annotate_column(column: Column, figure: Figure, rows: Sequence[Row]) -> Col
             until += ", and these two cannot be compared"
         return replace(column, terms=until and f"a load per round is the mean {until}")
     if figure.metric == _loads.CROSSINGS:
+        if _loads.has_crossings(rows):
+            sent = f"the packets sent between subnets {_costs.UNTIL_LAST}"
+            terms = f"the core's load is {sent}, as its counts confirm"
+            return replace(column, head="core load per round", terms=terms)
         return replace(column, terms=f'"sent between subnets" is {_loads.describe_crossings(rows)}')
     if not (words := _equal_terms.partial_words(figure.metric, rows)):
         return column

@@ -34,6 +34,7 @@ HEADS = {name.replace("_", " "): (name, 1.0) for name in PLAIN.split()} | {
     "kB sent a host": ("sent_bytes", 1e-3),
     "core packets per multicast": ("core_packets_per_multicast", 1),
     "core Mbit/s": ("core_mbit_per_second", 1),
+    "core load per round": ("core_crossings_per_round", 1),
     "sent between subnets per round": ("core_crossings_per_round", 1),
     "peak Mbit/s sent": ("core_peak_mbit_per_second", 1),
     "at busiest router": ("busiest_router_packets_per_round", 1),

@@ -61,6 +61,8 @@ class Effect:
     """A law, or the place of a peak or a dip. Without `cells`, the reason."""
     part: str = ""
     """The span of the `cells`, if they are not the ends of their line."""
+    unequal: Sequence[Cell] = ()
+    """Without `cells`, the two ends whose means are shown, although their terms differ."""
 
     @property
     def values(self) -> list[float]:
@@ -138,7 +140,8 @@ class Line:
             low, high = effect.interval
             ends = figures.numbers([low, min(high, 1e9), 1])
             change += f" [{ends[0]}, {ends[1] if math.isfinite(high) else '∞'}]"
-        return self._amounts(effect, " vs ", unit=False), f"{change} {effect.part}".rstrip()
+        shown = replace(effect, cells=effect.cells or effect.unequal)
+        return self._amounts(shown, " vs ", unit=False), f"{change} {effect.part}".rstrip()
 
     @property
     def sentence(self) -> str:
@@ -283,7 +286,8 @@ def _find_effect(
         return Effect(measure, shape=max(measure.obstacle(cell.row) for cell in line))
     rows = [cell.row for cell in cells]
     if not measure.is_fair(rows):
-        return Effect(measure, shape=UNFAIR)
+        has_ends = cells == [*line] and not _measures.faults_distort(rows, measure.shown)
+        return Effect(measure, shape=UNFAIR, unequal=[cells[0], cells[-1]] if has_ends else [])
     result = measure.test(rows[0], rows[-1], tests)
     if axis == RIVALS and (gap := gaps.get((measure.figure.metric, rows[0]["nodes"]))):
         result = CLEAR if gap.low * gap.high > 0 else CHANCE

@@ -122,7 +122,7 @@ def test_a_total_is_not_ranked_against_a_partial_cost(tmp_path: Path) -> None:
     assert "12" not in result.headline
     total, partial = table(result.summary)["traffic"]
     assert total == "12" and partial.endswith("*")
-    assert "sent between subnets per round" in table(result.summary)
+    assert "core load per round" in table(result.summary)
     untraced = [row | {"crossings_are_core_load": False} for row in result.summary]
     legend = text_tables.explained(text_tables.of_cells(untraced))
     assert "the core's load is not comparable" in headline.of(untraced)
@@ -132,7 +132,8 @@ def test_a_total_is_not_ranked_against_a_partial_cost(tmp_path: Path) -> None:
     assert f"(pull only {UNTIL})" in text_tables.not_compared(found)[0]
     stream = simulate(tmp_path, protocols=["push", "pull", "centralized"], kind="stream")
     costs = stream.effects.query("name == 'pull' and measure != 'time'")
-    assert set(costs["text"]) == {"not comparable"}
+    assert costs["text"].str.fullmatch(r"[\d.]+ vs [\d.]+, not comparable").tolist() == [True] * 2
+    assert costs["ratio"].isna().all() and set(costs["verdict"]) == {"none"}
     best = figures.of(stream.summary).best(stream.summary)
     assert [row["protocol"] for row in best] == ["pull", "centralized"]
 
