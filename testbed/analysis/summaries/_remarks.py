@@ -7,6 +7,7 @@ from itertools import compress
 
 from testbed.analysis.queries import _added_load
 from testbed.analysis.summaries import _equal_terms, _measures, _results, figures, varied, wording
+from testbed.analysis.summaries._settings import join_words
 from testbed.analysis.summaries.figures import Figures, Row, healthy
 from testbed.experiment.faults.kinds import KINDS
 
@@ -22,13 +23,10 @@ _LATE = {
 _CAUSES = {
     "runs_with_failed_source": "a source was {dead} at the end of {runs}",
     "runs_with_forgotten": "restarted hosts had forgotten the multicast at the end of {runs}",
-}
-"""The sentence for each count of runs with a possible cause of missed hosts."""
-_DISTORTIONS = {
     "runs_without_multicast": "no multicast was sent in {runs}",
     "runs_with_second_delivery": "the time to all includes a delivery after a restart in {runs}",
 }
-"""The sentence for each count of runs that distort every figure of their row."""
+"""The sentence for each count of runs that may explain missed hosts, or distort their row."""
 _ENDINGS = {
     "runs_within_fault": "{runs} ended during a temporary fault",
     "runs_with_restarted_receiver": "a restart may have erased counted deliveries in {runs}",
@@ -84,7 +82,7 @@ def of_runs(rows: Sequence[Row], shown: Figures) -> Iterator[str]:
 
 def of_causes(rows: Sequence[Row], swept: Sequence[str]) -> Iterator[str]:
     """The runs with a possible cause of missed hosts, and those that distort their row."""
-    for field, sentence in (_CAUSES | _DISTORTIONS).items():
+    for field, sentence in _CAUSES.items():
         if any(counts := [row.get(field, 0) for row in rows]):
             runs = _runs(rows, varied.labels(rows, swept), counts)
             yield sentence.format(runs=runs, dead=_dead(rows))
@@ -128,8 +126,7 @@ def _faults(
 
 
 def _named(faults: Sequence[str]) -> str:
-    *others, last = faults
-    return f"the faults {', '.join(others)} and {last}" if others else f"the fault {last}"
+    return f"the fault{'s' * (len(faults) > 1)} {join_words(faults)}"
 
 
 def _stopped(rows: Sequence[Row], names: Sequence[str], explained: Sequence[Row]) -> Iterator[str]:

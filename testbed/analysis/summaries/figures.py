@@ -110,7 +110,7 @@ def figure(metric: str) -> Figure:
     return Figure(metric, shown.head or wording.metric(metric), shown.shown_as, shown.factor)
 
 
-_REACHED, _MISSED, _DEAD, _CUT_OFF = HOSTS = tuple(
+_REACHED, _MISSED, _DEAD, _ = HOSTS = tuple(
     figure(f"hosts_{state}") for state in ("reached", "missed", "dead", "cut_off")
 )
 """They add up to the number of hosts."""

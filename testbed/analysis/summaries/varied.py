@@ -1,8 +1,8 @@
 """The main cells of a run: those that differ only in the setting that varied.
 
 If several settings varied, the protocol and its options come first, then the loss, then the size.
-The others are held: at the largest size, and at the middle loss. Plots and pages begin with
-these cells.
+The others are held: at the largest size, and at the middle loss. The report page plays the
+epidemics of these cells first.
 """
 
 from __future__ import annotations
