@@ -100,7 +100,8 @@ class Plain(Progress):
 
     def _estimate(self, elapsed_s: float) -> tuple[float, str]:
         """Returns the share of the work that is done, and the time left in words, if known."""
-        share = min(1.0, self._done / self._total) if self._total else 0.0
+        # Rounded, because the sum of all steps may fall just short of the total.
+        share = min(1.0, round(self._done / self._total, 9)) if self._total else 0.0
         if not 0 < share < 1 or self._text.endswith(" s"):  # a sweep names its own time
             return share, ""
         left_s = elapsed_s * (1 / share - 1)

@@ -55,3 +55,11 @@ def test_short_work_is_silent(capfd):
     with progress.progress_bar() as log:
         log.note("push, 32 nodes")
     assert capfd.readouterr() == ("", "")
+
+
+def test_steps_that_add_up_to_the_total_leave_no_time() -> None:
+    log = progress.Plain()
+    log.expect(1.0)
+    for _ in range(10):
+        log.advance(0.1)
+    assert log._estimate(60.0) == (1.0, "")
