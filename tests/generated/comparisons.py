@@ -216,7 +216,9 @@ def _check_entry(effect: Effect, sizes: Sequence[int], tests: int, values: Sampl
         legs = [*pairwise(values)]
         rises = {"higher": [True], "lower": [False], "peak": [True, False], "dip": [False, True]}
         found = [fmean(one) < fmean(other) for one, other in legs]
-        require(found == rises[effect["verdict"]], f"it went the other way: {means}")
+        expected = rises[effect["verdict"]]
+        expected += expected[:1] * (" and " in change)  # both a peak and a dip
+        require(found == expected, f"it went the other way: {means}")
         legs = [min(legs, key=lambda leg: abs(fmean(leg[0]) - fmean(leg[1])))]
         # The coverage has a second test, on the runs that reached all hosts.
         is_clear = is_below(*sorted(legs[0], key=fmean), alpha=0.2 if is_share else 0.05)

@@ -53,7 +53,7 @@ class Effect:
 
     measure: Measure
     cells: Sequence[Cell] = ()
-    """The two ends, and a peak or a dip between them. Empty if there is nothing to compare."""
+    """The two ends, and any peak and dip between them. Empty if there is nothing to compare."""
     result: str = UNTESTED
     tests: int = 1
     """The number of tests that share the measure's error rate."""
@@ -314,11 +314,19 @@ def _examine_middle(ends: Effect, axis: str, cells: Sequence[Cell]) -> Effect:
         is_large = measure.is_large(one.row, other.row)
         return measure.test(one.row, other.row, tests) if is_large else SAME
 
+    turns: dict[Cell, str] = {}
+    untested: list[Cell] = []
     for word, pick in (("peak", max), ("dip", min)):
         extreme, nearer_end = pick(cells, key=value), pick(first, last, key=value)
-        if (result := test(extreme, nearer_end, tests)) in (CLEAR, UNTESTED):
-            shape = f"{word} at {_describe_point(axis, extreme)}" * (result == CLEAR)
-            return replace(ends, cells=[first, extreme, last], result=result, shape=shape)
+        if (result := test(extreme, nearer_end, tests)) == CLEAR:
+            turns[extreme] = f"{word} at {_describe_point(axis, extreme)}"
+        elif result == UNTESTED:
+            untested.append(extreme)
+    if turning := [cell for cell in middle if cell in turns]:
+        shape = " and ".join(turns[cell] for cell in turning)
+        return replace(ends, cells=[first, *turning, last], result=CLEAR, shape=shape)
+    if untested:
+        return replace(ends, cells=[first, untested[0], last], result=UNTESTED)
     if ends.result == CLEAR and axis == "nodes" and measure.kind != COVERAGE:
         means = {cell.row["nodes"]: measure.figure.mean(cell.row).estimate for cell in cells}
         if (growth := _growth.Growth(means)).law in (_growth.LOG, _growth.LINEAR):

@@ -171,6 +171,7 @@ def test_the_cell_with_the_most_deaths_is_named() -> None:
     [
         ((3, 9, 4), "went from 3 to 9 to 4 rounds (peak at 2)."),
         ((5, 2, 5), "went from 5 to 2 to 5 rounds (dip at 2)."),
+        ((3, 1, 6, 3), "went from 3 to 1 to 6 to 3 rounds (dip at 2 and peak at 3)."),
         ((3, 4.1, 4), "rose from 3 to 4 rounds (1.3 times)."),
     ],
 )
