@@ -49,6 +49,21 @@ class Ghost(Protocol):
         return [Deliver(MessageId(self.view.me, 999))] if self.back else []
 '''
 
+CAMPUS = """
+from mininet.topo import Topo
+
+class Campus(Topo):
+    def build(self):
+        hub = self.addSwitch("hub0")
+        for number in (1, 2, 3):
+            self.addLink(hub, building := self.addSwitch(f"b{number}"))
+            for floor in range(6):
+                self.addLink(building, switch := self.addSwitch(f"f{number}{floor}"))
+                for host in range(2):
+                    self.addLink(switch, self.addHost(f"h{number}{floor}{host}"))
+"""
+"""The testbed chooses its core. With topology_aware, the buildings' switches are busier."""
+
 
 def tables(page):
     """The type of each field, by the section's anchor."""
@@ -103,6 +118,10 @@ def test_the_page_names_the_fields_that_are_printed(tmp_path, capfd, monkeypatch
     small = ["latency", "--protocol", "push", "--set", "nodes=8", "--repeats", "2", *at]
     small += ["--set", "link_loss_ratio=0.1"]
     load = ["core_load", "--protocol", "push", "--set", "nodes=8", "--set", "rounds=400"]
+    (tmp_path / "campus.py").write_text(CAMPUS)
+    campus = ["latency", "--set", f"topology={tmp_path / 'campus.py'}", "--set", "nodes=36"]
+    lossless = ["latency", "--protocol", "push", "--set", "nodes=8"]
+    aside = ["--repeats", "5", "--seed", "1", "--no-plots", "--results", str(tmp_path / "aside")]
 
     def printed(*arguments):
         assert main([*arguments, "--json"]) in (0, 1, 3)
@@ -120,6 +139,7 @@ def test_the_page_names_the_fields_that_are_printed(tmp_path, capfd, monkeypatch
         ("doctor", printed("doctor")),
         ("results", simulated),
         ("results", printed("simulate", *load, "--no-plots", "--results", str(tmp_path / "load"))),
+        *(("results", printed("simulate", *each, *aside)) for each in (campus, lossless)),
         ("list-of-results", printed("list", "results", *at)),
         ("fetched-runs", printed("remote", "fetch", "lab1", *at)),
         ("machines", printed("remote", "list")),
@@ -128,6 +148,10 @@ def test_the_page_names_the_fields_that_are_printed(tmp_path, capfd, monkeypatch
         ("comparison", printed("compare", "latest", "latest", *at)),
         ("sweep", printed("sweep", *small, "--simulate", "--over", f"{SWEPT}=1")),
         ("sweep", printed("sweep", *load, "--simulate", "--over", f"{SWEPT}=1", *at)),
+        *(
+            ("sweep", printed("sweep", *each, *aside, "--simulate", "--over", f"{SWEPT}=1"))
+            for each in (campus, lossless)
+        ),
     ]
     assert unlike(documents, tables(PAGE)) == (set(), set())
 
