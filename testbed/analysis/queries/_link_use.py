@@ -2,7 +2,8 @@
 
 The figures are upper bounds, from the recorded sends of the busiest round. A host's link carries
 the packets from or to that host. A link between routers is taken to carry all packets between
-subnets, and a packet to a group is taken to pass every link.
+subnets, and a packet to a group is taken to pass every link. A burst may span the end of a round,
+so rounds that begin halfway count, too.
 """
 
 from __future__ import annotations
@@ -10,6 +11,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from itertools import chain
 from typing import Any
 
 import numpy as np
@@ -57,7 +59,8 @@ def measure_link_use(tables: RunTables, cell: int, graph: Graph) -> LinkUse | No
 def of_sends(sends: pd.DataFrame, round_s: float, graph: Graph) -> LinkUse:
     """`sends` are from `tabulate_sends`."""
     busy_s, may_overflow = 0.0, False
-    for link, packets, frame_bytes in _peak_loads(sends, graph):
+    by_round = (sends.assign(period=(sends["half_round"] + shift) // 2) for shift in (0, 1))
+    for link, packets, frame_bytes in chain(*(_peak_loads(rows, graph) for rows in by_round)):
         busy_s = max(busy_s, _transmission_s(link, frame_bytes))
         rounds = math.ceil(1 + _effects.delay_ms(link) / (1000 * round_s))
         may_overflow |= packets * rounds > (link.queue_packets or math.inf)
@@ -73,16 +76,16 @@ def _transmission_s(link: Impairment, frame_bytes: float) -> float:
 def tabulate_sends(
     sends: pd.DataFrame, round_s: float, start_ns: npt.NDArray[Any] | None = None
 ) -> pd.DataFrame:
-    """Adds packets and frames to events of the kind "send". Sends that competed for the links
-    have the same `period`. Runs share the links only if each send has the `start_ns` of its run."""
-    round_ns = 1e9 * round_s
+    """Adds packets and frames to events of the kind "send". It also numbers each `half_round`.
+    Runs share these numbers, and so the links, only if each send has the `start_ns` of its run."""
+    half_ns = 1e9 * round_s / 2
     if start_ns is None:
-        period = sends["time_ns"] // round_ns + sends["run"] * 2.0**32
+        half_round = sends["time_ns"] // half_ns + sends["run"] * 2.0**32
     else:
-        period = (start_ns + sends["time_ns"]) // round_ns
+        half_round = (start_ns + sends["time_ns"]) // half_ns
     packets = np.ceil(sends["bytes"] / MAX_DATAGRAM)
     frame_bytes = sends["bytes"] + (IP_AND_UDP_BYTES + ETHERNET_BYTES) * packets
-    return sends[_COLUMNS].assign(period=period, packets=packets, frame_bytes=frame_bytes)
+    return sends[_COLUMNS].assign(half_round=half_round, packets=packets, frame_bytes=frame_bytes)
 
 
 def longest_wait_ms(sends: pd.DataFrame, graph: Graph) -> float:

@@ -32,11 +32,6 @@ def check(
     use = _link_use.of_sends(sends, round_s, graph)
     conditions = replace(from_cell(asdict(cell)), link_use=use)
     if SPARE_CAPACITY.holds(conditions):
-        # A burst may span the end of a round. It then lies within a round that begins halfway.
-        later = sends.assign(time_ns=sends["time_ns"] + round(1e9 * round_s / 2))
-        shifted = _link_use.tabulate_sends(later, round_s)
-        conditions = replace(conditions, link_use=_link_use.of_sends(shifted, round_s, graph))
-    if SPARE_CAPACITY.holds(conditions):
         neglected_ms = use.transmission_ms + _link_use.longest_wait_ms(sends, graph)
         figures = {"busy_ratio": use.busy_ratio, "neglected_ms": neglected_ms, "round_s": round_s}
         return [{"limits": limits, **figures}]

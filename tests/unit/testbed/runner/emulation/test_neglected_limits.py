@@ -74,3 +74,13 @@ def test_a_burst_across_the_end_of_a_round_must_fit_into_the_queue(second_ms, is
     run = SimpleNamespace(order=SimpleNamespace(round_s=0.5), reasons=[])
     entries = _neglected_limits.check(cell, [run], pd.DataFrame(sends))
     assert (bool(run.reasons), bool(entries)) == (is_void, not is_void)
+
+
+@pytest.mark.parametrize(("second_ms", "second_run"), [(501, 1), (999, 1), (501, 2)])
+def test_the_verdicts_also_count_a_burst_across_the_end_of_a_round(second_ms, second_run):
+    settings = ["nodes=8", "access_up=rate_mbit=1,queue_packets=5"]
+    graph = experiment.load("latency", settings=settings).cells[0].graph()
+    rows = [(1, 499 * 10**6)] * 5 + [(second_run, second_ms * 10**6)] * 5
+    sends = pd.DataFrame(rows, columns=["run", "time_ns"]).assign(host=0, peer=1, bytes=83)
+    use = _link_use.of_sends(_link_use.tabulate_sends(sends, 0.5), 0.5, graph)
+    assert use.may_overflow == ((second_ms, second_run) == (501, 1))
