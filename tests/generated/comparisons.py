@@ -61,14 +61,12 @@ NOUN = (
     f"|{PLACE}'s load|the cost|the (?:number|rate) of mistakes|the share of [a-z ]+?"
 )
 UNIT = rf" (?:rounds?|ms|seconds?|{'|'.join(COSTS)}|packets? a (?:round|multicast))(?:{TERMS})?"
-MEANS = rf"{NUMBER}%?(?: (?:to|against) {NUMBER}%?)*"
+MEAN = rf"(?:>?{NUMBER}%?|n/a)"
 CLAUSE = (
-    rf"({NOUN}) (?:is not comparable|(was|rose from|fell from|went from) ({MEANS})({UNIT})?"
-    r"(?: \(([^()]+)\))?)"
+    rf"({NOUN}) (was|rose from|fell from|went from) ({MEAN}(?: (?:to|against) {MEAN})*)({UNIT})?"
+    r"((?: (?:to|against) n/a)*)(?: \(([^()]+)\))?"
 )
-SENTENCE = (
-    rf"(.+? (?:from|against) .+): (nothing can be compared|(?:{NOUN}) (?:is|was|\w+ from) .+)"
-)
+SENTENCE = rf"(.+? (?:from|against) .+): (nothing can be compared|(?:{NOUN}) (?:was|\w+ from) .+)"
 FACTORS = dict(tables.HEADS.values())
 
 
@@ -92,7 +90,7 @@ def samples(kind: str, text: str, topic: str, cells: Sequence[Cell]) -> list[Sam
     ]
     require(metrics, f"{text!r} has no unit of this figure")
     if ("traffic", 1) in metrics:
-        to_last = terms == " until the last host had it"
+        to_last = terms in (" until the last host had it", " until the last delivery")
         metrics += [("traffic_to_last", 1)] * (to_last or not has_unit)
         if to_last and any(cell.has_totals for cell in cells):
             metrics, has_unit = metrics[-1:], False
@@ -155,16 +153,15 @@ def check_sentence(text: str, effects: Sequence[Effect], cells: Sequence[Cell], 
     clauses = [*re.finditer(rf"{CLAUSE}(?:, (?:and )?|$)", text)]
     is_understood = "".join(each[0] for each in clauses) == text or text.startswith("nothing")
     require(is_understood, "the sentence is not understood")
-    stated = [each for each in effects if each["first"] is not None]
-    clauses = [each for each in clauses if each[3]]
+    stated = [each for each in effects if ", " in each["text"]]
     require(len(clauses) == len(stated), "it leaves out a measure")
     for clause, effect in zip(clauses, stated, strict=True):
-        noun, verb, means, unit, change = clause.groups()
-        entry = f"{means.replace('against', 'vs')}, {change or effect['verdict']}"
+        noun, verb, means, unit, missing, change = clause.groups()
+        entry = f"{(means + missing).replace('against', 'vs')}, {change or effect['verdict']}"
         require(entry == effect["text"], f"the table has {effect['text']!r}")
         direction = {"rose from": "higher", "fell from": "lower"}.get(verb, effect["verdict"])
         require(direction == effect["verdict"], f"it is {effect['verdict']}")
-        if effect["measure"] != "coverage":
+        if effect["measure"] != "coverage" and effect["first"] is not None:
             kind = {"time": "time", "load": noun.removesuffix("'s load")}.get(
                 effect["measure"], "cost"
             )
@@ -182,19 +179,32 @@ def _check_ends(effect: Effect, values: Samples) -> None:
 
 def check_effect(effect: Effect, cells: Sequence[Cell], topic: str, tests: int) -> None:
     """`cells` are those of the effect. So many `tests` may share its error rate."""
-    if effect["first"] is None:
-        is_missed = effect["text"].endswith(("hosts missed", "reports missing"))
-        require(not is_missed or not all(is_whole(c, topic) for c in cells), "nothing was missed")
-        return
-    metric = effect["metric"]
-    if effect["measure"] == "time":
+    metric, is_tested = effect["metric"], effect["first"] is not None
+    if effect["text"].endswith(("hosts missed", "reports missing")):
+        require(effect["measure"] == "time", "only a time can be missing for this reason")
+        require(not all(is_whole(cell, topic) for cell in cells), "nothing was missed")
+    if effect["measure"] == "time" and is_tested:
         require(all(is_whole(cell, topic) for cell in cells), "a time, but hosts were missed")
     if effect["measure"] == "coverage":
         shares = [[100 * abs((metric in FAILURES) - x) for x in c.values(metric)] for c in cells]
         candidates: Iterable[Samples] = [shares]
     else:
         candidates = _values(metric, FACTORS.get(metric, 1), cells)
-    check_any(partial(_check_entry, effect, [cell.nodes for cell in cells], tests), candidates)
+    if is_tested:
+        check_any(partial(_check_entry, effect, [cell.nodes for cell in cells], tests), candidates)
+    elif ", " in effect["text"]:
+        check_any(partial(_check_untested, effect), candidates)
+
+
+def _check_untested(effect: Effect, values: Samples) -> None:
+    amounts = effect["text"].partition(", ")[0]
+    stated = re.findall(MEAN, amounts)[:: -1 if " vs " in amounts else 1]
+    whole = 100 if effect["measure"] == "coverage" else math.nan
+    require(effect["verdict"] == "none", "it has a verdict")
+    for text, own in zip(stated, values, strict=True):
+        if text != "n/a":
+            require(own, f"no run has {text}")
+            check_range(text, [fmean(own)], "the mean", whole)
 
 
 def _check_entry(effect: Effect, sizes: Sequence[int], tests: int, values: Samples) -> None:

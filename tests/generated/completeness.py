@@ -153,7 +153,8 @@ def _measured(
 def _states(sentence: str, words: str, rises: bool) -> bool:
     """Whether the means of a clause go in that direction, and it does not call that unclear."""
     noun = words.partition(" [")[0]
-    found = re.search(rf"{noun}[a-z ]*? from ({NUMBER}%?(?: to {NUMBER}%?)+)([^,]*)", sentence)
+    mean = f">?{NUMBER}%?"
+    found = re.search(rf"{noun}[a-z ]*? from ({mean}(?: to {mean})+)([^,]*)", sentence)
     if not found or "(unclear" in found[2]:
         return False
     means = [*map(number, re.findall(NUMBER, found[1]))]

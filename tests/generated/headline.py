@@ -467,6 +467,21 @@ class Headline:
     def _not_comparable(self) -> None:
         require(len(self.cells) > 1 and any(c.faults for c in self.cells), "there are no faults")
 
+    def _no_test(self) -> None:
+        require(any(each["text"].endswith("no test") for each in self.effects), "all have a test")
+
+    def _unequal_counts(self, stopped: str, sending: str) -> None:
+        for names, has_totals in ((stopped, True), (sending, False)):
+            fitting = {cell.protocol for cell in self.cells if cell.has_totals == has_totals}
+            named = {cell.protocol for cell in self.cells} & {*_items(names)}
+            require(fitting and named <= fitting, f"that is true of {fitting}")
+
+    def _unequal_rounds(self) -> None:
+        require(len({cell.runs[0].row.round_s for cell in self.cells}) > 1, "they are equal")
+
+    def _only_load(self) -> None:
+        require(all(cell.kind == "saturated" for cell in self.cells), "deliveries were measured")
+
     def _no_payload(self, name: str, timing: str) -> None:
         cell = self._cell(name)
         require(cell.stated["timing"] == timing, "it has another timing")
@@ -638,7 +653,8 @@ class Headline:
         r"with ([^;]+)(.*)": _cheapest,
         comparisons.SENTENCE: _comparison,
         rf"the report page has ({NUMBER}) more comparisons?": _more_lines,
-        r"(?:(\d) runs|so few rounds) show only large differences"
+        r"(?:(\d) runs a cell|so few rounds) can leave even a large difference unclear"
+        "(?:; raise --repeats)?"
         rf"|about {NUMBER} more runs of each would decide on (?:{comparisons.NOUN})": _few_runs,
         "(?:there is no core|the chosen core is in doubt|topology_aware spares the chosen)[^;]*; "
         "the busiest (?:router|switch) is (.+)": _busiest_for_core,
@@ -648,6 +664,12 @@ class Headline:
         rf"(.+) ran with ({RANGE}) hosts(?:, (.+))?": _what_ran,
         rf"hosts made (?:up to )?({NUMBER}) false convictions? a run": _false_alarms,
         "(.+) sent no packets (.+)": _no_load,
+        "no test where a cell missed hosts or was cut short"
+        "(?:; times leave out missing deliveries)?": _no_test,
+        "not comparable: the count ended after (.+) had stopped sending, "
+        "but before (.+) had": _unequal_counts,
+        "not comparable: figures that depend on rounds of different lengths": _unequal_rounds,
+        "only the load was measured, not delivery: all hosts began with the multicast": _only_load,
         "no multicast was sent": _none_sent,
         "faults came too late or struck unequally, so (?:the|some) cells are "
         "not comparable": _not_comparable,

@@ -44,7 +44,7 @@ HEADS = {name.replace("_", " "): (name, 1.0) for name in PLAIN.split()} | {
 """The metric of each column, and the factor from its unit."""
 COSTS = """traffic sent_bytes duplicate_share data_per_message control_per_message msgs_per_op
     core_packets_per_multicast"""
-UNTIL = r"until (?:the runs ended|(?:\d+ rounds? after )?the last host had it)"
+UNTIL = r"until (?:the runs ended|the last delivery|(?:\d+ rounds? after )?the last host had it)"
 GRID = ("topology", "nodes", "loss_ratio", "timing")
 EFFORT = ("repeats", "rounds", "concurrent", "datagrams_per_s", "max_horizon_rounds")
 """These settings say how much is simulated. All others are conditions."""
@@ -225,10 +225,11 @@ def check_dead(words: str, cells: Sequence[Cell]) -> None:
 
 
 def check_until(words: str, cell: Cell) -> None:
-    """The runs that reached all hosts ended when these words say."""
+    """The runs ended when these words say."""
     if "last host" in words:
+        require(not any(run.hosts["missed"] for run in cell.sending), "a run missed a host")
         rounds = int([*re.findall(r"\d+", words), 0][0])
-        for run in (run for run in cell.runs if run.deliveries and not run.hosts["missed"]):
+        for run in (run for run in cell.runs if run.deliveries):
             last_s = max(
                 run.sent[m] + max([*each.values(), *run.kept[m].values()])
                 for m, each in run.arrivals.items()

@@ -39,16 +39,15 @@ def is_cut_short(runs: pd.DataFrame) -> pd.Series[bool]:
 def counted_until(tables: RunTables, runs: pd.DataFrame, cell: Conditions) -> str:
     """The words that follow a cost of some rows of `metrics.per_run`; "" for totals."""
     words = planned_end(tables, runs, cell)
-    if words == UNTIL_LAST and "traffic_to_last" in runs:
-        # In real time, hosts go on sending while a run is being stopped.
-        complete = runs[~is_cut_short(runs)]
-        if (complete["traffic"] > complete["traffic_to_last"]).any():
-            return UNTIL_END
-    return words
+    if words and is_cut_short(runs).any():
+        return UNTIL_END
+    # In real time, hosts go on sending while a run is being stopped.
+    has_later = "traffic_to_last" in runs and (runs["traffic"] > runs["traffic_to_last"]).any()
+    return UNTIL_END if words == UNTIL_LAST and has_later else words
 
 
 def planned_end(tables: RunTables, runs: pd.DataFrame, cell: Conditions) -> str:
-    """Returns the same words without regard to the time that it takes to stop a run."""
+    """Returns the same words without regard to the horizon, or the time it takes to stop a run."""
     if is_total(runs).all() or cell.engine:  # of the models, only rumor has a cost, to its end
         return ""
     runs = runs[runs["multicasts_sent"] > 0]

@@ -20,6 +20,7 @@ from testbed.analysis.summaries import (
     _measures,
     _remarks,
     _results,
+    cell_summary,
     figures,
     wording,
 )
@@ -151,7 +152,7 @@ class _Writer:
 
     def write(self, answer: Answer, lines: Sequence[Line], *, with_bounds: bool) -> None:
         """Adds these lines and their sentences to an answer."""
-        has_effects = any(effect.cells for line in lines for effect in line.effects)
+        has_effects = any(effect.shown for line in lines for effect in line.effects)
         table = Table(self.measures, lines if has_effects else [])
         alone = self._cells_to_describe(table)
         results = [*self._failures(), *map(self._result, alone)]
@@ -178,8 +179,10 @@ class _Writer:
         cells = [cell for cell in self.cells if cell not in self.failed]
         if len(cells) > 2 or any(line.effects[0].cells for line in table.lines):
             return []
-        rows = [cell.row for cell in (*cells, *self.failed[:2])]
-        return [] if _measures.faults_distort(rows, self.shown) else cells
+        if _measures.faults_distort([cell.row for cell in (*cells, *self.failed[:2])], self.shown):
+            return []
+        stated = {cell for line in table.main_lines for cell in line.effects[0].shown}
+        return [cell for cell in cells if cell not in stated]
 
     def _result(self, cell: Cell) -> str:
         text = _results.describe(cell.row, self.shown, self.measures, self.rows)
@@ -281,22 +284,27 @@ class _Writer:
     # Caveats
 
     def _caveats(self, table: Table, stated: Sequence[Row]) -> Iterator[str]:
+        effects = [effect for line in table.main_lines for effect in line.effects]
+        yield from _explain_missing_tests(table.main_lines)
         yield from self._cells_without_figures()
         if any(measure.kind == _measures.LOAD for measure in self.measures):
             yield from _loads.notes(self.rows)
         yield from _remarks.of_causes(self.rows, self.swept)
         if _measures.faults_distort([cell.row for cell in self.cells], self.shown):
-            which = "some" if table.lines else "the"
+            which = "some" if any(effect.cells for effect in effects) else "the"
             yield f"faults came too late or struck unequally, so {which} cells are not comparable"
         yield from _remarks.of_faults(self.rows, self.shown, self.swept)
         if len(stated) > 1 == max(map(healthy, stated)) and not figures.is_saturated(self.rows):
             yield "each figure is from one run"
-        if unclear := [e for line in table.main_lines for e in line.effects if e.result == CHANCE]:
+        if unclear := [effect for effect in effects if effect.result == CHANCE]:
             yield _describe_doubt(unclear, is_single=len(table.lines) == 1)
 
     def _cells_without_figures(self) -> Iterator[str]:
         """Cells without a load or a receiver are in no effect, and must not seem to be fine."""
         topic, judged = self.shown.topic, [*filter(figures.has_result, self.rows)]
+        has_faults = any(row.get("faults") for row in judged)
+        if figures.is_saturated(judged) and (has_faults or len(self.cells) < len(judged)):
+            yield "only the load was measured, not delivery: all hosts began with the multicast"
         if not (topic and self.cells):
             return
         if topic.best is None:
@@ -310,15 +318,42 @@ class _Writer:
             yield f"{_results.describe_no_receiver(rows)} in {len(rows)} of {len(self.rows)} cells"
 
 
+def _explain_missing_tests(lines: Sequence[Line]) -> Iterator[str]:
+    """Says why some effects have means but no test. Unequal faults have a caveat of their own."""
+    effects = [(each, line) for line in lines for each in line.effects if each.untestable]
+    rows = [(each.measure, [cell.row for cell in line.cells]) for each, line in effects]
+    if untested := [each for each, _ in effects if each.shape == _effects.NO_TEST]:
+        has_time = any(each.measure.kind == _measures.TIME for each in untested)
+        times = "; times leave out missing deliveries" * has_time
+        yield f"no test where a cell missed hosts or was cut short{times}"
+    if mixed := [row for measure, own in rows if measure.mixes_counts(own) for row in own]:
+        whole, partial = _name_by_end_of_count(mixed)
+        ends = f"after {whole} had stopped sending, but before {partial} had"
+        yield f"{_effects.UNFAIR}: the count ended {ends}"
+    if any(measure.mixes_rounds(own) for measure, own in rows):
+        yield f"{_effects.UNFAIR}: figures that depend on rounds of different lengths"
+
+
+def _name_by_end_of_count(rows: Sequence[Row]) -> tuple[str, str]:
+    """The protocols, or else the variants, that have totals; and those with partial counts."""
+    for names in ([row["protocol"] for row in rows], cell_summary.names(rows)):
+        sides = dict.fromkeys(zip(names, (bool(r.get("cost_until")) for r in rows), strict=True))
+        if len(sides) == len({*names}):
+            whole = [name for name, is_partial in sides if not is_partial]
+            partial = [name for name, is_partial in sides if is_partial]
+            return wording.listed(whole, "protocols"), wording.listed(partial, "protocols")
+    return "some cells", "others"
+
+
 def _describe_doubt(unclear: Sequence[Effect], *, is_single: bool) -> str:
     """Says that there are too few runs to show much, or how many more would decide a single
     comparison; otherwise ""."""
     measure, rows = unclear[0].measure, [cell.row for effect in unclear for cell in effect.cells]
     if figures.is_saturated(rows):  # their samples are batches of rounds
         batches = max(measure.figure.mean(row).runs for row in rows)
-        return "so few rounds show only large differences" * (batches < _FEW_RUNS)
+        return "so few rounds can leave even a large difference unclear" * (batches < _FEW_RUNS)
     if (runs := max(map(healthy, rows))) < _FEW_RUNS:
-        return f"{runs} runs show only large differences"
+        return f"{runs} runs a cell can leave even a large difference unclear; raise --repeats"
     if not is_single or measure.alpha != _measures.FIRST_ALPHA:
         return ""
     means = [measure.tested_figure(rows[:2]).mean(row) for row in rows[:2]]

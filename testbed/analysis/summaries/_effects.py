@@ -23,7 +23,7 @@ Gaps = Mapping[tuple[str, int], Mean]
 """Differences between two rivals that a caller has judged, by metric and size."""
 
 HIGHER, LOWER = "higher", "lower"
-UNFAIR = "not comparable"
+UNFAIR, NO_TEST = "not comparable", "no test"
 FIELDS = (
     *(
         "setting",
@@ -61,8 +61,12 @@ class Effect:
     """A law, or the place of a peak or a dip. Without `cells`, the reason."""
     part: str = ""
     """The span of the `cells`, if they are not the ends of their line."""
-    unequal: Sequence[Cell] = ()
-    """Without `cells`, the two ends whose means are shown, although their terms differ."""
+    untestable: Sequence[Cell] = ()
+    """Without `cells`, the cells whose means are shown, although they may not be tested."""
+
+    @property
+    def shown(self) -> Sequence[Cell]:
+        return self.cells or self.untestable
 
     @property
     def values(self) -> list[float]:
@@ -70,7 +74,7 @@ class Effect:
 
     @property
     def is_constant(self) -> bool:
-        return all(math.isclose(value, self.values[0]) for value in self.values)
+        return bool(self.cells) and all(math.isclose(x, self.values[0]) for x in self.values)
 
     @property
     def ratio(self) -> float:
@@ -107,7 +111,7 @@ class Effect:
             return self.shape
         if self.result != CLEAR:
             same = "alike" if of_rivals else "flat"
-            return {SAME: same, CHANCE: "unclear", UNTESTED: "no test"}[self.result]
+            return {SAME: same, CHANCE: "unclear", UNTESTED: NO_TEST}[self.result]
         if self.measure.kind == COVERAGE or not self.ratio > 0:
             return self.verdict
         if self.ratio <= 0.5:
@@ -140,8 +144,7 @@ class Line:
             low, high = effect.interval
             ends = figures.numbers([low, min(high, 1e9), 1])
             change += f" [{ends[0]}, {ends[1] if math.isfinite(high) else '∞'}]"
-        shown = replace(effect, cells=effect.cells or effect.unequal)
-        return self._amounts(shown, " vs ", unit=False), f"{change} {effect.part}".rstrip()
+        return self._amounts(effect, " vs ", unit=False), f"{change} {effect.part}".rstrip()
 
     @property
     def sentence(self) -> str:
@@ -155,12 +158,10 @@ class Line:
                 change = self.entry(effect)[1]
                 is_said = verb != "was" and change in (HIGHER, LOWER)
                 clauses.append(f"{noun} {verb} {amounts}" + f" ({change})" * (not is_said))
-            elif effect.shape == UNFAIR:
-                clauses.append(f"{noun} is {UNFAIR}")
         return f"{self.name} {self.heading}: {join_clauses(clauses) or 'nothing can be compared'}"
 
     def _amounts(self, effect: Effect, against: str, *, unit: bool) -> str:
-        rows, joint = [cell.row for cell in effect.cells], " to "
+        rows, joint = [cell.row for cell in effect.shown], " to "
         if not rows:
             return ""
         if self.axis == RIVALS:
@@ -172,7 +173,7 @@ class Line:
     def records(self) -> Iterator[dict[str, Any]]:
         """The entries as data, for JSON and DataFrames."""
         for effect in self.effects:
-            cells, figure = effect.cells or self.cells, effect.measure.figure
+            cells, figure = effect.shown or self.cells, effect.measure.figure
             values = effect.values or [math.nan]
             numbers = {"first": values[0], "second": values[-1], "ratio": effect.ratio}
             numbers |= dict(zip(("ratio_low", "ratio_high"), effect.interval, strict=True))
@@ -279,15 +280,9 @@ def _find_effect(
     measure: Measure, axis: str, line: Sequence[Cell], tests: int, gaps: Gaps
 ) -> Effect:
     cells = [cell for cell in line if measure.applies(cell.row)]
-    if axis == RIVALS and cells == [line[-1]]:  # or the obstacle would seem to be its own
-        own = measure.amounts([line[-1].row], unit=False)
-        return Effect(measure, shape=f"{own} vs {measure.obstacle(line[0].row)}")
-    if len(cells) < 2:
-        return Effect(measure, shape=max(measure.obstacle(cell.row) for cell in line))
     rows = [cell.row for cell in cells]
-    if not measure.is_fair(rows):
-        has_ends = cells == [*line] and not _measures.faults_distort(rows, measure.shown)
-        return Effect(measure, shape=UNFAIR, unequal=[cells[0], cells[-1]] if has_ends else [])
+    if len(cells) < 2 or not measure.is_fair(rows):
+        return _show_without_test(measure, line)
     result = measure.test(rows[0], rows[-1], tests)
     if axis == RIVALS and (gap := gaps.get((measure.figure.metric, rows[0]["nodes"]))):
         result = CLEAR if gap.low * gap.high > 0 else CHANCE
@@ -300,6 +295,25 @@ def _find_effect(
         first, last = (_describe_point(axis, effect.cells[at]) for at in (0, -1))
         effect = replace(effect, part=f"from {first} to {last} only")
     return effect
+
+
+def _show_without_test(measure: Measure, line: Sequence[Cell]) -> Effect:
+    """The means of the ends and of any extreme between them, with the reason for the lack of a
+    test."""
+    known = [cell for cell in line if not measure.obstacle(cell.row)]
+    if not known:
+        return Effect(measure, shape=max(measure.obstacle(cell.row) for cell in line))
+    ends = (line[0], line[-1])
+    extremes = (pick(known, key=lambda cell: measure.value(cell.row)) for pick in (min, max))
+    turns = [
+        cell
+        for cell in extremes
+        if all(measure.is_large(cell.row, end.row) for end in ends if end in known)
+    ]
+    shown = [cell for cell in line if cell in (*ends, *turns)]
+    reason = max(measure.obstacle(cell.row) for cell in shown) or NO_TEST
+    is_fair = measure.is_fair([cell.row for cell in known])
+    return Effect(measure, shape=reason if is_fair else UNFAIR, untestable=shown)
 
 
 def _examine_middle(ends: Effect, axis: str, cells: Sequence[Cell]) -> Effect:

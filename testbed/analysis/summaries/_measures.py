@@ -71,22 +71,26 @@ class Measure:
         return place + head
 
     def obstacle(self, row: Row) -> str:
-        """Why the measure does not apply to a row; "" if it does."""
-        metric = self.figure.metric
+        """Why a row has no figure to show; "" if it has one, even one that may not be tested."""
         if self.applies(row):
             return ""
-        if _equal_terms.is_lower_bound(metric, row) or _equal_terms.omits_backlog(metric, row):
-            return "cut short"
-        if self.shown.topic is figures.MEMBERS or metric == _PAUSE_NOTICE:
-            return "reports missing" if self.kind == TIME else "not measured"
-        has_misses = (
-            self.shown.topic and self.shown.share(row) < 1 and self.shown.topic.best is not None
-        )
+        topic, value = self.shown.topic, self.value(row)
+        has_misses = topic is not None and topic.best is not None and self.shown.share(row) < 1
+        if self.kind != TIME:
+            return "" if math.isfinite(value) and (value or has_misses) else "not measured"
+        if topic is figures.MEMBERS or self.figure.metric == _PAUSE_NOTICE:
+            return "reports missing"
+        if topic is figures.STREAM and math.isfinite(value):  # of the deliveries that took place
+            return ""
         return "hosts missed" if has_misses else "not measured"
 
+    def is_lower_bound(self, row: Row) -> bool:
+        metric = self.figure.metric
+        return _equal_terms.is_lower_bound(metric, row) or _equal_terms.omits_backlog(metric, row)
+
     def applies(self, row: Row) -> bool:
-        """Whether a row has the figure. A run that missed hosts has no time to reach them all, and
-        one that missed many would be cheap for that reason."""
+        """Whether the figure of a row may be tested. A run that missed hosts has no time to reach
+        them all, and one that missed many would be cheap for that reason."""
         metric, topic = self.figure.metric, self.shown.topic
         if not math.isfinite(self.value(row)):
             return False
@@ -98,19 +102,25 @@ class Measure:
             return self.shown.is_whole(row)
         if topic is None or topic.best is None or topic is figures.MEMBERS:
             return True
-        is_cut = _equal_terms.is_lower_bound(metric, row) or _equal_terms.omits_backlog(metric, row)
+        is_cut = self.is_lower_bound(row)
         is_complete = self.shown.share(row) >= 1 - ALIKE and not figures.stopped(row)
         return is_complete and not is_cut and (self.kind == LOAD or self.value(row) > 0)
 
     def is_fair(self, rows: Sequence[Row]) -> bool:
         """Whether the rows have the figure on equal terms."""
+        is_unequal = self.mixes_rounds(rows) or self.mixes_counts(rows)
+        return not (is_unequal or faults_distort(rows, self.shown))
+
+    def mixes_rounds(self, rows: Sequence[Row]) -> bool:
+        """Whether the figure depends on the length of a round, in which the rows differ."""
         metric = self.figure.metric
-        if self.kind == TIME and _equal_terms.rounds_distort(metric, rows):
-            return False
-        if _loads.mixes_rounds(metric, rows):
-            return False
-        has_one_window = metric == _loads.CROSSINGS or _equal_terms.is_fair_load(metric, rows)
-        return has_one_window and not faults_distort(rows, self.shown)
+        distorts_time = self.kind == TIME and _equal_terms.rounds_distort(metric, rows)
+        return distorts_time or _loads.mixes_rounds(metric, rows)
+
+    def mixes_counts(self, rows: Sequence[Row]) -> bool:
+        """Whether only some of the rows were counted until their protocol stopped."""
+        metric = self.figure.metric
+        return metric != _loads.CROSSINGS and not _equal_terms.is_fair_load(metric, rows)
 
     def tested_figure(self, rows: Sequence[Row]) -> Figure:
         """On hosts, a router has one count for all runs that go on together. The senders' traces
@@ -145,11 +155,17 @@ class Measure:
         To keep different means `apart`, they may get more digits."""
         if self.kind == COVERAGE:
             return joint.join(f"{figures.part_of(self.value(row), 100)}%" for row in rows)
-        values = [self.value(row) for row in rows]
-        numbers = joint.join(figures.numbers(values) if apart else map(figures.number, values))
-        if not unit:
-            return numbers
-        return f"{self.figure.say(numbers)} {self.figure.counted(rows)}".rstrip()
+        known = [at for at, row in enumerate(rows) if not self.obstacle(row)]
+        values = [self.value(rows[at]) for at in known]
+        numbers = figures.numbers(values) if apart else map(figures.number, values)
+        texts = ["n/a"] * len(rows)
+        for at, number in zip(known, numbers, strict=True):
+            texts[at] = ">" * self.is_lower_bound(rows[at]) + number
+        if unit:
+            end, own = known[-1] + 1, [rows[at] for at in known]
+            counted = "" if self.mixes_counts(own) else self.figure.counted(own)  # see the caveats
+            texts[:end] = [f"{self.figure.say(joint.join(texts[:end]))} {counted}".rstrip()]
+        return joint.join(texts)
 
 
 def of(rows: Sequence[Row], shown: Figures, *, has_misses: bool) -> list[Measure]:

@@ -89,6 +89,8 @@ class Figure:
 
     def counted(self, rows: Sequence[Row]) -> str:
         """What follows the unit of a cost that is no total in all these rows; otherwise ""."""
+        if self.metric == _TO_LAST and any(hosts("missed", row) > 0 for row in rows):
+            return "until the last delivery"
         if self.metric in (_TO_LAST, "core_crossings_per_round"):
             return UNTIL_LAST
         return _equal_terms.cost_words(self.metric, rows)

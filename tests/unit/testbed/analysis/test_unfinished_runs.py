@@ -135,7 +135,8 @@ def test_the_runs_that_reached_all_hosts_are_counted(simulate: Simulate) -> None
 
 def test_stopped_runs_do_not_hide_the_largest_size(simulate: Simulate) -> None:
     result = simulate(nodes=[3, 128, 256], horizon_rounds=4, retention="forever")
-    assert "all 3 hosts" in result.headline and "with 256 hosts fell short" in result.headline
+    assert "with 256 hosts fell short" in result.headline
+    assert re.search(r"from 3 to 256 hosts: [a-z ]+ [\d.]+ rounds? to n/a", result.headline)
 
 
 def test_two_protocols_at_three_losses_get_a_headline_about_loss(simulate: Simulate) -> None:

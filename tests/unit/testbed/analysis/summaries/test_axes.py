@@ -111,11 +111,11 @@ def test_a_cost_that_was_cut_short_takes_no_other_comparison_away() -> None:
     rows = [each | {"cost_until": "until the runs ended"} for each in rows]
     rows[0]["runs_cut_short"] = 5
     assert entries(rows) == {
-        "a against b": ["3 vs 3, alike", "cut short"],
+        "a against b": ["3 vs 3, alike", ">9 vs 4, no test"],
         "c against b": ["3 vs 3, alike", "8 vs 4, 2 times"],
     }
     said = _answer.of_pairs(rows[:1], rows[1:2]).effects
-    assert said[-1]["text"] == "4 vs cut short"
+    assert said[-1]["text"] == "4 vs >9, no test"
 
 
 def test_an_end_that_scatters_does_not_hide_a_clear_change_before_it() -> None:

@@ -26,6 +26,7 @@ UNTIL = "until the last host had it"
 BOUND = "[expect]\ntraffic = { most = 12, share = 0.5 }"
 FLOOD = """
 import re
+import re
 from dataclasses import make_dataclass
 from agents.api import Deliver, Message, Protocol, Send
 
@@ -53,6 +54,7 @@ class Reminder(push.Push):
         return super().on_round(k, now)
 """
 WITHOUT_OPTIONS = """
+import re
 import re
 from dataclasses import make_dataclass
 from agents.protocols import {name}
@@ -125,7 +127,9 @@ def test_a_total_is_not_ranked_against_a_partial_cost(tmp_path: Path) -> None:
     assert "core load per round" in table(result.summary)
     untraced = [row | {"crossings_are_core_load": False} for row in result.summary]
     legend = text_tables.explained(text_tables.of_cells(untraced))
-    assert "the core's load is not comparable" in headline.of(untraced)
+    said = headline.of(untraced)
+    assert re.search(r"load was [\d.]+ against [\d.]+ packets a round \(not comparable\)", said)
+    assert "the count ended after push had stopped sending, but before pull had." in said
     assert f"per round is the mean {UNTIL}, or until the end of a protocol that stops" in legend
     found = compared(result.tables, "traffic", "traffic_to_last")
     assert [row.tested for row in found.rows] == [False, True]
@@ -166,6 +170,12 @@ def test_a_cost_that_the_horizon_cut_short_is_a_lower_bound(tmp_path: Path) -> N
     assert table(result.summary)["traffic*"][0].startswith(">")
 
 
+def test_a_run_that_missed_hosts_has_no_last_host(tmp_path: Path) -> None:
+    result = simulate(tmp_path, protocols=["pull"], horizon_rounds=1)
+    assert result.summary[0]["cost_until"] == "until the runs ended"
+    assert figures.figure("traffic_to_last").counted(result.summary) == "until the last delivery"
+
+
 @pytest.mark.parametrize(
     ("code", "is_total"),
     [
@@ -190,7 +200,8 @@ def test_rounds_that_we_chose_decide_no_comparison(tmp_path: Path) -> None:
     given = simulate(tmp_path, text, protocols=["push", "topology_aware"])
     warning = "ounds differ (0.1 s for push, 0.3 s for topology_aware)"
     assert given.headline.startswith("topology_aware against push: the time to reach all hosts ")
-    assert " ms (4.4 times), the core's load is not comparable" in given.headline
+    assert re.search(r" ms \(4.4 times\), the core's load [^(]+\(not comparable\)", given.headline)
+    assert "Not comparable: figures that depend on rounds of different lengths." in given.headline
     assert warning in given.headline
     assert compared(given.tables, "seconds_to_all").rows[0].verdict == "higher"
 

@@ -31,6 +31,7 @@ QUESTIONS = re.findall(r"^\| (.+\?) \| `testbed (simulate .+)` \|$", SLIDES.read
 KILLED_NS = 20e9
 
 TIME = "the time to reach all hosts"
+FEW_RUNS = "runs a cell can leave even a large difference unclear; raise --repeats."
 INTERVAL = r"\(95% interval \S+ to \S+\)"
 
 
@@ -93,6 +94,7 @@ def fan_out(tables: RunTables) -> str:
         r"the multicast died out\. Runs with fan_out = 2, 3, 4, 5, 6 fell short too "
         rf"\(coverage {hosts[2] / 64:.1%} to {hosts[6] / 64:.1%}\)\. "
         rf".*the share of hosts reached rose from {hosts[1] / 0.64:.3g}% to {hosts[6] / 64:.1%}\."
+        r"(?: No test where a cell missed hosts or was cut short\.)?"
     )
 
 
@@ -241,9 +243,22 @@ def test_the_only_setting_that_reaches_everybody_is_not_the_cheapest() -> None:
     assert headline.of(rows) == (
         "With fan_out = 1, push reached 2 of 8 hosts. "
         "Runs with fan_out = 5 fell short too (coverage 87.5%). "
-        "With fan_out = 12, push reached all 8 hosts in a mean of 1 round, for 12 messages a host. "
-        "Push from fan_out = 1 to 12: the share of hosts reached rose from 25% to 100%."
+        f"Push from fan_out = 1 to 12: {TIME} went from n/a to 1 rounds (hosts missed), "
+        "the cost went from 1 to 12 messages a host (no test), "
+        "and the share of hosts reached rose from 25% to 100%. "
+        "No test where a cell missed hosts or was cut short."
     )
+
+
+def test_a_stream_that_missed_hosts_keeps_its_time_and_load() -> None:
+    rows = [
+        row("tree", delivery_ratio=0.98, t_last=time, core_packets_per_multicast=load)
+        | {"nodes": nodes, "stopped_runs": 1, "stopped_after_rounds": 8}
+        for nodes, time, load in ((4, 2, 13), (8, 5, 90), (16, 6, 28))
+    ]
+    time, load, *_ = entries(rows)["tree from 4 to 16 hosts"]
+    assert (time, load) == ("2 to 6, no test", "13 to 90 to 28, no test")
+    assert headline.of(rows).endswith("; times leave out missing deliveries.")
 
 
 def test_nearly_all_is_not_rounded_to_all() -> None:
@@ -265,7 +280,7 @@ def test_a_network_with_lossy_links_is_never_without_loss() -> None:
 
 def test_two_runs_do_not_say_how_many_more_would_decide() -> None:
     said = headline.of([row(n, 2, 40, rounds_to_all=x) for n, x in (("push", 1), ("pull", 8))])
-    assert said.endswith(". 2 runs show only large differences.")
+    assert said.endswith(f". 2 {FEW_RUNS}")
 
 
 def test_rivals_that_a_fault_missed_alike_are_compared() -> None:
@@ -333,7 +348,7 @@ def test_noise_within_one_of_several_series_names_its_protocol() -> None:
     ]
     assert entries(rows)["push from 8 to 64 hosts"] == ["2 to 9, 4.5 times"]
     assert entries(rows)["pull from 8 to 64 hosts"] == ["3 to 3.1, unclear"]
-    assert headline.of(rows).endswith(". 3 runs show only large differences.")
+    assert headline.of(rows).endswith(f". 3 {FEW_RUNS}")
 
 
 def test_a_protocol_wins_by_the_partition_of_its_rival_only_if_that_is_named() -> None:
@@ -360,6 +375,8 @@ def test_rivals_that_met_different_faults_are_not_compared() -> None:
     spared = row("tree", rounds_to_all=1) | {"late_faults": {"after_end": {"loss": 5}}}
     assert headline.of([spared, row("push", residue=0.5)]) == (
         "Push reached 4 of 8 hosts. "
+        f"Push against tree: {TIME} was n/a against 1 rounds (hosts missed), "
+        "and the share of hosts reached was 50% against 100% (not comparable). "
         "Faults came too late or struck unequally, so the cells are not comparable. "
         "5 of 5 runs of tree ended before the fault loss took effect."
     )
@@ -391,8 +408,9 @@ def test_a_source_without_receivers_has_no_time() -> None:
 
 def test_an_idle_core_is_the_answer_of_a_saturated_run() -> None:
     rows = [row("push", core_packets_per_round=0) | {"sources": "all"}]
-    assert (
-        headline.of(rows) == "Push ran with 8 hosts, and sent no packets through the core router."
+    assert headline.of(rows) == (
+        "Push ran with 8 hosts, and sent no packets through the core router. "
+        "Only the load was measured, not delivery: all hosts began with the multicast."
     )
 
 
@@ -425,8 +443,9 @@ def test_a_fault_that_came_too_late_has_no_trend() -> None:
         | {key: {"heal at_round": at} for key in ("settings", "fault_settings")}
         for at in (0, 9)
     ]
-    assert "from heal" not in headline.of(rows)
-    assert headline.of([each | {"late_faults": {}} for each in rows]).startswith("Tree from heal")
+    line = "tree from heal at_round = 0 to 9"
+    assert entries(rows) == {line: ["2 to 2, not comparable"]}
+    assert entries([each | {"late_faults": {}} for each in rows]) == {line: ["2, flat"]}
 
 
 def test_hosts_that_were_cut_off_do_not_seem_to_be_missed() -> None:
