@@ -182,7 +182,8 @@ class _Writer:
         if _measures.faults_distort([cell.row for cell in (*cells, *self.failed[:2])], self.shown):
             return []
         stated = {cell for line in table.main_lines for cell in line.effects[0].shown}
-        return [cell for cell in cells if cell not in stated]
+        # Only its own sentence says that a detector ignored a pause, which may be right.
+        return [cell for cell in cells if cell not in stated or cell.row.get("only_detects")]
 
     def _result(self, cell: Cell) -> str:
         text = _results.describe(cell.row, self.shown, self.measures, self.rows)
