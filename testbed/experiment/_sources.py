@@ -337,7 +337,7 @@ def _add_program(sources: Sources, program: str, description: Path) -> None:
     code = {file for file in code if is_users(file) and _SHIPPED not in file.parents}
     if is_command:
         environments = {*filter(None, map(find_environment, code))}
-        files = {file for file in code if not find_environment(file)}
+        files = {file for file in code if os.path.isfile(file) and not find_environment(file)}
         private = {file: why_private(file, [file.parent]) for file in files}
     else:
         environments = _program_files.environments(description)
