@@ -57,7 +57,10 @@ def core(rows: Sequence[Row]) -> Figure | None:
 
 
 def busiest(rows: Sequence[Row]) -> Figure | None:
-    """The load of each cell's busiest router, under its name if all cells have the same one."""
+    """The load of each cell's busiest router, under its name if all cells have the same one. None
+    if no router forwarded a packet, as on a single switched LAN."""
+    if not any(row.get(metric, {}).get("mean") for row in rows for metric in _OF_BUSIEST):
+        return None
     names = {row["busiest_router"] for row in rows if "busiest_router" in row}
     name = names.pop() if len(names) == 1 else f"busiest {figures.device(rows)}"
     return _choose(_OF_BUSIEST, rows, f"load of {name}")

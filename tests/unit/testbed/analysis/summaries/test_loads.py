@@ -94,3 +94,10 @@ def test_without_a_core_the_busiest_router_has_the_load(tmp_path: Path) -> None:
     rows = simulate(tmp_path, protocol="push", topology=str(regions), nodes=12, repeats=3).summary
     assert [load.metric for load in _loads.of(rows)] == ["busiest_router_packets_per_round"]
     assert _loads.notes(rows)[0].startswith("there is no core; the busiest router is r")
+
+
+def test_a_router_that_forwards_nothing_is_not_the_busiest(tmp_path: Path) -> None:
+    (town := tmp_path / "town.csv").write_text("rtt_ms,town\ntown,2\n")
+    settings = {"protocol": "push", "topology": str(town), "lan": "switched", "nodes": 6}
+    rows = simulate(tmp_path, **settings, repeats=3).summary
+    assert _loads.busiest(rows) is None and not _loads.notes(rows)
