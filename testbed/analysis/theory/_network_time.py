@@ -8,6 +8,7 @@ Reference: lecture, "Topology-Aware Gossip", for the choice of targets in nested
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from functools import lru_cache
 
 import numpy as np
@@ -70,14 +71,16 @@ def infection_times(
     return np.sort(infected_at, axis=1)[:, crashed:]
 
 
-def longest_wait(graph: Graph, fan_out: int) -> tuple[float, int]:
+def longest_wait(nested_groups: Iterable[tuple[range, ...]], fan_out: int) -> tuple[float, int]:
     """The mean rounds between two datagrams from outside, for the group that gets the fewest if all
     hosts choose topology-aware targets; and the size of that group. Loss is left out.
 
-    Subnets of 2, 95 and 95 hosts with b = 2: (95 + 2) / 8 = 12.1 rounds for the first.
+    `nested_groups` has the groups of each host or subnet, from the subnet up to all hosts.
+    Beside two subnets of 95 hosts, a subnet of 2 waits (95 + 2) / 8 rounds if b = 2:
+    longest_wait([(g, range(192)) for g in (range(2), range(2, 97), range(97, 192))], 2)[0] = 12.1.
     """
-    nested = {graph.groups(node) for node in range(graph.nodes)}
-    inflow = {group: 0.0 for groups in nested for group in groups if len(group) < graph.nodes}
+    nested = {*nested_groups}
+    inflow = {group: 0.0 for groups in nested for group in groups if group != groups[-1]}
     for groups in nested:
         subnet = groups[0]
         sent = np.append(0, np.cumsum(len(subnet) * chances(NESTED, subnet.start, groups)))

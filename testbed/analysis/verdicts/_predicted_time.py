@@ -115,7 +115,8 @@ def _find_starved_group(arm: Arm) -> str:
     smallest, largest = arm.sizes[0], arm.sizes[-1]
     fan_out = int(user_protocols.like_push(arm).conditions["fan_out"])
     (first, _), (last, hosts) = (
-        longest_wait(arm.cell(nodes).graph, fan_out) for nodes in (smallest, largest)
+        longest_wait(map(arm.cell(nodes).graph.groups, range(nodes)), fan_out)
+        for nodes in (smallest, largest)
     )
     if last <= first * (largest / smallest) ** rules.EXPONENT_REFUTES:
         return ""

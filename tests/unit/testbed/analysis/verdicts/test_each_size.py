@@ -58,4 +58,4 @@ def test_a_size_outside_the_margin_refutes_a_mean_within_it(last: float, verdict
 @pytest.mark.parametrize(("hosts", "wait"), [((2, 95, 95), 97 / 8), ((64, 64, 64), 1 / 2)])
 def test_a_small_subnet_waits_long_for_a_datagram(hosts: tuple[int, ...], wait: float) -> None:
     graph = build_graph("star", 192, 0.0, (("subnets", 3), ("hosts_per_subnet", hosts)))
-    assert longest_wait(graph, 2) == pytest.approx((wait, hosts[0]))
+    assert longest_wait(map(graph.groups, range(graph.nodes)), 2) == pytest.approx((wait, hosts[0]))
