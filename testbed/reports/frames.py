@@ -24,11 +24,8 @@ _OF_VERDICT = (
 def cells(rows: Sequence[Mapping[str, Any]]) -> pd.DataFrame:
     """The rows of a summary. Each option of a protocol has a column, and so has each parameter of a
     topology in which cells differ."""
-    values: dict[str, set[str]] = {}
-    for row in rows:
-        for name, value in row["parameters"].items():
-            values.setdefault(name, set()).add(repr(value))
-    varied = {name for name, distinct in values.items() if len(distinct) > 1}
+    parameters = [{name: repr(value) for name, value in row["parameters"].items()} for row in rows]
+    varied = {*_settings.differing(parameters)}
     options = {name for row in rows for name in row["options"]}
     cells = [_cell(row, varied, options) for row in rows]
     settings = _settings.all_differences(rows)

@@ -190,14 +190,11 @@ class Outcome:
         judged_rows = _drop_repeated_checks([row for row in decided_rows if row.verdict != NOT_RUN])
         if not self.brief:
             judged_rows = [_with_plain_part(row) for row in judged_rows if _is_informative(row)]
-        bounds = [row for row in judged_rows if row.claim == BOUND]
-        emulated_rows = [
-            row for row in judged_rows if row.evidence == "emulated" and row not in bounds
-        ]
-        simulated_rows = [
-            row for row in judged_rows if row.evidence != "emulated" and row not in bounds
-        ]
-        for title, rows in ((BOUNDS, bounds), (HOSTS, emulated_rows), (MODEL, simulated_rows)):
+        rows_by_title: dict[str, list[Verdict]] = {BOUNDS: [], HOSTS: [], MODEL: []}
+        for row in judged_rows:
+            of_claim = HOSTS if row.evidence == "emulated" else MODEL
+            rows_by_title[BOUNDS if row.claim == BOUND else of_claim].append(row)
+        for title, rows in rows_by_title.items():
             if rows:
                 columns = text_tables.of_verdicts(title, rows)
                 console.print(text_tables.table(columns, console.width, STYLE))

@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Sequence
-from dataclasses import replace
 
 import pandas as pd
 
-from testbed.analysis.queries import _costs, cell_conditions
+from testbed.analysis.queries import _costs, cell_conditions, notes
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.summaries import figures
 from testbed.analysis.verdicts.selection import Arm
@@ -61,6 +60,22 @@ def with_cost_until(runs: pd.DataFrame, tables: RunTables) -> pd.DataFrame:
     return runs.assign(cost_until=runs["cell"].map(words))
 
 
+def query_runs(
+    tables: Sequence[RunTables], arm: Arm, query: Callable[[RunTables], pd.DataFrame]
+) -> pd.DataFrame:
+    """The rows of a query that belong to the healthy runs of an arm."""
+    by_directory = arm.healthy.groupby("directory")[["run"]]
+    return pd.concat(query(tables[int(str(place))]).merge(runs) for place, runs in by_directory)
+
+
+def mean_note(tables: Sequence[RunTables], arm: Arm, name: str) -> pd.Series[float]:
+    """The mean over nodes and runs of the notes with that name, for each round. The index is in
+    seconds."""
+    round_s = float(arm.healthy["round_s"].iloc[0])
+    rows = query_runs(tables, arm, lambda each: notes.named(each.events, name))
+    return rows.groupby(rows["time_ns"] / 1e9 // round_s * round_s)["value"].mean()
+
+
 def left_out(tables: Sequence[RunTables], drawn: Iterable[Conditions]) -> str:
     """A sentence that names the cells which are not `drawn`; "" if there are none."""
     shown = {*drawn}
@@ -79,11 +94,7 @@ def count_largest(tables: Sequence[RunTables]) -> int:
 
 def by_size(arms: Sequence[Arm]) -> list[Arm]:
     """An arm for each size with healthy runs, the largest sizes first."""
-    split = [
-        replace(arm, rows=arm.rows[arm.rows["nodes"] == cell.nodes], cells=(cell,))
-        for arm in arms
-        for cell in arm.cells
-    ]
+    split = [arm.at_size(cell.nodes) for arm in arms for cell in arm.cells]
     return sorted((arm for arm in split if len(arm.healthy)), key=lambda arm: -arm.sizes[0])
 
 

@@ -69,7 +69,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         else:
             notes.append(" The intervals are too wide to draw; the CSV file has them.")
         p95_s = curve.row["seconds_to_p95"]["mean"]
-        if p95_s is not None and not _away(curve.row):
+        if p95_s is not None and not figures.removed(curve.row):
             axes.plot(1e3 * p95_s / unit_ms, 0.95, style.marker, color=style.colour, ms=7, zorder=3)
             notes.append(" Filled dots: the mean time until 95% have it.")
         entries.append((line, _label(curve, unit, unit_ms)))
@@ -106,8 +106,8 @@ def _styles(curves: Sequence[Curve]) -> _style.Looks:
 
 def _label(curve: Curve, unit: str, unit_ms: float) -> str:
     name, p95 = curve.name, curve.row["seconds_to_p95"]
-    whose = " of the others" if _away(curve.row) else ""
-    gone = f"{_away(curve.row):.3g} dead or cut off, " if whose else ""
+    removed = figures.removed(curve.row)
+    gone, whose = (f"{removed:.3g} dead or cut off, ", " of the others") if removed else ("", "")
     if p95["mean"] is None:
         return f"{name}: {gone}{p95['n'] - p95['infinite']} of {p95['n']} runs reach 95%{whose}"
     return f"{name}: {gone}95%{whose} after {figures.number(1e3 * p95['mean'] / unit_ms)} {unit}"
@@ -118,14 +118,9 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
     return pd.concat(map(_points, _named_curves(tables)[0]), ignore_index=True)
 
 
-def _away(row: Mapping[str, Any]) -> float:
-    """The mean number of hosts that are dead or cut off at the end of a run."""
-    return float(sum(row[name]["mean"] for name in ("hosts_dead", "hosts_cut_off") if name in row))
-
-
 def _absent(curves: Sequence[Curve]) -> str:
     note = " Hosts that are dead or cut off at the end count as not reached."
-    return note if any(_away(curve.row) for curve in curves) else ""
+    return note if any(figures.removed(curve.row) for curve in curves) else ""
 
 
 def _points(curve: Curve) -> pd.DataFrame:

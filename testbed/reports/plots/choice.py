@@ -80,7 +80,7 @@ def _select_rivals(cells: Sequence[Cell], conditions: Sequence[str]) -> list[Cel
 class _ChoicePlot(trade_off.TradeOffPlot):
     @cached_property
     def points(self) -> Mapping[tuple[str, Cell], Point]:
-        """The needless copies are those of one host."""
+        """The needless copies are counted per host."""
         points = {**super().points}
         for (name, cell), point in points.items():
             if name == COPIES:

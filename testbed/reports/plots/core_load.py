@@ -126,8 +126,6 @@ def _draw_arm(
 ) -> list[tuple[Any, str]]:
     """Draws an arm's counts, and the prediction if it `fits`. Returns the legend's entries."""
     loads = {n: arm.core_load(n) for n in arm.sizes if (arm.healthy["nodes"] == n).any()}
-    if not loads:
-        return []
     style = {"ls": "none", "zorder": 3}
     counted = _style.intervals(axes, [*loads], loads.values(), series_style, **style)
     entries: list[tuple[Any, str]] = [(counted, _label(name, loads))]

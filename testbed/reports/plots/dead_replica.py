@@ -13,7 +13,6 @@ from testbed.analysis.verdicts.selection import Arm
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _lines, _selection, _style
 from testbed.reports.plots._lines import Line
-from testbed.reports.plots._replicas import mean_note
 
 TITLE = "length of the logs when a replica dies"
 NEEDS = "it needs runs of refdbms in which a replica is killed: the experiment dead_replica"
@@ -47,7 +46,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
 
 
 def _line(tables: Sequence[RunTables], arm: Arm) -> Line:
-    mean = mean_note(tables, arm, LOG)
+    mean = _selection.mean_note(tables, arm, LOG)
     for_s = arm.faults[0].for_s
     name = f"dead for {for_s:g} s" if for_s else "killed"
     return Line((name, ""), str(arm.conditions["evidence"]), mean.index.tolist(), mean.tolist())

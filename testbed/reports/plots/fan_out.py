@@ -61,10 +61,8 @@ def _verdicts(line: Sequence[_general.Cell]) -> str:
     fan_outs: dict[str, list[str]] = {}
     predicted = []
     for cell in sorted(line, key=lambda cell: cell.settings["fan_out"]):
-        point, fan_out = (
-            points.make_point(cell, "residue", predictions.predict_mean),
-            cell.settings["fan_out"],
-        )
+        point = points.make_point(cell, "residue", predictions.predict_mean)
+        fan_out = cell.settings["fan_out"]
         if point.mean.high <= _GOAL.value:
             verdict = "enough"
         elif figures.stopped(cell.row):

@@ -15,7 +15,6 @@ from testbed.analysis.verdicts.selection import Arm
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _lines, _selection, _style
 from testbed.reports.plots._lines import Line
-from testbed.reports.plots._replicas import mean_note
 
 TITLE = "calendars and tentative bookings during and after a partition"
 NEEDS = "it needs runs of bayou with a partition: the experiment meeting_room"
@@ -30,7 +29,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     if not arms:
         return None
     arm = arms[0]
-    bookings = mean_note(tables, arm, TENTATIVES)
+    bookings = _selection.mean_note(tables, arm, TENTATIVES)
     lines = [
         _calendars(tables, arm),
         Line((BOOKINGS, ""), "", bookings.index.tolist(), bookings.tolist()),

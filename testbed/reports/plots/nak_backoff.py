@@ -8,6 +8,7 @@ previous one.
 from __future__ import annotations
 
 from collections.abc import Sequence
+from itertools import product
 
 import numpy as np
 import pandas as pd
@@ -82,15 +83,9 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
 def _pair(tables: Sequence[RunTables]) -> dict[str, Arm]:
     """The first two arms that differ only in backoff, by what is switched off; empty if there is no
     such pair."""
-    arms = _arms(tables)
-    for off in arms:
-        for on in arms:
-            if (
-                srm_arms.plain(on)
-                and srm_arms.plain(off, but="backoff")
-                and alike(on, off, "backoff")
-            ):
-                return {"backoff": off, "": on}
+    for off, on in product(_arms(tables), repeat=2):
+        if srm_arms.plain(on) and srm_arms.plain(off, but="backoff") and alike(on, off, "backoff"):
+            return {"backoff": off, "": on}
     return {}
 
 

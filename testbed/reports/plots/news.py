@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 
 import numpy as np
-import pandas as pd
 from matplotlib.figure import Figure
 from matplotlib.ticker import FuncFormatter
 
@@ -13,7 +12,6 @@ from testbed.analysis.claims.usenet import ASKING, INN
 from testbed.analysis.queries import streams
 from testbed.analysis.summaries import _settings
 from testbed.analysis.verdicts import proportions
-from testbed.analysis.verdicts.selection import Arm
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _selection, _style
 
@@ -32,8 +30,9 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     figure, axes = _style.canvas()
     for place, (arm, name) in enumerate(zip(arms, _settings.name_arms(arms), strict=True)):
         style = _style.nth_style(place)
-        at = np.sort(np.maximum(_rows(tables, arm, streams.pairs)["delay_s"], 1e-3))
-        share = np.arange(1, len(at) + 1) / _rows(tables, arm, streams.wanted)["hosts"].sum()
+        delays_s = _selection.query_runs(tables, arm, streams.pairs)["delay_s"]
+        due = _selection.query_runs(tables, arm, streams.wanted)["hosts"].sum()
+        at, share = np.sort(np.maximum(delays_s, 1e-3)), np.arange(1, len(delays_s) + 1) / due
         axes.step(at, share, where="post", color=style.colour, ls=style.line, label=name)
     axes.set_xscale("log")
     axes.xaxis.set_major_formatter(FuncFormatter(lambda value, _: f"{value:g}"))
@@ -49,10 +48,3 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     )
     _captions.legend(figure, axes, _style.labelled(axes, ()))
     return figure
-
-
-def _rows(
-    tables: Sequence[RunTables], arm: Arm, query: Callable[[RunTables], pd.DataFrame]
-) -> pd.DataFrame:
-    by_directory = arm.healthy.groupby("directory")[["run"]]
-    return pd.concat(query(tables[int(str(place))]).merge(runs) for place, runs in by_directory)

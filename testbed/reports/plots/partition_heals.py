@@ -82,9 +82,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
 
 
 def _shown(arm: Arm) -> bool:
-    if arm.healthy.empty:
-        return False
-    return any(fault.kind in ("partition", "churn") for fault in arm.faults)
+    return not arm.healthy.empty and (arm.has_fault("partition") or arm.has_fault("churn"))
 
 
 def _name(arm: Arm, label: str) -> str:

@@ -46,10 +46,8 @@ def split_cells(tables: Sequence[RunTables], view: View) -> tuple[list[Cell], Vi
     if not user_options:
         return cells, view, ""
     split_setting = "router" if "router" in user_options else "level"
-    metric_names, note = (
-        _choose_metrics(cells, view, user_options[split_setting]),
-        _FOOTNOTES[split_setting],
-    )
+    metric_names = _choose_metrics(cells, view, user_options[split_setting])
+    note = _FOOTNOTES[split_setting]
     graphs = [cell.conditions.graph for cell in cells if _has_router_counts(cell)]
     is_core_only = (
         split_setting == "router"

@@ -174,21 +174,11 @@ class Plot:
 
     def _make_table(self) -> pd.DataFrame:
         """Returns the numbers for the CSV file."""
-        varied_settings = [
-            name
-            for name in layout.find_varied_settings(self.cells)
-            if distinct_values(self.cells, name)[1:]
-        ]
+        varied_settings = layout.find_multivalued_settings(self.cells)
         # Unless it has a role, `network` only repeats other settings, such as the loss, as a text.
-        varied_settings = [name for name in varied_settings if name != "network"]
-        csv_settings = [
-            "protocol",
-            *self.layout.hue,
-            *self.layout.col,
-            *self.layout.x,
-            *varied_settings,
-        ]
-        return points.make_table(self.points.values(), [*dict.fromkeys(csv_settings)])
+        others = [name for name in varied_settings if name != "network"]
+        settings = ["protocol", *self.layout.hue, *self.layout.col, *self.layout.x, *others]
+        return points.make_table(self.points.values(), [*dict.fromkeys(settings)])
 
     def _cells_showing(self, metric: str) -> list[Cell]:
         return [cell for cell in self.cells if cell.shows(metric)]
@@ -318,10 +308,8 @@ class Plot:
         """Sets up a numeric x axis, and returns the x positions of each cell. A cell that lacks the
         setting gets both ends of the axis, so that it is drawn as a horizontal line."""
         (name,) = panel.x
-        numbers, (label, unit) = (
-            distinct_values(self.cells, name),
-            labels.describe_setting(name, self.cells),
-        )
+        numbers = distinct_values(self.cells, name)
+        label, unit = labels.describe_setting(name, self.cells)
         scale = scales.choose_setting_scale(numbers, unit == "%", self.layout.kind == "scatter")
         _set_axis(axes, "x", scale, label, unit, panel_size)
         x_values = {cell: cell.settings.get(name) for cell in panel.cells}
@@ -369,19 +357,13 @@ class Plot:
     def _describe_missing_predictions(self) -> Iterator[str]:
         """Yields a sentence for each metric that has a prediction in some cells but not in all."""
         for name in self.layout.y:
-            is_predicted = {
-                cell: math.isfinite(self.points[name, cell].predicted)
-                for cell in self._cells_showing(name)
-            }
-            predicted_settings = [cell.settings for cell in is_predicted if is_predicted[cell]]
-            unpredicted_settings = [
-                cell.settings for cell in is_predicted if not is_predicted[cell]
-            ]
-            if predicted_settings and unpredicted_settings:
-                description = (
-                    labels.describe_subset(unpredicted_settings, predicted_settings)
-                    or f"{len(unpredicted_settings)} of the points"
-                )
+            cells = self._cells_showing(name)
+            values = [(cell.settings, self.points[name, cell].predicted) for cell in cells]
+            predicted = [settings for settings, value in values if math.isfinite(value)]
+            unpredicted = [settings for settings, value in values if not math.isfinite(value)]
+            if predicted and unpredicted:
+                description = labels.describe_subset(unpredicted, predicted)
+                description = description or f"{len(unpredicted)} of the points"
                 label, _ = labels.describe_metric(name, self.cells)
                 yield f"No prediction of {label} for {description}."
 
@@ -398,17 +380,10 @@ class Plot:
         )
         has_bars = any(point.mean.low < point.mean.high for point in all_points)
         intervals_phrase = f", with {_style.LEVEL:.0%} intervals" * has_bars
-        sentences = [
-            "Single runs."
-            if max(run_counts) == 1
-            else f"Means of {run_range} runs{intervals_phrase}."
-        ]
+        sample = "Single runs" if max(run_counts) == 1 else f"Means of {run_range} runs"
         if figures.is_saturated([cell.row for cell in self.cells]):
-            sentences = [
-                f"Means over rounds in which every host spreads a multicast{intervals_phrase}."
-            ]
-        elif max(run_counts) == 1 and has_bars:
-            sentences = [f"Single runs{intervals_phrase}."]
+            sample = "Means over rounds in which every host spreads a multicast"
+        sentences = [f"{sample}{intervals_phrase}."]
         if len({figures.is_saturated([cell.row]) for cell in self.cells if cell.metrics}) > 1:
             sentences.append("The load is a mean over the counted rounds.")
         if any(point.is_rough for point in all_points):

@@ -22,7 +22,11 @@ from testbed.reports.plots._general.cells import (
     distinct_values,
     is_number,
 )
-from testbed.reports.plots._general.layout import Layout, find_varied_settings
+from testbed.reports.plots._general.layout import (
+    Layout,
+    find_multivalued_settings,
+    find_varied_settings,
+)
 
 _SETTING_LABELS = {
     **{info.name: info.words for info in describe(Grid) + describe(RunSettings) if info.words},
@@ -266,9 +270,8 @@ def describe_conditions(cells: Sequence[Cell], layout: Layout) -> str:
     shown_settings += tuple(_captions.find_fixed_settings(conditions))
     unshown_settings = [
         f"{describe_setting(name)[0]} ({_describe_range(cells, name)})"
-        for name in find_varied_settings(cells)
+        for name in find_multivalued_settings(cells)
         if name not in (*shown_settings, "network", REPETITION)
-        and len(distinct_values(cells, name)) > 1
         if "." in name or any(cell.conditions.counts(name) for cell in cells)
     ]
     unshown_sentence = (

@@ -84,6 +84,12 @@ def find_varied_settings(cells: Sequence[Cell]) -> list[str]:
     return [name for name in ordered_names if count_combinations(cells, [name]) > 1]
 
 
+def find_multivalued_settings(cells: Sequence[Cell]) -> list[str]:
+    """Returns the varied settings that have several values, and are not only missing in some
+    cells."""
+    return [name for name in find_varied_settings(cells) if len(distinct_values(cells, name)) > 1]
+
+
 def choose_layout(cells: Sequence[Cell], view: View) -> Layout:
     """Chooses the layout for some cells. Raises `UsageError` if the view names a setting or metric
     that the cells lack, or asks for too many lines or panels."""
@@ -100,27 +106,17 @@ def choose_layout(cells: Sequence[Cell], view: View) -> Layout:
     _check_value_count(cells, "col", col, MAX_PANELS)
     y, omitted_reach = default_metrics(cells)
     if view.y or not y:
-        y, omitted_reach = (
-            [*dict.fromkeys(resolve_metric(cells, name) for name in view.y or ["residue"])],
-            "",
-        )
+        y = [*dict.fromkeys(resolve_metric(cells, name) for name in view.y or ["residue"])]
+        omitted_reach = ""
     unassigned = find_distinguishing_settings(cells, [*x, *hue, *col])
     random_settings = [name for key in view.random for name in match_settings(cells, key)[:1]]
-    kind, *settings_by_role = _assign_roles(
-        cells, unassigned, x, hue, col, one_panel=view.panels == 1
-    )
-    if (
-        any(is_numeric(cells, name) for name in random_settings)
-        or count_combinations(cells, _select_legend_settings(cells, settings_by_role[1]))
-        > MAX_LINES
-    ):
-        unassigned = [
-            name
-            for name in dict.fromkeys([*random_settings, *unassigned])
-            if name not in (*x, *hue, *col)
-        ]
-        kind, settings_by_role = "scatter", [*_assign_scatter_roles(cells, unassigned, x, hue), col]
-    x, hue, col = settings_by_role
+    kind, *roles = _assign_roles(cells, unassigned, x, hue, col, one_panel=view.panels == 1)
+    line_count = count_combinations(cells, _select_legend_settings(cells, roles[1]))
+    if line_count > MAX_LINES or any(is_numeric(cells, name) for name in random_settings):
+        candidates = dict.fromkeys([*random_settings, *unassigned])
+        unassigned = [name for name in candidates if name not in (*x, *hue, *col)]
+        kind, roles = "scatter", [*_assign_scatter_roles(cells, unassigned, x, hue), col]
+    x, hue, col = roles
     if view.panels:
         x = x[: view.panels] if kind == "scatter" else x
         panels_per_metric = count_combinations(cells, col) * (len(x) if kind == "scatter" else 1)
@@ -287,9 +283,8 @@ def _choose_headline_metrics(rows: Sequence[figures.Row]) -> tuple[list[str], st
         figure.metric for figure in (time, figures.figure(reach), headline.cost) if figure
     ]
     if any(figures.hosts("cut_off", row) for row in rows) and not figures.is_saturated(rows):
-        shown_metrics.insert(
-            shown_metrics.index(reach) + 1, "hosts_cut_off"
-        )  # they do not count as missed
+        # These hosts do not count as missed.
+        shown_metrics.insert(shown_metrics.index(reach) + 1, "hosts_cut_off")
     if headline.topic is figures.SINGLE:
         # After a multicast has died out, idle rounds would lower the mean load per round.
         # A program without a period has no rounds at all.
@@ -372,11 +367,7 @@ def _resolve_setting(cells: Sequence[Cell], role: str, name: str) -> str:
     matches = [
         setting for setting in match_settings(cells, name) if distinct_values(cells, setting)
     ]
-    varied_settings = [
-        setting
-        for setting in find_varied_settings(cells)
-        if len(distinct_values(cells, setting)) > 1
-    ]
+    varied_settings = find_multivalued_settings(cells)
     matches = [setting for setting in matches if setting in varied_settings] or matches
     if len(matches) == 1:
         return matches[0]

@@ -34,7 +34,7 @@ class Name(NamedTuple):
 
 
 def write_names(axes: Axes, names: Sequence[Name], panel_size: Sequence[float]) -> int:
-    """Writes the names, the bold ones first. Returns the number of names that found no room."""
+    """Writes the names, the bold names first. Returns the number of names that found no room."""
     to_panel = axes.transData - axes.transAxes
     centres = {name: to_panel.transform(name.xy) * panel_size for name in names}
     taken = [Bbox([centre, centre]).padded(0.6 * MARK_RADIUS) for centre in centres.values()]
@@ -69,7 +69,7 @@ def _list_boxes(name: Name, centre: np.ndarray) -> Iterator[tuple[int, Bbox]]:
 
 
 def _write_name(axes: Axes, name: Name, corners: np.ndarray, has_line: bool) -> None:
-    """`corners` are those of the name's box, relative to its point."""
+    """`corners` give the name's box, relative to its point."""
     font_size = _style.text_size()
     style: Any = {"textcoords": "offset points", "in_layout": False, "color": name.colour}
     weight = "bold" if name.is_bold else "normal"

@@ -45,9 +45,9 @@ def predict_mean(cell: Cell, metric: str) -> float:
         return math.nan
     if metric in (figures.LOAD, by_router.PACKETS):
         return _predict_load(cell, metric) if metric in cell.row else math.nan
-    if metric not in _PREDICTORS or (metric == "residue" and figures.stopped(cell.row)):
-        return math.nan
-    return _PREDICTORS[metric](conditions)
+    if metric == "residue" and not figures.stopped(cell.row):
+        return _predict_residue(conditions)
+    return _predict_rounds_to_all(conditions) if metric == "rounds_to_all" else math.nan
 
 
 def _predict_rounds_to_all(conditions: Conditions) -> float:
@@ -156,9 +156,3 @@ def _select_load(load: ExpectedLoad, cell: Cell, metric: str) -> float:
         link_load for ends, link_load in load.links.items() if cell.routers.issuperset(ends)
     )
     return sum(load.routers[name] for name in cell.routers) - load_within_group
-
-
-_PREDICTORS: dict[str, Callable[[Conditions], float]] = {
-    "rounds_to_all": _predict_rounds_to_all,
-    "residue": _predict_residue,
-}

@@ -45,8 +45,12 @@ class Scale:
     def extend_to(self, value: float) -> Scale:
         """Returns a logarithmic version of this scale that includes both 0 and `value`, even if
         `value` is very small."""
-        linear_below = _floor_to_power_of_ten(min(self.linear_below or self.low or value, value))
-        return replace(self, low=0, high=max(self.high, value), log=True, linear_below=linear_below)
+        smallest = min(self.linear_below or self.low or value, value)
+        return replace(self, high=max(self.high, value)).as_symlog(smallest)
+
+    def as_symlog(self, smallest: float) -> Scale:
+        """Returns a scale that begins at 0, and is logarithmic down to the value `smallest`."""
+        return replace(self, low=0, log=True, linear_below=_floor_to_power_of_ten(smallest))
 
     def apply(self, axis: Axis, name: str, length: float) -> None:
         """Sets the scale, limits and ticks of an axis. `name` is "x" or "y", and `length` is in
@@ -133,56 +137,33 @@ def choose_metric_scale(points: Sequence[Point], percent: bool) -> Scale:
     shares near 100%. A very wide confidence interval may extend beyond the scale, because making
     room for it would squeeze all other points together."""
     means = [point.value for point in points if math.isfinite(point.value)]
-    if not means and not any(math.isfinite(point.predicted) for point in points):
+    predictions = [point.predicted for point in points if math.isfinite(point.predicted)]
+    if not means and not predictions:
         return Scale(0, 1, ticks=[0])
     narrow_intervals = [point.mean for point in points if point.is_exact and not point.is_rough]
     lows = [*means, *(mean.low for mean in narrow_intervals if math.isfinite(mean.low))]
     highs = [*means, *(mean.high for mean in narrow_intervals if math.isfinite(mean.high))]
     highs += [min(point.mean.high, 2 * point.value) for point in points if point.is_rough]
-    predictions = [point.predicted for point in points if math.isfinite(point.predicted)]
-    high = max([*highs, *predictions], default=0.0) or 1.0
+    high = max([*highs, *predictions]) or 1.0
     high = min(high, 1.0) if percent and max(means, default=0) <= 1 else high
     headroom = HEADROOM if any(point.unfinished for point in points) else MARGIN
+    linear = Scale(min([0.0, *lows]), high, percent, headroom=headroom)
+    lowest_mean, lowest_end = min(means, default=0), min([*lows, *predictions])
     positive_means = [mean for mean in means if mean > 0]
     upper_ends = [point.mean.high for point in points if point.mean.high > 0]
-    if (
-        percent
-        and (smallest := min(positive_means or upper_ends, default=1)) < LOG_AXIS_SHARE
-        and min(means) >= 0
-    ):
+    smallest = min(positive_means or upper_ends, default=1)
+    if lowest_mean < 0:
+        return linear
+    if percent and smallest < LOG_AXIS_SHARE:
         smallest = max(min([smallest, *predictions]), smallest / 10)
-        return Scale(
-            0,
-            max([high, *upper_ends]),
-            percent,
-            True,
-            _floor_to_power_of_ten(smallest),
-            headroom=headroom,
-        )
-    if (
-        positive_means
-        and min(means) >= 0
-        and max(positive_means) > LOG_AXIS_RATIO * min(positive_means)
-    ):
-        if min(means) == 0:
-            return Scale(
-                0,
-                high,
-                percent,
-                True,
-                _floor_to_power_of_ten(min(positive_means)),
-                headroom=headroom,
-            )
-        low = max(min([*lows, *predictions]), min(positive_means) / 3)
-        return Scale(low, high, percent, log=True, headroom=headroom)
-    if percent and 0.8 < min(means, default=0) < 1:
-        return Scale(
-            min([*lows, *predictions]),
-            max(high, 1.0),
-            percent,
-            headroom=headroom,
-        )
-    return Scale(min([0.0, *lows]), high, percent, headroom=headroom)
+        return replace(linear, high=max([high, *upper_ends])).as_symlog(smallest)
+    if max(positive_means, default=0) > LOG_AXIS_RATIO * smallest:
+        if lowest_mean == 0:
+            return linear.as_symlog(smallest)
+        return replace(linear, low=max(lowest_end, smallest / 3), log=True)
+    if percent and 0.8 < lowest_mean < 1:
+        return replace(linear, low=lowest_end, high=max(high, 1.0))
+    return linear
 
 
 def _floor_to_power_of_ten(value: float) -> float:

@@ -42,7 +42,7 @@ from testbed.reports.plots._view import View
 _CHOSEN_WITH_PROTOCOL = ("protocol", "timing", "round_s")
 """The settings, besides its options, that belong to the choice of a protocol."""
 MAX_NAMED_POINTS = 30
-"""In a panel with more points, only those with a ring get a name."""
+"""In a panel with more points, only the points with a ring get a name."""
 HEADROOM = 0.15
 """The space for names at the upper end of each axis, as a share of its range."""
 
