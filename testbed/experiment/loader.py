@@ -10,7 +10,7 @@ import itertools
 import math
 import re
 import warnings
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import asdict, replace
 from pathlib import Path
 from types import MappingProxyType
@@ -18,19 +18,17 @@ from typing import Any
 
 from agents.api import Protocol
 from agents.options import OptionError, describe, make
-from testbed import _spelling
 from testbed.errors import Notice, PluginWarning, UsageError
 from testbed.experiment import (
     _defaults,
     _engines,
     _program_settings,
-    _transport_warnings,
+    _warnings,
     experiment_file,
     faults,
     link_state,
     plugin_index,
 )
-from testbed.experiment._node_numbers import warn_of_moved_nodes
 from testbed.experiment._sources import collect_sources
 from testbed.experiment.cells import Cell, Experiment, build_graph
 from testbed.experiment.experiment_file import DEFAULT, Document, as_list
@@ -105,24 +103,19 @@ def load(
             raise UsageError(f"{name}: [run] repeats: 0 for every protocol and size; raise one")
         _check_protocol_names(cells)
         _check_topology_names(document.names("topology"))
-        _warn_of_unused_run_settings(document.name, cells, user_settings)
+        _warnings.warn_of_unused_run_settings(document.name, cells, user_settings)
         user_grid = {
             key: value for key, value in document.grid.items() if not document.is_default(key)
         }
         _engines.check_experiment(cells, user_settings)
         _program_settings.warn_of_unused(cells, user_settings | user_grid)
-        _transport_warnings.warn_of_group_messages(cells)
+        _warnings.warn_of_group_messages(cells)
         if network:
-            _warn_of_unused_times(document.name, cells, user_settings)
-            _warn_of_unused_impairments(cells, document.names("topology"))
+            _warnings.warn_of_unused_times(document.name, cells, user_settings)
+            topologies = {each: _shorten_topology_name(each) for each in document.names("topology")}
+            _warnings.warn_of_unused_impairments(cells, topologies)
             link_state.warn(cells)
-            _transport_warnings.warn_of_large_payloads(
-                [
-                    cell
-                    for cell in cells
-                    if cell.run.messages and not programs.find(cell.protocol_source)
-                ]
-            )
+            _warnings.warn_of_large_payloads(cells)
     except (OptionError, GraphError) as error:
         raise UsageError(
             f"{name}: {error}{_explain_decimal_comma(document, settings, error)}"
@@ -194,137 +187,6 @@ def _check_topology_names(names: Sequence[str]) -> None:
             raise GraphError(
                 f"topologies {first_name} and {name} are both called {stem}; rename a file"
             )
-
-
-def _ignores_interval(cell: Cell) -> bool:
-    """Returns whether `interval_s` has no effect on a cell, because each source sends only one
-    multicast. The exception is an external program's stream, whose sources take turns within the
-    interval."""
-    sources_take_turns = cell.run.kind == "stream" and programs.find(cell.protocol_source)
-    return cell.run.messages == 1 and not sources_take_turns
-
-
-_OPTIONAL_TIME_SETTINGS: tuple[tuple[str, str, Callable[[Cell], bool]], ...] = (
-    (
-        "interval_s",
-        'a source sends one multicast; set kind = "stream" and messages for more',
-        _ignores_interval,
-    ),
-    ("warmup_rounds", "its runs are not saturated", lambda cell: cell.run.kind != "saturated"),
-    ("linger_rounds", "its runs are saturated", lambda cell: cell.run.kind == "saturated"),
-)
-"""The time settings that only some kinds of runs use. Each row has the setting's name, the
-explanation for the warning, and a function that says whether a cell ignores the setting."""
-
-
-def _warn_of_unused_times(
-    experiment_name: str, cells: Sequence[Cell], user_settings: Mapping[str, Any]
-) -> None:
-    """Warns of time settings that the user gave and no cell uses. The engines `rounds` and `counts`
-    have their own check, in `_engines`."""
-    for key, reason, is_unused in _OPTIONAL_TIME_SETTINGS:
-        if user_settings.get(key) and all(map(is_unused, cells)):
-            message = f"warning: {key} is left out of {experiment_name}, because {reason}"
-            warnings.warn(message, Notice, stacklevel=2)
-
-
-def _warn_of_unused_run_settings(
-    name: str, cells: Sequence[Cell], user_settings: Mapping[str, Any]
-) -> None:
-    """Warns of the user's settings in `[run]` that no cell uses.
-
-    Settings of multicasts are unused if there are no multicasts. A horizon is unused if
-    `duration_s` sets the length. Saturated runs do not use `repeats`, and other runs do not use
-    `rounds`.
-    """
-    for key in ("payload_bytes", "payloads", "interval_s", "sources"):
-        if key in user_settings and not any(cell.run.messages for cell in cells):
-            message = f"warning: {key} is left out of {name}, because messages = 0"
-            warnings.warn(message, Notice, stacklevel=2)
-    for key in ("horizon_rounds", "max_horizon_rounds", "linger_rounds"):
-        if key in user_settings and all(cell.run.duration_s for cell in cells):
-            message = f"warning: {key} is left out of {name}, because duration_s sets the length"
-            warnings.warn(message, Notice, stacklevel=2)
-    saturation_flags = {cell.run.kind == "saturated" for cell in cells}
-    if saturation_flags == {True}:
-        option = _spelling.either("--set run.rounds=N", "rounds=N")
-        key, reason = "repeats", f"saturated runs are measured in rounds; give {option}"
-    else:
-        option = _spelling.either("--repeats N", "repeats=N")
-        key, reason = "rounds", f"its runs are not saturated; give {option} or set horizon_rounds"
-    # A table of repeats has an effect: a 0 in it leaves cells out.
-    if len(saturation_flags) == 1 and isinstance(user_settings.get(key), int | list):
-        message = f"warning: {key} = {user_settings[key]} is left out of {name}, because {reason}"
-        warnings.warn(message, Notice, stacklevel=2)
-
-
-_IMPAIRMENT_PARAMETERS = (
-    *("link_loss_ratio", "access_delay_ms", "core_delay_ms"),
-    *("access", "access_up", "core", "core_up", "links", "host_classes"),
-)
-"""The parameters that impair links. Each has no effect at 0 or ""."""
-
-
-def _warn_of_unused_impairments(cells: Sequence[Cell], topologies: Sequence[str]) -> None:
-    """Warns of each parameter for loss, delay or rate that is set, but changes no link in any
-    cell."""
-    for topology, key in itertools.product(topologies, _IMPAIRMENT_PARAMETERS):
-        impaired_cells = [
-            cell
-            for cell in sorted(cells, key=lambda cell: cell.nodes)
-            if cell.topology == _shorten_topology_name(topology) and cell.parameters.get(key)
-        ]
-        if key == "core":
-            impaired_cells = [
-                cell for cell in impaired_cells if not only_names(cell.parameters[key])
-            ]
-        # A Topo of Mininet lacks `core_up`, and may have its own parameters of these names.
-        if not impaired_cells or (key != "links" and "core_up" not in impaired_cells[0].parameters):
-            continue
-        for value in dict.fromkeys(str(cell.parameters[key]) for cell in impaired_cells):
-            _warn_of_repeated_field(key, value)
-        if not any(_changes_network(topology, cell, key) for cell in impaired_cells):
-            warnings.warn(
-                f"warning: {key} = {impaired_cells[0].parameters[key]!r}: changes no link of "
-                f"{impaired_cells[0].topology}, so the results are without it; another setting "
-                "overrides it, or it has nothing to act on; leave it out, or name links in `links`",
-                Notice,
-                stacklevel=2,
-            )
-
-
-def _warn_of_repeated_field(key: str, value: str) -> None:
-    """Warns if an impairment sets a field twice, as in `delay_ms=1,delay_ms=5`. The user probably
-    wanted a cell for each value, but this comma separates the fields of a single impairment."""
-    if repetition := re.search(r"\b(\w+) *=[^;]*, *\1 *=[^,;]*", value):
-        field_name, head, tail = (
-            repetition[1],
-            value[: repetition.start()],
-            value[repetition.end() :],
-        )
-        assignments = re.split(rf", *(?={field_name} *=)", repetition[0])
-        suggested_values = ",".join(f'"{head}{assignment}{tail}"' for assignment in assignments)
-        option = _spelling.either(
-            f"--set '{key}=[{suggested_values}]'", f"{key}=[{suggested_values}]"
-        )
-        warnings.warn(
-            f"warning: {key} = {value!r}: sets {field_name} more than once, and only "
-            f"{assignments[-1]} counts; for a cell of each, give a list: {option}",
-            Notice,
-            stacklevel=2,
-        )
-
-
-def _changes_network(topology: str, cell: Cell, key: str) -> bool:
-    """Returns whether the network of a cell would differ without the parameter `key`."""
-    parameters = {**cell.parameters, key: type(cell.parameters[key])()}
-    try:
-        graph_without = build_graph(
-            topology, cell.nodes, cell.loss_ratio, (*sorted(parameters.items()),)
-        )
-    except GraphError:  # another parameter depends on this one
-        return True
-    return graph_without != cell.graph()
 
 
 def installed(loaded: Experiment) -> Experiment:
@@ -679,7 +541,7 @@ def _make_cell(
             concurrent=cell.run.concurrent,
             length_key="duration_s" if cell.run.duration_s else "horizon_rounds",
         )
-        warn_of_moved_nodes(cell, graph)
+        _warnings.warn_of_moved_nodes(cell, graph)
     return cell
 
 

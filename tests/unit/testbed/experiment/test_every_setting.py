@@ -272,3 +272,9 @@ def test_cells_that_differ_in_the_topology_have_names_of_their_own(tmp_path, cap
     assert cell_summary.names_in_trials(trial) == [
         f"push (topology.fan_out = {below})" for below in (2, 3)
     ]
+
+
+def test_a_field_that_is_set_twice_gets_a_list_as_its_remedy() -> None:
+    remedy = r"""only delay_ms=5 counts; .* 'core=\["delay_ms=1","delay_ms=5"\]'"""
+    with pytest.warns(Notice, match=remedy):
+        experiment.load("latency", settings=["nodes=4", 'core="delay_ms=1,delay_ms=5"'])

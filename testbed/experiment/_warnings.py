@@ -1,0 +1,212 @@
+"""Warns of settings that have no effect, or another effect than a user expects.
+
+The loader calls these checks once it has made the cells. None of them refuses an experiment.
+"""
+
+from __future__ import annotations
+
+import itertools
+import re
+import warnings
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from typing import Any
+
+from agents._large_messages import packets, wire_bytes
+from testbed import _spelling
+from testbed.errors import Notice
+from testbed.experiment.cells import Cell, build_graph
+from testbed.experiment.programs import catalog as programs
+from topologies.graph import Graph, GraphError
+from topologies.parts._core import only_names
+
+
+def _warn(text: str) -> None:
+    warnings.warn(f"warning: {text}", Notice, stacklevel=3)
+
+
+def _ignores_interval(cell: Cell) -> bool:
+    """Returns whether `interval_s` has no effect on a cell, because each source sends only one
+    multicast. The exception is an external program's stream, whose sources take turns within the
+    interval."""
+    sources_take_turns = cell.run.kind == "stream" and programs.find(cell.protocol_source)
+    return cell.run.messages == 1 and not sources_take_turns
+
+
+_OPTIONAL_TIME_SETTINGS: tuple[tuple[str, str, Callable[[Cell], bool]], ...] = (
+    (
+        "interval_s",
+        'a source sends one multicast; set kind = "stream" and messages for more',
+        _ignores_interval,
+    ),
+    ("warmup_rounds", "its runs are not saturated", lambda cell: cell.run.kind != "saturated"),
+    ("linger_rounds", "its runs are saturated", lambda cell: cell.run.kind == "saturated"),
+)
+"""The time settings that only some kinds of runs use. Each row has the setting's name, the
+explanation for the warning, and a function that says whether a cell ignores the setting."""
+
+
+def warn_of_unused_times(
+    experiment_name: str, cells: Sequence[Cell], user_settings: Mapping[str, Any]
+) -> None:
+    """Warns of time settings that the user gave and no cell uses. The engines `rounds` and `counts`
+    have their own check, in `_engines`."""
+    for key, reason, is_unused in _OPTIONAL_TIME_SETTINGS:
+        if user_settings.get(key) and all(map(is_unused, cells)):
+            _warn(f"{key} is left out of {experiment_name}, because {reason}")
+
+
+def warn_of_unused_run_settings(
+    name: str, cells: Sequence[Cell], user_settings: Mapping[str, Any]
+) -> None:
+    """Warns of the user's settings in `[run]` that no cell uses.
+
+    Settings of multicasts are unused if there are no multicasts. A horizon is unused if
+    `duration_s` sets the length. Saturated runs do not use `repeats`, and other runs do not use
+    `rounds`.
+    """
+    for key in ("payload_bytes", "payloads", "interval_s", "sources"):
+        if key in user_settings and not any(cell.run.messages for cell in cells):
+            _warn(f"{key} is left out of {name}, because messages = 0")
+    for key in ("horizon_rounds", "max_horizon_rounds", "linger_rounds"):
+        if key in user_settings and all(cell.run.duration_s for cell in cells):
+            _warn(f"{key} is left out of {name}, because duration_s sets the length")
+    saturation_flags = {cell.run.kind == "saturated" for cell in cells}
+    if saturation_flags == {True}:
+        option = _spelling.either("--set run.rounds=N", "rounds=N")
+        key, reason = "repeats", f"saturated runs are measured in rounds; give {option}"
+    else:
+        option = _spelling.either("--repeats N", "repeats=N")
+        key, reason = "rounds", f"its runs are not saturated; give {option} or set horizon_rounds"
+    # A table of repeats has an effect: a 0 in it leaves cells out.
+    if len(saturation_flags) == 1 and isinstance(user_settings.get(key), int | list):
+        _warn(f"{key} = {user_settings[key]} is left out of {name}, because {reason}")
+
+
+_IMPAIRMENT_PARAMETERS = (
+    *("link_loss_ratio", "access_delay_ms", "core_delay_ms"),
+    *("access", "access_up", "core", "core_up", "links", "host_classes"),
+)
+"""The parameters that impair links. Each has no effect at 0 or ""."""
+
+
+def warn_of_unused_impairments(cells: Sequence[Cell], topologies: Mapping[str, str]) -> None:
+    """Warns of each parameter for loss, delay or rate that is set, but changes no link in any
+    cell. `topologies` has the name that cells give each topology, by its source."""
+    for topology, key in itertools.product(topologies, _IMPAIRMENT_PARAMETERS):
+        impaired_cells = [
+            cell
+            for cell in sorted(cells, key=lambda cell: cell.nodes)
+            if cell.topology == topologies[topology] and cell.parameters.get(key)
+        ]
+        if key == "core":
+            impaired_cells = [
+                cell for cell in impaired_cells if not only_names(cell.parameters[key])
+            ]
+        # A Topo of Mininet lacks `core_up`, and may have its own parameters of these names.
+        if not impaired_cells or (key != "links" and "core_up" not in impaired_cells[0].parameters):
+            continue
+        for value in dict.fromkeys(str(cell.parameters[key]) for cell in impaired_cells):
+            _warn_of_repeated_field(key, value)
+        if not any(_changes_network(topology, cell, key) for cell in impaired_cells):
+            _warn(
+                f"{key} = {impaired_cells[0].parameters[key]!r}: changes no link of "
+                f"{impaired_cells[0].topology}, so the results are without it; another setting "
+                "overrides it, or it has nothing to act on; leave it out, or name links in `links`"
+            )
+
+
+def _warn_of_repeated_field(key: str, value: str) -> None:
+    """Warns if an impairment sets a field twice, as in `delay_ms=1,delay_ms=5`. The user probably
+    wanted a cell for each value, but this comma separates the fields of a single impairment."""
+    if repetition := re.search(r"\b(\w+) *=[^;]*, *\1 *=[^,;]*", value):
+        field_name = repetition[1]
+        head, tail = value[: repetition.start()], value[repetition.end() :]
+        assignments = re.split(rf", *(?={field_name} *=)", repetition[0])
+        suggested_values = ",".join(f'"{head}{assignment}{tail}"' for assignment in assignments)
+        option = _spelling.either(
+            f"--set '{key}=[{suggested_values}]'", f"{key}=[{suggested_values}]"
+        )
+        _warn(
+            f"{key} = {value!r}: sets {field_name} more than once, and only "
+            f"{assignments[-1]} counts; for a cell of each, give a list: {option}"
+        )
+
+
+def _changes_network(topology: str, cell: Cell, key: str) -> bool:
+    """Returns whether the network of a cell would differ without the parameter `key`."""
+    parameters = {**cell.parameters, key: type(cell.parameters[key])()}
+    try:
+        graph_without = build_graph(
+            topology, cell.nodes, cell.loss_ratio, (*sorted(parameters.items()),)
+        )
+    except GraphError:  # another parameter depends on this one
+        return True
+    return graph_without != cell.graph()
+
+
+def warn_of_group_messages(cells: Sequence[Cell]) -> None:
+    """TCP carries no message to a group."""
+    sources = {
+        cell.protocol: cell.protocol_source
+        for cell in cells
+        if cell.run.transport == "tcp" and not programs.find(cell.protocol_source)
+    }
+    for name, source in sources.items():
+        if programs.load(source).protocol.GROUPS:
+            _warn(f'protocol {name}: with transport = "tcp", messages to a group remain datagrams')
+
+
+def warn_of_large_payloads(cells: Sequence[Cell]) -> None:
+    """Warns if a protocol's messages take many packets that are not sent again. Gives each kind of
+    warning once, for the last cell that earns it."""
+    for text in dict(surprise for cell in cells for surprise in _surprises(cell)).values():
+        _warn(text)
+
+
+def _surprises(cell: Cell) -> Iterator[tuple[str, str]]:
+    run = cell.run
+    number = packets(wire_bytes(run.payload_bytes))
+    if number == 1 or not run.messages or programs.find(cell.protocol_source):
+        return
+    if programs.load(cell.protocol_source).protocol.GROUPS:
+        remedy = ""  # TCP carries no message to a group
+    elif run.transport == "tcp":
+        return
+    else:
+        remedy = "; to resend lost packets, simulate with transport = tcp"
+    ways = cell.graph().impairments()
+    large = f"payload_bytes = {run.payload_bytes} takes {number:,} packets, and none is sent again"
+    if loss := max(cell.losses(), default=0):
+        lost = f"up to {100 * (1 - (1 - loss) ** number):.3g}% of these messages"
+        by_fault = loss in (fault.loss_ratio for fault in cell.faults)
+        cause = f"a {'fault' if by_fault else 'link'} that loses {100 * loss:.3g}% of the packets"
+        yield "loss", f"{large}: {cause} loses {lost}{remedy}"
+    if (limit := min(impairment.queue_packets or number for impairment in ways)) < number:
+        overflow = f"one message can overflow queue_packets = {limit}"
+        yield "limit", f"{large}: {overflow}; raise the limit{remedy}"
+
+
+def warn_of_moved_nodes(cell: Cell, graph: Graph) -> None:
+    """Warns if a cell names nodes by numbers that the groups of its network have moved.
+    `graph` must be newly built, because a manifest does not keep the numbers without groups."""
+    if not graph.ungrouped_nodes:
+        return
+    for fault in cell.faults:
+        lists = (each for each in (fault.nodes, *(fault.sets or ())) if isinstance(each, tuple))
+        _warn_if_moved(f"fault {fault}", (node for nodes in lists for node in nodes), graph)
+    if cell.overlay:
+        _warn_if_moved(f"overlay {cell.run.overlay}", range(graph.nodes), graph)
+
+
+def _warn_if_moved(user: str, nodes: Iterable[int], graph: Graph) -> None:
+    def place(node: int) -> str:
+        return f"{graph.hosts[node].name} at {graph.router_of(graph.hosts[node]).title}"
+
+    if moved := [node for node in nodes if graph.ungrouped_nodes[node] != node]:
+        node, now = moved[0], graph.ungrouped_nodes.index(moved[0])
+        others = f"; {len(moved) - 1} more of its nodes have moved" * (len(moved) > 1)
+        _warn(
+            f"{user}: the groups of {graph.name} change the numbers of its nodes. "
+            f"Node {node} is {place(node)}, and {place(now)} is node {now}{others}. "
+            f"For the numbers without groups: {_spelling.setting('grouping', 'subnets')}"
+        )
