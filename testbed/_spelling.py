@@ -6,7 +6,7 @@ the few phrases in constants and stored results are replaced later, by `testbed.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 
 _in_python = False
@@ -54,8 +54,8 @@ def setting(key: str, value: str | bool) -> str:
 
 
 def link_field(name: str, parameters: Mapping[str, object]) -> str:
-    """`rate_mbit`, or `bw` if it comes from a script for Mininet. `parameters` are those of the
-    topology; only a script has `wait_s`."""
+    """`rate_mbit`, or `bw` if it comes from a script for Mininet. Among a topology's
+    `parameters`, only a script has `wait_s`."""
     is_from_script = "wait_s" in parameters and name not in str([*parameters.values()])
     return _TCLINK_OPTIONS.get(name, name) if is_from_script else name
 
@@ -70,6 +70,12 @@ def subcommand(name: str) -> str:
 
 def command_or_call() -> str:
     return either("command", "call")
+
+
+def join_words(words: Iterable[str]) -> str:
+    """The distinct words in a phrase such as "a, b and c"."""
+    *others, last = dict.fromkeys(words)
+    return f"{', '.join(others)} and {last}" if others else last
 
 
 def _keyword(name: str, value: object) -> str:

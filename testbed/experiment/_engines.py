@@ -71,8 +71,8 @@ def _refuse_or_warn(unhonoured: Iterable[tuple[str, str, Cell, OptionInfo]]) -> 
     remarks: dict[tuple[str, str], str] = {}
     for subject, engine, cell, info in unhonoured:
         setting = f"{info.name} = {getattr(cell.run, info.name)}".removesuffix(".0")
-        *others, last = [ENGINE_DESCRIPTIONS[each] for each in info.honoured_by] or ["no engine"]
-        where = f"it is only for {', '.join(others)}{' and ' * bool(others)}{last}"
+        engines = [ENGINE_DESCRIPTIONS[each] for each in info.honoured_by] or ["no engine"]
+        where = f"it is only for {_spelling.join_words(engines)}"
         if info.name not in _TOLERATED[engine]:
             default = _spelling.setting(info.name, info.default)
             remedy = f"write {default}" if info.default else "leave it out"

@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from itertools import filterfalse
 
 from agents._large_messages import MAX_SMALL
+from testbed._spelling import join_words
 from testbed.errors import Notice
 from testbed.experiment._skipping import skips
 from testbed.experiment.cells import Cell
@@ -60,16 +61,12 @@ def announce(cells: Sequence[Cell]) -> None:
     for cell in filterfalse(skips, cells):
         if cell.run.concurrent is None and cell.run.kind != "stream" and (shared := states(cell)):
             warnings.warn(
-                f"links have {_listed(shared)}, so runs take place one at a time; concurrent = N "
-                "is faster, but lets them change each other's result",
+                f"links have {join_words(shared)}, so runs take place one at a time; "
+                "concurrent = N is faster, but lets them change each other's result",
                 Notice,
                 stacklevel=2,
             )
             return
-
-
-def _listed(names: Sequence[str]) -> str:
-    return " and ".join(filter(None, (", ".join(names[:-1]), names[-1])))
 
 
 def warn(cells: Sequence[Cell]) -> None:
@@ -79,7 +76,7 @@ def warn(cells: Sequence[Cell]) -> None:
         if several and (cell.run.concurrent or 1) > 1 and (shared := states(cell)):
             warnings.warn(
                 f"warning: concurrent = {cell.run.concurrent}: runs at the same time share the "
-                f"{_listed(shared)} on hosts, but not in the simulator; set concurrent = 1 "
+                f"{join_words(shared)} on hosts, but not in the simulator; set concurrent = 1 "
                 'or "auto"',
                 Notice,
                 stacklevel=2,

@@ -14,6 +14,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import fields
 from typing import Any
 
+from testbed._spelling import join_words as join_words
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.queries.networks import UNIMPAIRED
 from testbed.analysis.verdicts.selection import Arm
@@ -71,12 +72,6 @@ def fixed_line(rows: Sequence[Row], swept: Sequence[str] = ()) -> str:
     """The `fixed` settings as the line below an answer; "" if there are none."""
     stated = fixed(rows, swept).values()
     return f"settings: {'; '.join(stated)}" if stated else ""
-
-
-def join_words(words: Iterable[str]) -> str:
-    """The distinct words in a phrase such as "a, b and c"."""
-    *others, last = dict.fromkeys(words)
-    return f"{', '.join(others)} and {last}" if others else last
 
 
 def _find_fixed(
