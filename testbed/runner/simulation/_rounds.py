@@ -30,7 +30,6 @@ from testbed.experiment import Cell, Experiment, _engines
 from testbed.experiment.replicates import cell_columns, derive_seed
 from testbed.experiment.settings import MOST_PAYLOAD
 from testbed.progress import Progress
-from testbed.records import run_directory, unfinished
 from testbed.records.fidelity import health
 from testbed.runner import _finish
 from testbed.simulator.rounds import counts, nested, rumor, uniform
@@ -71,10 +70,8 @@ def simulate(
     for cell in experiment.cells:
         _check_model(cell, engine)
     _engines.check_engine(experiment.cells, engine)
-    run_directory.remove_abandoned(folder)
     plan = _finish.plan_manifest(experiment, seed, "simulated", engine)
-    with unfinished.open_checkpoints(folder, plan, resume=resume) as parts:
-        _finish.save_sources(parts, experiment)
+    with _finish.begin_run(experiment, plan, folder, resume=resume) as parts:
         finished, numbers = {*parts.joined("cells")}, count(parts.last("run", 0) + 1)
         for cell in experiment.cells:
             progress.note(f"{cell.protocol}, {cell.nodes} nodes, loss {cell.loss_ratio}")

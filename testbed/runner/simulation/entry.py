@@ -17,7 +17,7 @@ from testbed.errors import UsageError, suggest_names
 from testbed.experiment import Experiment, _engines, without
 from testbed.experiment.programs import catalog as programs
 from testbed.progress import Progress
-from testbed.records import run_directory, unfinished
+from testbed.records import unfinished
 from testbed.reports.outcome import Outcome
 from testbed.runner import _finish
 from testbed.runner.preflight import allow_encoding, preflight_check
@@ -51,10 +51,8 @@ def simulate(
     _engines.check_engine(experiment.cells, EVENT)
     _check_congestion_control(experiment)
     check_size(experiment.cells, thin=thin)
-    run_directory.remove_abandoned(folder)
     plan = _finish.plan_manifest(experiment, seed, "simulated", EVENT, thin=thin)
-    with unfinished.open_checkpoints(folder, plan, resume=resume) as parts:
-        _finish.save_sources(parts, experiment)
+    with _finish.begin_run(experiment, plan, folder, resume=resume) as parts:
         _watched(
             EventSimulation(experiment, seed, progress, thin=thin, parts=parts, processes=processes)
         )
