@@ -17,7 +17,7 @@ from testbed.records import _computed
 from testbed.reports.plots import _reference_means
 from testbed.reports.plots._general import by_router
 from testbed.reports.plots._general.cells import Cell
-from testbed.simulator.oracles._crossings import crossings_per_round
+from testbed.simulator.oracles.reference import crossings_per_round
 
 Predict = Callable[[Cell, str], float]
 """A function that returns the predicted mean of a metric in a cell, or NaN."""
