@@ -17,7 +17,6 @@ from testbed.analysis.metrics import metric
 from testbed.analysis.queries import (
     _added_load,
     _core_counts,
-    _core_peak,
     _single_runs,
     networks,
     outcomes,
@@ -103,7 +102,7 @@ def core_peak_mbit_per_second(tables: RunTables) -> pd.Series[float]:
     A run's last round counts as a whole one, so a run of only a round or two can have a higher
     mean. Missing without a core, over TCP, and for protocols that send to groups.
     """
-    return 8e-6 * _core_peak.peak_bytes(tables) / of_run(tables, "round_s")
+    return 8e-6 * _core_counts.peak_bytes(tables) / of_run(tables, "round_s")
 
 
 @metric(
