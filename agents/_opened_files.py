@@ -4,7 +4,7 @@ An audit hook (PEP 578) sees each `open`. The nearest caller outside the librari
 *reader*, and only watched readers count. All processes of a command append to one nameless log:
 forked ones inherit its descriptor, and the drivers on hosts get it by `for_child`.
 
-Python does not report what another program or a compiled library opens.
+Python does not report the files that another program or a compiled library opens.
 """
 
 from __future__ import annotations
@@ -63,7 +63,7 @@ def for_child() -> dict[str, Any]:
 
 
 def watch(file: str | os.PathLike[str]) -> None:
-    """Records from now on what the code in this file opens, and the modules that it imports."""
+    """Records from now on the files that this code opens, and the modules that it imports."""
     if _log >= 0:
         if not _watched:  # a hook cannot be removed, and slows each audited call a little
             sys.addaudithook(_audit)

@@ -138,9 +138,9 @@ class Sources:
         return folder
 
     def add_script(self, script: Path, beside: list[Path], relative: list[Path], top: Path) -> None:
-        """Copies a topology script or a protocol with its files. Those `beside` it keep their paths
-        from the script, and the `relative` ones their paths from the working directory. The names
-        begin at the folder `top`, or above it if a file needs that."""
+        """Copies a topology script or a protocol with its files. The files `beside` it keep their
+        paths from the script, and the `relative` files their paths from the working directory. The
+        names begin at the folder `top`, or above it if a file needs that."""
         private = _find_private([*beside, *relative], script)
         inside = (file.parent for file in beside if private[file] != OUTSIDE)
         root = Path(os.path.commonpath([top, *inside]))
@@ -295,7 +295,7 @@ def _find_top(protocol: Path) -> Path:
 
 def _divide_opened(script: Path, modules: Iterable[Path]) -> tuple[list[Path], list[Path]]:
     """Returns the user's files that a script or its modules have opened by an absolute path, and
-    those opened by a path from the working directory."""
+    the files opened by a path from the working directory."""
     modules = [*modules]
     opened = {
         Path(path): folder
@@ -314,7 +314,7 @@ def _divide_opened(script: Path, modules: Iterable[Path]) -> tuple[list[Path], l
 
 
 def _list_folders(script: Path) -> list[Path]:
-    """The user's folders: that of a script, the working directory, and those on PYTHONPATH."""
+    """The user's folders: a script's folder, the working directory, and PYTHONPATH's folders."""
     on_path = os.environ.get("PYTHONPATH", "").split(os.pathsep)
     others = {os.path.abspath(each) for each in (".", *on_path)} - {"/"}  # a container starts in /
     return [script.parent, *map(Path, sorted(others))]

@@ -95,7 +95,7 @@ def write_copies(sources: Sources, run_dir: Path) -> None:
 
 
 def describe_copies(manifest: Mapping[str, Any]) -> Iterator[str]:
-    """Yields a line on the user's files that were kept, and one on those that a repeat needs."""
+    """Yields a line on the user's copied files, and one on the other files that a repeat needs."""
     reasons = manifest.get("not_copied", {})
     if kept := sorted(manifest.get("sources", {}).keys() - reasons.keys()):
         yield f"Kept in {FOLDER}/: {_list_some(kept)}."

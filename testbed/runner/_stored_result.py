@@ -217,7 +217,7 @@ def find_copies(
 
 
 def is_repeat(stored: StoredResult, arguments: Arguments, seed: int | None) -> bool:
-    """Whether `arguments`, with the placeholder for `sources`, are those of the stored command."""
+    """Whether `arguments`, with the placeholder for `sources`, equal the stored arguments."""
     first = stored.manifest.get("arguments", [{}])[0]
     same_words = list_words(first) == list_words(arguments)
     same_options = all(first.get(key) == arguments.get(key) for key in ("variant", "repeats"))

@@ -171,9 +171,8 @@ def _use_copies(arguments: Arguments, results: Path) -> tuple[Arguments, Path, s
     """For a sweep or a validation that names the copies of a stored one, checks these copies.
     Returns the arguments, the results folder and the working directory for `_in_folder`."""
     stored, as_stored = _stored_result.find_copies(arguments, None, results)
-    if stored is None or _stored_result.list_words(as_stored) == _stored_result.list_words(
-        arguments
-    ):
+    names_copies = _stored_result.list_words(as_stored) != _stored_result.list_words(arguments)
+    if not (stored and names_copies):
         return arguments, results, ""
     stored.check_files()
     if _stored_result.names_other_files(as_stored) or not stored.working_directory:

@@ -182,7 +182,7 @@ class _Layout:
     def _shortest_traffic(
         self, subnets: Mapping[str, int], routing: str, skipped: Iterable[tuple[str, str]] = ()
     ) -> Mapping[tuple[str, str], float]:
-        """The traffic on shortest paths, without that of the `skipped` pairs of routers."""
+        """The traffic on shortest paths, if the `skipped` pairs of routers send nothing."""
         from topologies.parts._traffic import on_shortest_paths  # it imports networkx
 
         costs = tuple(

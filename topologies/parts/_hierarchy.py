@@ -90,7 +90,7 @@ class Hierarchy:
 
     def groups(self, core: Routers) -> list[Routers]:
         """The routers of each group, a group before the groups inside it. If `core` does not
-        divide the network, the groups are those of `chosen_core`."""
+        divide the network, `chosen_core` takes its place."""
         core = frozenset(router for router in core if router in self.graph)
         if not (core and self._is_top(core)):
             core = self.chosen_core
@@ -147,7 +147,7 @@ class Hierarchy:
 
     @cached_property
     def _top(self) -> Turn:
-        """Routers that only a few subnets need, as those of a long arm, are no top."""
+        """Routers that only a few subnets need, such as a long arm's routers, are no top."""
         turns = count_turns(self.graph, self._edge_routers)
         shares = {turn: self._share(turn.routers) for turn in turns}
         minor = {turn for turn in turns if turn.on_link and not self._is_trunk(turn.routers)}

@@ -91,7 +91,7 @@ def make(graph: Graph, ipv6: bool = True) -> BuiltNetwork:
             sysctls.apply(sysctls.ROUTER, router.name)
             routers[router.name] = _Router(router.name, descriptor, world.indices)
         for link in graph.links:
-            _join(world, graph, link, routers[link.upper], routers[link.lower])
+            _join(world, link, routers[link.upper], routers[link.lower])
         for subnet in graph.subnets:
             _fill(world, graph, subnet, routers[subnet.router])
         for made in routers.values():
@@ -158,9 +158,7 @@ def namespace_problem(name: str, error: OSError) -> str:
     )
 
 
-def _join(
-    world: BuiltNetwork, graph: Graph, link: graphs.Link, upper: _Router, lower: _Router
-) -> None:
+def _join(world: BuiltNetwork, link: graphs.Link, upper: _Router, lower: _Router) -> None:
     """A point-to-point link of two routers."""
     sides: tuple[tuple[_Router, Literal["upper", "lower"], IPv4Address], ...] = (
         (upper, "upper", link.upper_address),

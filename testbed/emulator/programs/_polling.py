@@ -13,7 +13,6 @@ from urllib.parse import urlsplit
 
 from testbed.emulator.programs._output_parser import ProgramEvent
 
-SCHEME = "http://"
 MOST_BYTES = 1 << 24
 READ_BYTES = 1 << 16
 

@@ -1,6 +1,6 @@
 """Checks that the runs of a cell with `clock = "skip"` came near no rate or queue of a link.
 
-That clock leaves these limits out. The rule is that of the verdicts, `SPARE_CAPACITY`. Each run is
+That clock leaves these limits out. The verdicts' rule `SPARE_CAPACITY` decides. Each run is
 taken to have the links to itself, as it has in real time on links with limits.
 """
 

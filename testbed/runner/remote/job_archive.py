@@ -89,7 +89,7 @@ def _pack(job: Job, said: set[str]) -> bytes:
 
 def _place_protocol(protocol: Path, sources: Sources, said: set[str]) -> dict[Path, str]:
     """The protocol and the data that it has opened so far, with their paths in the job's folder."""
-    catalog.load(str(protocol))  # loading a sweep's later trials has dropped what this one opened
+    catalog.load(str(protocol))  # loading a sweep's later trials has forgotten this one's files
     readers = catalog.files(str(protocol))
     if modules := ", ".join(readers[1:]):
         remedy = "make them importable on the other machine"
