@@ -26,6 +26,7 @@ from testbed.analysis.theory.branching import crash_extinction, infect_and_die_e
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import selection, target_check
 from testbed.analysis.verdicts._curves import curve
+from testbed.analysis.verdicts._predicted_load import HAS_FAN_OUT
 from testbed.analysis.verdicts.claim import ALL, Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler, conditions
 from testbed.analysis.verdicts.selection import Arm, dissemination
@@ -59,6 +60,7 @@ _BRANCHING = (
     assume.at_least("nodes", 64),  # so that an epidemic that dies out stays below `SMALL`
     assume.FREE_TIMING,
     assume.watched(rounds=8),
+    HAS_FAN_OUT,
 )
 _STOPS = (
     assume.NO_FAULTS,

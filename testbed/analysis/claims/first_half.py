@@ -188,13 +188,14 @@ def _exactly(part: str, form: str, arm: Arm) -> Finding:
 def _fastest(arm: Arm, predicted: float) -> Finding:
     """What each doubling of the group adds to the mean."""
     means = [rules.mean_of(arm, HALF, n) for n in arm.sizes]
+    unfinished = ("a run ended before it reached half of the nodes",)
     return CLAIM.finding(
         FASTEST,
         arm,
         predicted=predicted,
         measured=estimates.slope([math.log2(n) for n in arm.sizes], means),
         unit="rounds to half for each doubling of N",
-        blocks=arm.blocks(),
+        blocks=arm.blocks() or unfinished * any(math.isinf(each.value) for each in means),
     )
 
 

@@ -19,6 +19,7 @@ from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import target_check
+from testbed.analysis.verdicts._predicted_load import HAS_FAN_OUT
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.selection import Arm, dissemination
 from testbed.analysis.verdicts.verdict import Finding
@@ -45,7 +46,13 @@ CLAIM = Claim(
         "runs are aligned at the time when half of the nodes are infected, because chance "
         "decides when a run takes off",
     ),
-    requires=(assume.FREE_TIMING, assume.KEEP_GOSSIPING, *assume.UNDISTURBED, assume.LONG_HORIZON),
+    requires=(
+        assume.FREE_TIMING,
+        assume.KEEP_GOSSIPING,
+        *assume.UNDISTURBED,
+        assume.LONG_HORIZON,
+        HAS_FAN_OUT,
+    ),
     parts={
         RISE: Part(
             summary="the number of infected hosts follows the logistic curve",

@@ -68,6 +68,7 @@ CLAIM = Claim(
         *_predicted_load.KNOWN_LOAD,
         _predicted_load.USED_CORE,
         _predicted_load.INDEPENDENT_TARGETS,
+        _predicted_load.HAS_FAN_OUT,
     ),
     parts={
         LOAD: Part(

@@ -21,6 +21,7 @@ from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import infection_curves, target_check
 from testbed.analysis.verdicts._curves import curve
+from testbed.analysis.verdicts._predicted_load import HAS_FAN_OUT
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler
 from testbed.analysis.verdicts.selection import LEAST_RUNS, Arm, dissemination
@@ -53,7 +54,7 @@ CLAIM = Claim(
         "synchronous rounds, all nodes answer, nothing is lost",
         f"rounds that begin with {LEAST} uninfected nodes or more",
     ),
-    requires=assume.IN_STEP,
+    requires=(*assume.IN_STEP, HAS_FAN_OUT),
     parts={
         RECURRENCE: Part(
             summary="a round of pull shrinks the uninfected share from p to p^(k+1)",

@@ -145,7 +145,7 @@ def assess(pull: Arm, push: Arm) -> Finding:
         if n in push.sizes
     }
     unit = "rounds from half to all, over those of push"
-    b, sizes = int(pull.conditions["fan_out"]), sorted({*pull.sizes} & {*push.sizes})
+    b, sizes = int(pull.conditions["fan_out"] or 1), sorted({*pull.sizes} & {*push.sizes})
     predicted = math.nan
     if max(sizes, default=0) <= LARGEST:
         predicted = rules.geometric_mean(
@@ -163,7 +163,7 @@ def _curve(arm: Arm, sizes: Sequence[int], *, push: bool) -> Curve:
         {n: _second_half(arm, n) for n in sizes},
         "predicted: exact mean",
         lambda n: (
-            _exact(n, int(arm.conditions["fan_out"]), push=push) if n <= LARGEST else math.nan
+            _exact(n, int(arm.conditions["fan_out"] or 1), push=push) if n <= LARGEST else math.nan
         ),
         name=arm.protocol,
     )

@@ -23,6 +23,7 @@ from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules, target_check
 from testbed.analysis.verdicts._curves import curve
+from testbed.analysis.verdicts._predicted_load import HAS_FAN_OUT
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.selection import Arm, dissemination
 from testbed.analysis.verdicts.verdict import Finding
@@ -31,6 +32,7 @@ from testbed.records.tables import RunTables
 ENOUGH, WITHIN, ALTOGETHER = "enough", "within c ln n rounds", "altogether"
 PROTOCOL = "push"
 COLUMNS = {WITHIN: "most_early_sends", ALTOGETHER: "most_sends"}
+_COUNTED = (assume.ONE_PACKET, HAS_FAN_OUT)
 
 CLAIM = Claim(
     id="C3",
@@ -56,7 +58,7 @@ CLAIM = Claim(
             "multicast, with the margin of C1",
         ),
         WITHIN: Part(
-            requires=(assume.FREE_TIMING, assume.KEEP_GOSSIPING, assume.ONE_PACKET),
+            requires=(assume.FREE_TIMING, assume.KEEP_GOSSIPING, *_COUNTED),
             summary="in the first ln N rounds, no host sent more than b messages a round",
             says="in the first ln N rounds, the busiest host sent {note} that it may send",
             margin=Interval(-math.inf, 1.0 + 1e-9),
@@ -64,7 +66,7 @@ CLAIM = Claim(
             "message too many at any host in any run refutes it",
         ),
         ALTOGETHER: Part(
-            requires=(assume.ONE_PACKET,),
+            requires=_COUNTED,
             margin=Interval(-math.inf, 1.0 + 1e-9),
             reason="the same for nodes that stop after c ln n of their own rounds",
         ),

@@ -178,5 +178,6 @@ def _terminated(engines: ModelSampler) -> Finding:
         finding,
         p_support=max(finding.p_support, reach.p_support),
         p_refute=min(1.0, 2 * min(finding.p_refute, reach.p_refute)),
+        further_test=reach.further_test,
         refutation=f"only {reach.describe()}" if reach.p_refute < finding.p_refute else "",
     )

@@ -20,6 +20,7 @@ from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import infection_curves, rules, target_check
 from testbed.analysis.verdicts._curves import curve
+from testbed.analysis.verdicts._predicted_load import HAS_FAN_OUT
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.selection import Arm, dissemination
 from testbed.analysis.verdicts.verdict import Curve, Finding
@@ -51,6 +52,7 @@ CLAIM = Claim(
         assume.KEEP_GOSSIPING,
         *assume.UNDISTURBED,
         assume.LONG_HORIZON,
+        HAS_FAN_OUT,
     ),
     parts={
         FORM: Part(

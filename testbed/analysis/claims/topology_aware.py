@@ -227,7 +227,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         return assess_slowdown(arm, next((b for b in baselines if b.matches(stated)), None))
 
     def while_spreading(arm: Arm) -> Finding:
-        if arm.meets(assume.TWO_SUBNETS) and arm.meets(assume.LOSS_AFTER_CORE):
+        if arm.meets(assume.TWO_SUBNETS, assume.LOSS_AFTER_CORE) and not _sizes_without_rate(arm):
             return assess_spreading(arm, own_load)
         counted = (c for t in (usual, tables) for c in _size_series.joined(spreading(t, aware)))
         same = next((c for c in counted if c.cells == arm.cells), None)
@@ -292,6 +292,7 @@ def assess_load(arm: Arm) -> Finding:
         margin=margin,
         p_support=max(load.p_within(*within) for load, within in tests),
         p_refute=min(1.0, len(tests) * min(load.p_outside(*within) for load, within in tests)),
+        further_test="within 20% of the prediction at every size",
         notes=tuple(notes),
         details=rules.by_size(loads),
     )
@@ -327,17 +328,26 @@ def assess_spreading(arm: Arm, own_load: float = 0.0) -> Finding:
 
 def _counted_spreading(arm: Arm, counted: Arm | None, own_load: float) -> Finding:
     """The same from the core's own counts. The senders' traces do not tell which datagrams get to
-    the core of another network, or past a loss before the core."""
+    the core of another network, or past a loss before the core. Runs that are shorter than a round
+    have all their packets in that round."""
     if blocks := arm.blocks():
         return CLAIM.finding(SPREADING, arm, blocks=blocks)
     if counted is not None:
-        counted = replace(counted, rows=counted.healthy.dropna(subset="core_packets_per_round"))
+        rows = counted.healthy
+        is_short = rows["nodes"].isin(_sizes_without_rate(arm)) & (rows["runs"] > 0)
+        rows = rows.assign(rounds=rows["rounds"].mask(is_short & (rows["rounds"] < 1), 1.0))
+        counted = replace(counted, rows=rows[is_short | rows["core_packets_per_round"].notna()])
     if counted is None or counted.sizes != arm.sizes:
         return CLAIM.finding(SPREADING, arm, skipped="the core's load is missing at some size")
     loads = {n: counted.core_load(n) for n in arm.sizes}
     predicted = _predicted_load.core_by_size(arm, target_laws.NESTED)
     has_fan_out = arm.meets(_predicted_load.HAS_FAN_OUT)
     return _below_saturation(arm, loads, {n: own_load or predicted[n] * has_fan_out for n in loads})
+
+
+def _sizes_without_rate(arm: Arm) -> list[int]:
+    """The sizes whose runs last less than a round on average."""
+    return [n for n in arm.sizes if 0 in arm.values("window_rounds", n)]
 
 
 def _below_saturation(

@@ -18,6 +18,7 @@ from testbed.analysis.theory.coupon_collector import mean_sends
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules, target_check
 from testbed.analysis.verdicts._curves import curve
+from testbed.analysis.verdicts._predicted_load import HAS_FAN_OUT
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.selection import Arm, dissemination
 from testbed.analysis.verdicts.verdict import Curve, Finding
@@ -50,6 +51,7 @@ CLAIM = Claim(
         assume.WITH_REPLACEMENT,
         *assume.UNDISTURBED,
         assume.LONG_HORIZON,
+        HAS_FAN_OUT,
     ),
     parts={
         FORM: Part(

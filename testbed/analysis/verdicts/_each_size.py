@@ -56,12 +56,15 @@ class Reach:
     """
 
     shares: Mapping[int, Proportion]
+    goal: str = "every node"
+    """The nodes that a run must reach."""
 
     @classmethod
     def of(cls, arm: Arm, column: str = "rounds_to_all") -> Reach:
         """`column` is infinite for a run that missed a host."""
         times = {nodes: arm.values(column, nodes) for nodes in arm.sizes}
-        return cls({n: Proportion(int(np.isfinite(t).sum()), len(t)) for n, t in times.items()})
+        shares = {n: Proportion(int(np.isfinite(t).sum()), len(t)) for n, t in times.items()}
+        return cls(shares, "half of the nodes" if column == "rounds_to_half" else cls.goal)
 
     def pooled(self, smallest: int = 0) -> Proportion:
         """The runs of this size and of all larger ones."""
@@ -105,16 +108,26 @@ class Reach:
     def describe(self) -> str:
         """The count of all runs, and that of the worst size if it is `unproven`."""
         pooled = self.pooled()
-        text = f"{pooled.successes} of {pooled.trials} runs reached every node"
+        text = f"{pooled.successes} of {pooled.trials} runs reached {self.goal}"
         if not self.unproven or len(self.shares) < 2:
             return text
         nodes = self.unproven[0]
         share = self.shares[nodes]
         return f"{text}, and only {share.successes} of {share.trials} with {nodes:,} hosts"
 
-    def report(self, unit: str = "share of runs that reach every node") -> dict[str, Any]:
+    @property
+    def refutation(self) -> str:
+        """For a part about a time."""
+        return f"T is infinite: only {self.describe()}"
+
+    @property
+    def further_test(self) -> str:
+        """For a part whose figure is not the share, see `Finding.further_test`."""
+        return f"{COMPLETE:.0%} reliable: {self.describe()}"
+
+    def report(self, unit: str = "") -> dict[str, Any]:
         """The fields of a finding. Its figure is that of the worst size if that is `unproven`."""
-        measured = self.pooled()
+        measured, unit = self.pooled(), unit or f"share of runs that reach {self.goal}"
         if self.unproven and len(self.shares) > 1:
             measured, unit = self.shares[self.unproven[0]], f"{unit}, at N={self.unproven[0]}"
         return {

@@ -21,6 +21,7 @@ from testbed.analysis.theory.target_laws import UNIFORM, Floats
 from testbed.analysis.verdicts import _predicted_time, _size_series, infection_curves, rules
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.analysis.verdicts.user_protocols import like_push
 from testbed.analysis.verdicts.verdict import Finding
 from testbed.records.tables import RunTables
 
@@ -49,8 +50,9 @@ PERIODS = np.arange(0.0, 80.0)
 
 
 def select_arms(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
-    """The disseminations of a protocol. A network is one arm, also if its subnets vary with N."""
-    return _size_series.joined(dissemination(tables, protocol))
+    """The disseminations of a protocol. A network is one arm, also if its subnets vary with N.
+    The factors need no fan-out, so a protocol without one is compared with the lecture's push."""
+    return [*map(like_push, _size_series.joined(dissemination(tables, protocol)))]
 
 
 def find_counterpart(arm: Arm, arms: Sequence[Arm], **changed: Any) -> Arm | None:

@@ -37,6 +37,8 @@ def doubts(growth: Growth, rule_out: str = SQRT) -> list[str]:
 
 def remedy(growth: Growth) -> str:
     """What helps if log N surely does not fit. Otherwise "", because more runs may help."""
+    if any(mean.value == 0 for mean in growth.means.values()):
+        return "the multicast took no time; give the links a delay"
     if growth.has_enough_sizes and doubts(growth) and growth.surely_exceeds_log:
         return "look for a step of the protocol, or a path, that takes longer in larger groups"
     return ""

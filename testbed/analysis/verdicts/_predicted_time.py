@@ -143,4 +143,5 @@ def _growth_with_starved_group(
         "doubts": (cause,),
         "refutation": f"the time is not O(log N): {cause}",
         "remedy": "",
+        "further_test": "",
     }

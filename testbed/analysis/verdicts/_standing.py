@@ -175,6 +175,9 @@ def findings_against(standing: Standing) -> list[str]:
     rows = [row for row in standing.rows if row.part in standing.title_parts and not row.from_model]
     if len({row.part for row in rows}) < len(rows):
         return []  # the sentences would need their conditions
+    refuted = [row for row in rows if row.verdict == REFUTED]
+    if refuted and not any(row.shown for row in refuted):
+        return []  # the sentence of an open part would read like the cause
     return [row.shown for row in rows if row.shown and row.verdict not in (SUPPORTED, VERIFIED)]
 
 

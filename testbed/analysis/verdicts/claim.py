@@ -8,6 +8,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from testbed.analysis.queries import _host_clock
+from testbed.analysis.stats._growth import SURE_ALPHA
 from testbed.analysis.stats.estimates import Estimate, Interval, Proportion, margin_p_values
 from testbed.analysis.verdicts import _each_size
 from testbed.analysis.verdicts.assumptions import DATAGRAMS, LONG_HORIZON, Assumption
@@ -248,11 +249,16 @@ class Claim:
 
         It states the conditions of the first arm, and is blocked if one of them must not be judged.
         Each ratio is also tested alone, unless theory's `expected` value for it is outside the
-        margin, as in very small groups.
+        margin, as in very small groups. An infinite time refutes the part, if the first arm surely
+        misses hosts too often.
         """
         if outside := self.outside(part, *arms):
             return outside
         blocks = [text for arm in arms for text in arm.blocks()]
+        if not blocks and any(ratio.value == math.inf for ratio in ratios.values()):
+            reach = _each_size.Reach.of(arms[0])
+            if reach.p_refute <= SURE_ALPHA:
+                return self.finding(part, arms[0], refutation=reach.refutation, **reach.report())
         blocks = blocks or [
             f"{name}: no ratio, because a run ended before it reached all nodes"
             for name, ratio in ratios.items()

@@ -127,7 +127,7 @@ def log_growth(
     # The finished runs of such a size are its fastest, so their mean would hide growth.
     doubts = [
         f"only {reach.shares[n].successes} of {len(times[n])} runs with {n:,} hosts reached "
-        "every host"
+        + reach.goal.replace("node", "host")
         for n in reach.unproven[:1]
     ]
     has_means = not blocks and all(len(t) > 1 for t in finished.values())
@@ -158,7 +158,9 @@ def log_growth(
     incomplete = reach.p_refute <= p_exponent[1]
     is_too_slow = not incomplete and p_exponent[1] < _growth.MISFIT_ALPHA
     lacks_reach = reach.unproven and not is_too_slow
-    of_reach = {"reach_shown_up_to": reach.shown_up_to} if column == "rounds_to_all" else {}
+    of_reach: dict[str, Any] = {"further_test": reach.further_test}
+    if column == "rounds_to_all":
+        of_reach["reach_shown_up_to"] = reach.shown_up_to
     if reach.pooled().trials and (lacks_reach or not measured):
         of_reach = reach.report()
     return LogGrowth(
@@ -168,7 +170,7 @@ def log_growth(
         p_refute=min(1.0, 2 * min(reach.p_refute, p_exponent[1])),
         blocks=tuple(blocks),
         doubts=tuple(doubts),
-        refutation=f"T is infinite: only {notes[0]}" if incomplete else _FASTER,
+        refutation=reach.refutation if incomplete else _FASTER,
         notes=tuple(notes),
         details=by_size(means) if measured else (),
         shown=shown,

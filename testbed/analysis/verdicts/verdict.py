@@ -113,6 +113,9 @@ class Finding:
     reach_shown_up_to: int = 0
     """The largest size for which the runs show that 95% of them reach every host; 0 if the part is
     not about that."""
+    further_test: str = ""
+    """What else `p_support` tests. It continues "not shown to be", if the part is open although its
+    interval lies within the margin."""
 
 
 @dataclass(frozen=True)
@@ -391,11 +394,22 @@ def _word(
             "support the claim",
         )
     if not support.rejected:
-        unproven = f"not shown to be {_bounds(finding.margin)}"
+        bounds = _bounds(finding.margin)
+        if finding.further_test and _fails_further_test(finding, support.alpha):
+            bounds = finding.further_test
+        unproven = f"not shown to be {bounds}"
         return INCONCLUSIVE, ("; ".join(filter(None, [unproven, advice])), *finding.doubts)
     if finding.doubts:
         return INCONCLUSIVE, finding.doubts
     return (VERIFIED if finding.evidence in MODELLED else SUPPORTED), ()
+
+
+def _fails_further_test(finding: Finding, alpha: float) -> bool:
+    """Whether the test of support fails although the interval lies within the margin."""
+    if finding.measured is None or finding.margin is None or finding.p_support <= alpha:
+        return False
+    low, high = finding.measured.interval(1 - 2 * alpha)
+    return finding.margin.low < low and high < finding.margin.high
 
 
 def _bounds(margin: estimates.Interval | None) -> str:

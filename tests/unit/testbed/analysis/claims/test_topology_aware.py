@@ -211,3 +211,30 @@ def test_packets_that_are_lost_before_the_core_are_not_its_load(tmp_path: Path) 
     counted, sent = (row[f"core_{kind}_per_round"]["mean"] for kind in ("packets", "crossings"))
     assert counted < 0.7 * sent
     assert judged(tables)["load: while spreading"].measured == pytest.approx(counted, rel=0.15)
+
+
+AT_ONCE = """
+from agents.api import Send
+from agents.protocols import topology_aware
+
+
+class AtOnce(topology_aware.TopologyAware):
+    def multicast(self, payload, now):
+        id, store = self.new_id()
+        copy = topology_aware.LocalRumour(*id, body=payload)
+        sends = [Send(node, copy) for node in range(self.view.nodes) if node != self.view.me]
+        return [*self.rumours.begin(id, payload), store, *sends]
+"""
+
+
+@pytest.mark.long
+def test_a_multicast_that_is_over_within_a_round_has_its_load_in_that_round(tmp_path: Path) -> None:
+    """A central sender's copies to the other subnet are N/2 packets at the core."""
+    file = tmp_path / "at_once.py"
+    file.write_text(AT_ONCE)
+    settings = ["nodes=8,16,32,64"]
+    loaded = experiment.load("latency", protocols=[str(file)], settings=settings, repeats=10)
+    path = simulation.simulate(loaded, seed=1, folder=tmp_path, progress=Progress())
+    rows = claims.judge(["C12"], [run_directory.load(path)], {"topology_aware": "at_once"})
+    (load,) = (row for row in rows if row.part == "load: while spreading")
+    assert load.verdict == "refuted" and "4 to 32 packets a round" in load.shown

@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import math
+from dataclasses import replace
 from typing import Any
 
 import pytest
 
 from testbed.analysis.claims import infection_curve
-from testbed.analysis.stats.estimates import Estimate, Proportion
+from testbed.analysis.stats.estimates import Estimate, Interval, Proportion
 from testbed.analysis.theory._network_time import longest_wait
-from testbed.analysis.verdicts import rules
+from testbed.analysis.verdicts import model_samples, rules
 from testbed.analysis.verdicts._each_size import RUNS_TO_SHOW_REACH, Reach
+from testbed.analysis.verdicts.selection import Arm
 from testbed.analysis.verdicts.verdict import Verdict, decide
 from testbed.experiment.cells import build_graph
 
@@ -59,3 +62,35 @@ def test_a_size_outside_the_margin_refutes_a_mean_within_it(last: float, verdict
 def test_a_small_subnet_waits_long_for_a_datagram(hosts: tuple[int, ...], wait: float) -> None:
     graph = build_graph("star", 192, 0.0, (("subnets", 3), ("hosts_per_subnet", hosts)))
     assert longest_wait(map(graph.groups, range(graph.nodes)), 2) == pytest.approx((wait, hosts[0]))
+
+
+def arm_with_times(times: dict[int, list[float]]) -> Arm:
+    return model_samples.arm(model_samples.conditions(), times)
+
+
+@pytest.mark.parametrize(("missed", "verdict"), [(20, "refuted"), (1, "inconclusive")])
+def test_runs_that_surely_miss_hosts_refute_a_ratio_of_times(missed: int, verdict: str) -> None:
+    arm = arm_with_times({64: [4, 5] * 10, 128: [math.inf] * missed + [5] * (20 - missed)})
+    ratios = {f"N={n}": rules.mean_time(arm, n).scaled(1 / 4.5) for n in arm.sizes}
+    (row,) = decide([CLAIM.compared(PART, [arm], ratios, predicted=1.0, unit="")], {CLAIM.id: 1})
+    assert row.verdict == verdict
+    assert ("0 of 20 with 128 hosts" in row.reasons[0]) == (verdict == "refuted")
+
+
+def test_the_reason_blames_no_exponent_that_keeps_its_bound() -> None:
+    arm = arm_with_times({2**k: [k - 0.01, k + 0.01] * 5 for k in range(4, 9)})
+    row = judged(**rules.log_growth(arm).report(0.25), margin=Interval(-math.inf, 0.4))
+    assert row.verdict == "inconclusive" and row.high < 0.4
+    assert row.reasons[0].startswith("not shown to be 95% reliable: 50 of 50 runs")
+
+
+def test_more_runs_are_no_remedy_for_a_time_of_zero() -> None:
+    grown = rules.log_growth(arm_with_times({2**k: [0.0] * 30 for k in range(4, 9)}))
+    row = judged(**grown.report(0.25), length={"repeats": 30})
+    assert row.remedy.endswith("give the links a delay") and not row.needs
+
+
+def test_a_count_of_runs_that_reached_half_of_the_nodes_says_so() -> None:
+    arm = arm_with_times({128: [math.inf] * 10})
+    arm = replace(arm, rows=arm.rows.assign(rounds_to_half=math.inf))
+    assert rules.log_growth(arm, "rounds_to_half").refutation.endswith("reached half of the nodes")

@@ -182,6 +182,13 @@ def test_the_headline_has_the_growth_that_contradicts_the_title() -> None:
     assert wording.count_up(rows) == "C12 was judged in part: the load grows like N."
 
 
+def test_an_open_part_is_not_given_as_the_cause_of_a_refutation() -> None:
+    load = row("C23", "load", verdict=INCONCLUSIVE, shown="the load grows like N^0.43")
+    found = standing([load, row("C23", "arrives", verdict=REFUTED)])
+    assert _claim_lines.sentence(found) == "C23 is refuted: gossip is attractive at scale"
+    assert "the load grows like N^0.43" in _claim_lines.details(found)
+
+
 def open_claim(value: float, length: dict[str, int], se=0.05, **more: object) -> list[Verdict]:
     measured, margin = Estimate(value, se), Interval(0.9, 1.1)
     finding = Finding("C11", "form", "", "", SUPPORTED, {"sizes": SIZES}, runs=100, length=length)

@@ -12,6 +12,7 @@ from testbed.analysis.summaries import _settings, wording
 from testbed.analysis.verdicts import user_protocols
 from testbed.progress import Progress
 from testbed.records import run_directory
+from testbed.records.tables import RunTables
 from testbed.runner import simulation
 from testbed.teaching.grading import assignment
 
@@ -96,3 +97,27 @@ def test_each_line_names_its_cell_and_they_have_the_order_of_the_table(tmp_path:
     names = [line.partition(" reaches")[0] for line in lines]
     assert names == ["your mine (fan_out = 3)", "your mine (fan_out = 1)"]
     assert [*user_protocols.compared(tables, max_variants=1)] == []
+
+
+def test_a_protocol_without_a_fan_out_crashes_no_claim(tmp_path: Path) -> None:
+    file = tmp_path / "mine.py"
+    file.write_text(f"from dataclasses import dataclass\n{OWN_OPTIONS}")
+
+    def runs(name: str, *settings: str) -> RunTables:
+        loaded = experiment.load(name, protocols=[str(file)], settings=settings, repeats=10)
+        return run_directory.load(
+            simulation.simulate(loaded, seed=1, folder=tmp_path, progress=Progress())
+        )
+
+    tables = [
+        runs("latency", "nodes=64"),
+        runs("in_step", "nodes=16"),
+        runs("nested_subnets", "nodes=16", "rounds=10"),
+        runs("half_the_packets_die", "nodes=16", "round_s=0.5"),
+    ]
+    stand_in = dict.fromkeys(("push", "pull", "topology_aware"), "mine")
+    for name in ("C2", "C3", "C9", "C18", "C21", "C22"):
+        rows = claims.judge([name], tables, stand_in)
+        assert any("has a fan_out" in row.assumption for row in rows), name
+    factors = {row.part: row.measured for row in claims.judge(["C5"], tables, stand_in)}
+    assert 1 < factors["same reliability"] < 4
