@@ -24,6 +24,7 @@ from testbed.analysis.stats import estimates
 from testbed.analysis.stats._growth import LINEAR, Growth
 from testbed.analysis.verdicts import _each_size, _one_size, _predicted_load, rules, selection
 from testbed.analysis.verdicts import assumptions as assume
+from testbed.analysis.verdicts._size_series import too_few_sizes
 from testbed.analysis.verdicts.claim import Claim
 from testbed.analysis.verdicts.selection import Arm
 from testbed.analysis.verdicts.verdict import Finding
@@ -102,8 +103,7 @@ def _load(tables: Sequence[RunTables], program: str) -> list[Finding]:
         loads = {} if blocks else {n: estimates.mean(arm.values(metric, n)) for n in arm.sizes}
         growth = Growth(loads)
         shown = growth.describe("the core's load") if growth.has_enough_sizes else ""
-        if len(arm.sizes) < rules.LEAST_SIZES:
-            blocks.append(f"sizes {arm.sizes}: needs {rules.LEAST_SIZES} or more")
+        blocks += too_few_sizes(arm)
         if blocks:
             findings.append(claim.finding("form", arm, blocks=tuple(blocks), shown=shown))
             continue

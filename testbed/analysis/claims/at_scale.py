@@ -19,6 +19,7 @@ from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.verdicts import _each_size, rules, selection
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts._curves import curve
+from testbed.analysis.verdicts._size_series import too_few_sizes
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.selection import Arm
 from testbed.analysis.verdicts.verdict import Curve, Finding, Verdict
@@ -124,10 +125,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
 
 
 def _blocks(arm: Arm) -> tuple[str, ...]:
-    blocks = arm.blocks(LEAST_RUNS)
-    if len(arm.sizes) < SIZES or max(arm.sizes) < SPAN * min(arm.sizes):
-        blocks += (f"sizes {arm.sizes}: needs {SIZES}, the largest {SPAN} times the smallest",)
-    return blocks
+    return arm.blocks(LEAST_RUNS) + too_few_sizes(arm, SPAN, SIZES)
 
 
 def _growth(arm: Arm) -> Growth:
@@ -171,10 +169,7 @@ def _curve(part: str, arm: Arm) -> Curve:
 def _arrives(arm: Arm) -> Finding:
     if blocks := _blocks(arm):
         return CLAIM.finding(ARRIVES, arm, blocks=blocks)
-    share = estimates.mean(arm.healthy["delivery_ratio"])
-    unit = "share of the deliveries that were made"
-    each = _each_size.mean_by_size(arm, "delivery_ratio")
-    return CLAIM.finding(ARRIVES, arm, predicted=1.0, measured=share, each_size=each, unit=unit)
+    return CLAIM.finding(ARRIVES, arm, **_each_size.report_deliveries(arm))
 
 
 def _row(arm: Arm) -> dict[str, Any]:

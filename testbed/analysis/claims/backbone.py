@@ -22,6 +22,7 @@ from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.theory._network_load import network_load
 from testbed.analysis.verdicts import _predicted_load, rules, target_check
 from testbed.analysis.verdicts import assumptions as assume
+from testbed.analysis.verdicts._size_series import too_few_sizes
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.selection import Arm, saturated
 from testbed.analysis.verdicts.verdict import Finding
@@ -178,9 +179,8 @@ def _ratio(rows: pd.DataFrame) -> Estimate:
 
 
 def _growth(arm: Arm, choice: str, counts: pd.DataFrame) -> Finding:
-    if len(arm.sizes) < rules.LEAST_SIZES:
-        few = f"sizes {arm.sizes}: needs {rules.LEAST_SIZES} or more"
-        return CLAIM.finding(choice, arm, blocks=(few,))
+    if blocks := too_few_sizes(arm):
+        return CLAIM.finding(choice, arm, blocks=blocks)
     measured, predicted = {}, []
     for nodes in arm.sizes:
         rows = counts[counts["nodes"] == nodes]

@@ -20,6 +20,7 @@ from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.verdicts import _each_size, rules, selection
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts._curves import curve
+from testbed.analysis.verdicts._size_series import too_few_sizes
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.selection import Arm
 from testbed.analysis.verdicts.verdict import Finding
@@ -156,22 +157,12 @@ def _rates(tables: RunTables) -> dict[int, float]:
 
 def assess(arm: Arm) -> list[Finding]:
     """The findings on one arm. Latency is judged only if the sender's link has a limited rate."""
-    blocks = arm.blocks(LEAST_RUNS)
-    if len(arm.sizes) < SIZES or max(arm.sizes) < SPAN * min(arm.sizes):
-        blocks += (f"sizes {arm.sizes}: needs {SIZES}, the largest {SPAN} times the smallest",)
-    if blocks:
+    if blocks := arm.blocks(LEAST_RUNS) + too_few_sizes(arm, SPAN, SIZES):
         return [CLAIM.finding(part, arm, blocks=blocks) for part in CLAIM.parts]
     findings = [
         _ratio(arm, LOAD, "source_data_per_message", "copies the source sends"),
         _ratio(arm, IMPLOSION, "source_heard_control_per_message", "acknowledgements it hears"),
-        CLAIM.finding(
-            ARRIVES,
-            arm,
-            predicted=1.0,
-            measured=estimates.mean(arm.healthy["delivery_ratio"]),
-            each_size=_each_size.mean_by_size(arm, "delivery_ratio"),
-            unit="share of the deliveries that took place",
-        ),
+        CLAIM.finding(ARRIVES, arm, **_each_size.report_deliveries(arm)),
     ]
     if math.isfinite(arm.rows["link_mbit"].iloc[0]) and not arm.options.get("rate_mbit"):
         return [*findings, _slope(arm)]

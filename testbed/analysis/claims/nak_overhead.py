@@ -27,7 +27,8 @@ from testbed.analysis.theory import srm_star
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules, selection, srm_arms
 from testbed.analysis.verdicts._curves import curve
-from testbed.analysis.verdicts._each_size import mean_by_size
+from testbed.analysis.verdicts._each_size import report_deliveries
+from testbed.analysis.verdicts._size_series import too_few_sizes
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler
 from testbed.analysis.verdicts.selection import Arm
@@ -327,10 +328,7 @@ def assess_arrives(arm: Arm) -> Finding:
     """Whether repairs bring every multicast to every member, in all runs together."""
     if blocks := arm.blocks(LEAST[ARRIVES]):
         return CLAIM.finding(ARRIVES, arm, blocks=blocks)
-    share = estimates.mean(arm.healthy["delivery_ratio"])
-    unit = "share of the deliveries that took place"
-    each = mean_by_size(arm, "delivery_ratio")
-    return CLAIM.finding(ARRIVES, arm, predicted=1.0, measured=share, each_size=each, unit=unit)
+    return CLAIM.finding(ARRIVES, arm, **report_deliveries(arm))
 
 
 def _each_size(
@@ -338,7 +336,7 @@ def _each_size(
 ) -> Finding:
     """The means over the formula, which must lie within the margin at every size
     (intersection-union test)."""
-    blocks = (*arm.blocks(), *_too_few(arm, sizes=3, span=4))
+    blocks = (*arm.blocks(), *too_few_sizes(arm, sizes=3, span=4))
     if blocks:
         return CLAIM.finding(part, arm, blocks=blocks)
     margin = CLAIM.parts[part].margin
@@ -359,7 +357,7 @@ def _each_size(
 
 def assess_growth(part: str, arm: Arm, column: str) -> Finding:
     """The exponent in N of the messages that the whole network sends for a multicast."""
-    blocks = (*arm.blocks(LEAST[part]), *_too_few(arm, sizes=3, span=8))
+    blocks = (*arm.blocks(LEAST[part]), *too_few_sizes(arm, sizes=3, span=8))
     if blocks:
         return CLAIM.finding(part, arm, blocks=blocks)
     predicted = predict({**arm.conditions, "sizes": arm.sizes})[part]
@@ -377,12 +375,6 @@ def assess_growth(part: str, arm: Arm, column: str) -> Finding:
         unit="exponent in N of the messages for a multicast",
         notes=(", ".join(f"N={n}: {mean.value:.1f}" for n, mean in means.items()),),
     )
-
-
-def _too_few(arm: Arm, *, sizes: int, span: int) -> tuple[str, ...]:
-    if len(arm.sizes) >= sizes and max(arm.sizes) >= span * min(arm.sizes):
-        return ()
-    return (f"sizes {arm.sizes}: needs {sizes} or more, the largest {span} times the smallest",)
 
 
 def model(engines: ModelSampler) -> list[Finding]:

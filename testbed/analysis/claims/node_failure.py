@@ -163,14 +163,8 @@ def _halved(failed: Arm, lossy: Arm) -> Finding:
         / _fault_tolerance.expected_time(lossy, n // 2).value
         for n in sizes
     }
-    return CLAIM.compared(
-        HALVED,
-        [failed, lossy],
-        ratios,
-        predicted=rules.geometric_mean([*expected.values()]),
-        unit="mean T over that of N/2 nodes at 50% loss",
-        expected=expected,
-    )
+    unit = "mean T over that of N/2 nodes at 50% loss"
+    return CLAIM.compared(HALVED, [failed, lossy], ratios, unit=unit, expected=expected)
 
 
 def _without_half_size(failed: Arm) -> Finding:
@@ -194,14 +188,8 @@ def _reliability(failed: Arm, clean: Arm) -> Finding:
         / _fault_tolerance.expected_rounds_until(LEFT, clean, n)
         for n in sizes
     }
-    return CLAIM.compared(
-        RELIABILITY,
-        [failed, clean],
-        ratios,
-        predicted=rules.geometric_mean([*expected.values()]),
-        unit="rounds until 1/N of the nodes is missing, over those without failures",
-        expected=expected,
-    )
+    unit = "rounds until 1/N of the nodes is missing, over those without failures"
+    return CLAIM.compared(RELIABILITY, [failed, clean], ratios, unit=unit, expected=expected)
 
 
 def model(engines: ModelSampler) -> list[Finding]:

@@ -261,7 +261,7 @@ def _factor(part: str, unit: str, *pairs: tuple[Arm, Arm]) -> Finding:
     predicted, expected = LIMITS[part], None
     if theory := _THEORY.get(part):
         factors = [theory(over, n) / theory(under, n) for over, under, n in cases]
-        predicted, expected = rules.geometric_mean(factors), dict(zip(ratios, factors, strict=True))
+        expected = dict(zip(ratios, factors, strict=True))
     arms = [arm for pair in pairs for arm in pair]
     finding = CLAIM.compared(part, arms, ratios, predicted=predicted, unit=unit, expected=expected)
     return _fault_tolerance.skip_if_network_dominates(finding, arms[0])

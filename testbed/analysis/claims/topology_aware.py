@@ -200,7 +200,7 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
         return {_GROWTH: 0.0, LOAD: load, SPREADING: load, TIME: math.nan, SLOWDOWN: math.nan}
     aware = {n: _reference_time(n, conditions, True) for n in sizes}
     larger = [n for n in sizes if n >= SLOWDOWN_FROM]
-    ratios = [_ratio(aware[n], _reference_time(n, conditions, False)) for n in larger]
+    ratios = [estimates.ratio(aware[n], _reference_time(n, conditions, False)) for n in larger]
     return {
         _GROWTH: 0.0,
         LOAD: load,
@@ -404,7 +404,7 @@ def assess_slowdown(arm: Arm, baseline: Arm | None) -> Finding:
         blocks = blocks or ("too few runs reached every node",)
     if blocks:
         return CLAIM.finding(SLOWDOWN, arm, blocks=blocks)
-    ratios = {n: _ratio(estimates.mean(a), estimates.mean(b)) for n, (a, b) in pairs.items()}
+    ratios = {n: estimates.ratio(*map(estimates.mean, pair)) for n, pair in pairs.items()}
     pooled = rules.pooled_ratio(list(ratios.values()))
     predicted = rules.geometric_mean(
         [
@@ -428,11 +428,6 @@ def assess_slowdown(arm: Arm, baseline: Arm | None) -> Finding:
 
 def _finite(arm: Arm, nodes: int, column: str = "rounds_to_all") -> list[float]:
     return [value for value in arm.values(column, nodes) if math.isfinite(value)]
-
-
-def _ratio(above: Estimate, below: Estimate) -> Estimate:
-    log = estimates.combine([1.0, -1.0], [estimates.log(above), estimates.log(below)])
-    return Estimate(math.exp(log.value), math.exp(log.value) * log.se, log.df)
 
 
 def _reference_time(nodes: int, conditions: Mapping[str, Any], aware: bool) -> Estimate:

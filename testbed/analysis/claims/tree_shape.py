@@ -28,6 +28,7 @@ from testbed.analysis.theory import k_ary_tree
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import selection
 from testbed.analysis.verdicts._curves import curve
+from testbed.analysis.verdicts._size_series import too_few_sizes
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler
 from testbed.analysis.verdicts.selection import Arm
@@ -137,9 +138,7 @@ def _rows(tables: RunTables, place: int) -> pd.DataFrame:
 def assess(arm: Arm) -> list[Finding]:
     """The findings from runs, on one arm."""
     rows, k = arm.healthy, int(arm.options["k"])
-    blocks = arm.blocks(LEAST_RUNS)
-    if len(arm.sizes) < LEAST_SIZES:
-        blocks += (f"sizes {arm.sizes}: needs {LEAST_SIZES}",)
+    blocks = arm.blocks(LEAST_RUNS) + too_few_sizes(arm, sizes=LEAST_SIZES)
     if (rows["multicasts"] < 1).any():
         blocks += ("nothing was sent between the kill and the first repair of the tree",)
     if blocks:

@@ -41,10 +41,14 @@ def check(fields: Mapping[str, Any], each: Mapping[str, Estimate | Proportion]) 
     return checked
 
 
-def mean_by_size(arm: Arm, column: str) -> dict[str, Estimate]:
-    """The mean of a column at each size that has two runs or more, for `check`."""
-    values = {f"N={nodes}": arm.values(column, nodes) for nodes in arm.sizes}
-    return {name: estimates.mean(runs) for name, runs in values.items() if len(runs) > 1}
+def report_deliveries(arm: Arm) -> dict[str, Any]:
+    """The fields of a finding on the deliveries of streams. Each size needs two runs or more."""
+    return {
+        "predicted": 1.0,
+        "measured": estimates.mean(arm.healthy["delivery_ratio"]),
+        "each_size": {f"N={n}": estimates.mean(arm.values("delivery_ratio", n)) for n in arm.sizes},
+        "unit": "share of the deliveries that took place",
+    }
 
 
 @dataclass(frozen=True)

@@ -7,9 +7,8 @@ from collections.abc import Iterable
 from dataclasses import replace
 from typing import Any
 
-import numpy as np
-
-from testbed.analysis.stats.estimates import Estimate, Interval, Proportion
+from testbed.analysis.stats.estimates import Estimate, Interval
+from testbed.analysis.verdicts._each_size import Reach
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.rules import COMPLETE
 from testbed.analysis.verdicts.selection import Arm
@@ -37,8 +36,7 @@ def _count(arm: Arm) -> dict[str, Any]:
     """If no run missed a host, the finding states just that, however few the runs are. Otherwise
     the share of the runs is tested, as for several sizes."""
     (nodes,) = arm.sizes
-    times = arm.values("rounds_to_all", nodes)
-    complete = Proportion(int(np.isfinite(times).sum()), len(times))
+    complete = Reach.of(arm).pooled()
     if not complete.trials:
         return {}
     if complete.successes < complete.trials:

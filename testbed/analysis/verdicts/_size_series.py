@@ -66,13 +66,13 @@ def _together(arms: Sequence[Arm]) -> Arm:
     )
 
 
-def too_few_sizes(arm: Arm, span: int = 1) -> tuple[str, ...]:
-    """A reason against a verdict on growth, which needs a largest size of `span` times the
-    smallest."""
-    if len(arm.sizes) >= rules.LEAST_SIZES and max(arm.sizes) >= span * min(arm.sizes):
+def too_few_sizes(arm: Arm, span: int = 1, sizes: int = rules.LEAST_SIZES) -> tuple[str, ...]:
+    """A reason against a verdict on growth, which needs so many `sizes`, and a largest size of
+    `span` times the smallest."""
+    if len(arm.sizes) >= sizes and max(arm.sizes) >= span * min(arm.sizes):
         return ()
     largest = f", the largest {span} times the smallest" * (span > 1)
-    return (f"sizes {arm.sizes}: needs {rules.LEAST_SIZES} or more{largest}",)
+    return (f"sizes {arm.sizes}: needs {sizes} or more{largest}",)
 
 
 def enough_sizes(sizes: Sequence[int]) -> list[int]:

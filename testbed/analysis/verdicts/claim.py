@@ -12,7 +12,7 @@ from testbed.analysis.stats._growth import SURE_ALPHA
 from testbed.analysis.stats.estimates import Estimate, Interval, Proportion, margin_p_values
 from testbed.analysis.verdicts import _each_size
 from testbed.analysis.verdicts.assumptions import DATAGRAMS, LONG_HORIZON, Assumption
-from testbed.analysis.verdicts.rules import LEAST_SIZES, LEAST_SPAN, pooled_ratio
+from testbed.analysis.verdicts.rules import LEAST_SIZES, LEAST_SPAN, geometric_mean, pooled_ratio
 from testbed.analysis.verdicts.selection import Arm
 from testbed.analysis.verdicts.verdict import SUPPORTED, Curve, Finding
 
@@ -240,7 +240,7 @@ class Claim:
         arms: Sequence[Arm],
         ratios: Mapping[str, Estimate],
         *,
-        predicted: float,
+        predicted: float = math.nan,
         unit: str,
         curves: tuple[Curve, ...] = (),
         expected: Mapping[str, float] | None = None,
@@ -249,8 +249,8 @@ class Claim:
 
         It states the conditions of the first arm, and is blocked if one of them must not be judged.
         Each ratio is also tested alone, unless theory's `expected` value for it is outside the
-        margin, as in very small groups. An infinite time refutes the part, if the first arm surely
-        misses hosts too often.
+        margin, as in very small groups. The geometric mean of these values replaces `predicted`.
+        An infinite time refutes the part, if the first arm surely misses hosts too often.
         """
         if outside := self.outside(part, *arms):
             return outside
@@ -265,7 +265,7 @@ class Claim:
             if not math.isfinite(ratio.value)
         ]
         frame: dict[str, Any] = {
-            "predicted": predicted,
+            "predicted": predicted if expected is None else geometric_mean([*expected.values()]),
             "unit": unit,
             "runs": sum(arm.runs for arm in arms),
         }

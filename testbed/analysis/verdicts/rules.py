@@ -288,14 +288,5 @@ def against_oracle(
         values = arm.values(column, nodes)
         values = values[np.isfinite(values)]
         if len(values) >= 2 and values.mean() > 0:
-            measured, predicted = (
-                estimates.log(estimates.mean(values)),
-                estimates.log(oracle(nodes)),
-            )
-            ratios[nodes] = _exp(estimates.combine([1.0, -1.0], [measured, predicted]))
+            ratios[nodes] = estimates.ratio(estimates.mean(values), oracle(nodes))
     return ratios
-
-
-def _exp(estimate: estimates.Estimate) -> estimates.Estimate:
-    value = math.exp(estimate.value)
-    return estimates.Estimate(value, value * estimate.se, estimate.df)

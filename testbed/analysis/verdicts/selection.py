@@ -284,23 +284,20 @@ def cells_of(tables: Sequence[RunTables], rows: pd.DataFrame) -> Iterator[Mappin
 def saturated(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
     """Arms of batches in which every node spreads the multicast. There is a row for each part of a
     batch, with the metrics of batches."""
-    frames = [
-        arm_rows(metrics.per_batch(t), t, i)
-        for i, t in tables_with_protocol(tables, protocol)
-        if len(t.batches)
-    ]
-    return arms([f[(f["sources"] == "all") & (f["kind"] != "stream")] for f in frames], protocol)
+    return arms([f[f["sources"] == "all"] for f in _batches(tables, protocol)], protocol)
 
 
 def spreading(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
     """Arms with the packets that the core forwarded while multicasts spread from single nodes, or
     while there were none."""
-    frames = [
-        arm_rows(metrics.per_batch(t), t, i)
-        for i, t in tables_with_protocol(tables, protocol)
-        if len(t.batches)
-    ]
-    return arms([f[(f["sources"] != "all") & (f["kind"] != "stream")] for f in frames], protocol)
+    return arms([f[f["sources"] != "all"] for f in _batches(tables, protocol)], protocol)
+
+
+def _batches(tables: Sequence[RunTables], protocol: str) -> Iterator[pd.DataFrame]:
+    for place, one in tables_with_protocol(tables, protocol):
+        if len(one.batches):
+            rows = arm_rows(metrics.per_batch(one), one, place)
+            yield rows[rows["kind"] != "stream"]
 
 
 def tables_with_protocol(tables: Sequence[RunTables], protocol: str) -> list[tuple[int, RunTables]]:

@@ -210,6 +210,8 @@ _EMPTY: dict[str, Any] = {
     "check": False,
 }
 """Values for missing fields. Every row has at least its claim and its verdict."""
+_SHARED = {each.name for each in fields(Finding)} & {each.name for each in fields(Verdict)}
+"""The fields that a verdict takes from its finding."""
 
 
 def decide(
@@ -288,46 +290,24 @@ def _verdict(
     level = 1 - 2 * step.alpha
     measured = finding.measured
     low, high = measured.interval(level) if measured else estimates.Interval(math.nan, math.nan)
+    decided = {
+        "conditions": dict(finding.conditions),
+        "measured": measured.value if measured else math.nan,
+        "p_refute": refute.p,
+        "refutation": finding.refutation if word == REFUTED else "",
+    }
     return Verdict(
-        claim=finding.claim,
-        part=finding.part,
-        conditions=dict(finding.conditions),
-        statement=finding.statement,
-        source=finding.source,
-        predicted=finding.predicted,
-        measured=measured.value if measured else math.nan,
+        **{name: getattr(finding, name) for name in _SHARED} | decided,
         low=low,
         high=high,
         level=level,
-        margin=finding.margin,
         p=support.p,
-        p_refute=refute.p,
-        unit=finding.unit,
-        runs=finding.runs,
-        voided=finding.voided,
-        evidence=finding.evidence,
         verdict=word,
         reasons=reasons,
-        notes=finding.notes,
-        expected=finding.expected,
-        check=finding.check,
-        plot=finding.plot,
-        details=finding.details,
         parts=parts,
         more_runs=more,
-        own=finding.own,
-        achieved_loss_ratio=finding.achieved_loss_ratio,
-        assumption=finding.assumption,
-        from_model=finding.from_model,
-        curves=finding.curves,
-        summary=finding.summary,
-        shown=finding.shown,
-        remedy=finding.remedy,
-        clock=finding.clock,
         needs=needs,
         blocked=bool(finding.blocks),
-        refutation=finding.refutation if word == REFUTED else "",
-        reach_shown_up_to=finding.reach_shown_up_to,
     )
 
 
