@@ -136,6 +136,13 @@ def test_a_failed_assumption_names_the_setting_to_remove(assumption, given, reme
     assert not assumption.holds(cell) and assumption.remedy(cell) == remedy
 
 
+def test_no_time_is_predicted_under_a_new_kind_of_loss(monkeypatch):
+    cell = Conditions(nodes=8)
+    assert assume.hold(assume.SPREADS_TO_ALL, [cell])
+    monkeypatch.setattr(Conditions, "_further_link_losses", ["fading"])
+    assert "lose them only by loss_ratio" in assume.unmet(assume.SPREADS_TO_ALL, [cell])
+
+
 @pytest.mark.long
 def test_a_subnet_of_one_host_passes_the_check_of_targets(tmp_path):
     star = "topology=star", "subnets=3", "hosts_per_subnet=[[3,2,1]]"
