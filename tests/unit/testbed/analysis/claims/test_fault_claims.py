@@ -132,8 +132,7 @@ def test_survivors_left_out_refute_the_reach_of_c6(clean: Arm) -> None:
     dead = arm(0.0, faults=node_failure.HALF_DEAD[0], sizes=DEAD, crashed=lambda n: n // 2)
     dead.rows.loc[dead.rows.index % 4 == 0, "rounds_to_all"] = np.inf
     rows = verdicts(node_failure.assess(dead, arm(0.5), clean))
-    assert rows[node_failure.REACH] == REFUTED
-    assert rows[node_failure.HALVED] == INCONCLUSIVE
+    assert rows[node_failure.REACH] == rows[node_failure.HALVED] == REFUTED
 
 
 def dying(fan_out: int, *, loss_ratio: float = 0.5, **drawn: Any) -> Arm:
