@@ -122,7 +122,7 @@ class _Reader:
         remarks = [each.removesuffix(".") for each in self.output.remarks]
         require(all(each in self._screen.below for each in remarks), "a remark is not printed")
         reader = Headline(self.cells, names, self._goes_on)
-        reader.effects = self.output.effects
+        reader.effects, reader.below = self.output.effects, self._screen.below
         reader.keepers = bounds.keepers(self._screen, self.cells)
         reader.breakers = bounds.breakers(self._screen, self.cells)
         reader.check(self._sentences[self.bounded :], remarks)

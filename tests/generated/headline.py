@@ -67,7 +67,7 @@ MEANS = ("delivery_ratio", "noticed")
 DID = f"(?:{'|'.join(RESULTS)})"
 TIME = rf"in (?:a mean of )?(?:about )?{NUMBER} (?:rounds?|ms|seconds?)"
 LOAD = rf"packets? a (?:round|multicast) through ({comparisons.PLACE})"
-COST = rf"{NUMBER} (?:{LOAD.replace('through (', 'through (?:')}|{'|'.join(COSTS)})(?:{TERMS})?"
+COST = rf">?{NUMBER} (?:{LOAD.replace('through (', 'through (?:')}|{'|'.join(COSTS)})(?:{TERMS})?"
 RUNS = rf"({NUMBER}) of ({NUMBER}) runs?(?: overall| of ({NAMES}))?({SETTINGS})"
 CAUSE = (
     r"(the multicast died out(?: in (\d+) of \d+ runs)?)?(?:, (?:and )?)?"
@@ -121,6 +121,8 @@ class Headline:
         self.keepers: Sequence[Cell] = ()
         self.breakers: Sequence[Cell] = ()
         """`keepers` keep all bounds of the experiment, and `breakers` break one."""
+        self.below = ""
+        """The text below the tables."""
 
     @staticmethod
     def _sends(cell: Cell) -> bool:
@@ -201,7 +203,7 @@ class Headline:
         failed = [cell for cell in self.sending if not is_whole(cell, self.topic)]
         if failed and not any(cell.faults for cell in self.cells):
             require(
-                self.explained and self.said[self.said[0] == "_broke"] == "_result",
+                self.explained and self.said[self.said[0] in ("_broke", "_breach")] == "_result",
                 "missed hosts are not first",
             )
             require(len(failed) == 1 or "_short_too" in self.said, "more cells missed hosts")
@@ -375,7 +377,14 @@ class Headline:
         else:
             require({*self._listed(values, names)} == {*self.breakers}, "other cells did")
 
-    def _no_receiver(self, count: str, total: str) -> None:
+    def _breach(self, words: str) -> None:
+        require(len(self.breakers) == 1 and words in self.below, "the verdicts do not say that")
+
+    def _left_out(self, count: str, total: str, no_receiver: str) -> None:
+        stated = {*self.about, *(self.cells[at] for each in self.effects for at in each["cells"])}
+        require(int(count) <= len(self.cells) - len(stated), f"it is about {len(stated)} cells")
+        if not no_receiver:
+            return
         left = [mean_of(c, "hosts_reached") + mean_of(c, "hosts_missed") for c in self.sending]
         found = sum(
             each <= 1 + 1e-9 and not mean_of(cell, "hosts_missed")
@@ -654,11 +663,13 @@ class Headline:
         comparisons.SENTENCE: _comparison,
         rf"the report page has ({NUMBER}) more comparisons?": _more_lines,
         r"(?:(\d) runs a cell|so few rounds) can leave even a large difference unclear"
-        "(?:; raise --repeats)?"
+        "(?:; raise repeats)?"
         rf"|about {NUMBER} more runs of each would decide on (?:{comparisons.NOUN})": _few_runs,
         "(?:there is no core|the chosen core is in doubt|topology_aware spares the chosen)[^;]*; "
         "the busiest (?:router|switch) is (.+)": _busiest_for_core,
-        r"faults left (?:no|hardly any) receiver in (\d+) of (\d+) cells": _no_receiver,
+        r"the answer leaves out (\d+) of (\d+) cells: (?:(faults left (?:no|hardly any) receiver)"
+        "|too few of their runs have a result)": _left_out,
+        r".+: (\d+ of \d+ runs broke it)(?:, with .+)?": _breach,
         r"(?:(\d+) of \d+ cells|runs (.+)|(.+)) broke (?:a bound|the bound on .+)": _broke,
         "each figure is from one run": _single_runs,
         rf"(.+) ran with ({RANGE}) hosts(?:, (.+))?": _what_ran,
@@ -669,7 +680,7 @@ class Headline:
         "not comparable: the count ended after (.+) had stopped sending, "
         "but before (.+) had": _unequal_counts,
         "not comparable: figures that depend on rounds of different lengths": _unequal_rounds,
-        "only the load was measured, not delivery: all hosts began with the multicast": _only_load,
+        "these runs test the load, not delivery: all hosts began with the multicast": _only_load,
         "no multicast was sent": _none_sent,
         "faults came too late or struck unequally, so (?:the|some) cells are "
         "not comparable": _not_comparable,

@@ -102,7 +102,7 @@ def of(
             answer.statements.append("No multicast was sent.")
         else:
             writer = _Writer(own, swept, kind)
-            writer.write(answer, writer.compare_all(gaps or {}), with_bounds=True)
+            writer.write(answer, writer.compare_all(gaps or {}), bounds)
     return answer
 
 
@@ -114,7 +114,7 @@ def of_pairs(firsts: Sequence[Row], seconds: Sequence[Row]) -> Answer:
     cells = writer.grid.cells
     pairs = zip(cells[: len(firsts)], cells[len(firsts) :], strict=True)
     usable = [pair for pair in pairs if {*pair} <= {*writer.cells}]
-    writer.write(answer, writer.compare(RIVALS, usable, {}), with_bounds=False)
+    writer.write(answer, writer.compare(RIVALS, usable, {}), bounds=None)
     return answer
 
 
@@ -150,16 +150,19 @@ class _Writer:
             return []
         return _effects.find(self.grid, self.measures, axis, compared, gaps, self.kind)
 
-    def write(self, answer: Answer, lines: Sequence[Line], *, with_bounds: bool) -> None:
-        """Adds these lines and their sentences to an answer."""
+    def write(
+        self, answer: Answer, lines: Sequence[Line], bounds: Sequence[Verdict] | None
+    ) -> None:
+        """Adds these lines and their sentences to an answer. `bounds` is None if the answer is not
+        about the experiment's bounds."""
         has_effects = any(effect.shown for line in lines for effect in line.effects)
         table = Table(self.measures, lines if has_effects else [])
         alone = self._cells_to_describe(table)
-        results = [*self._failures(), *map(self._result, alone)]
+        results = [*self._failures(with_costs=not has_effects), *map(self._result, alone)]
         if not (results or has_effects):
             results = [self._describe_what_ran()]
-        if with_bounds:
-            results = [*self._broken_bounds(), *results, *self._cheapest()]
+        if bounds is not None:
+            results = [*self._broken_bounds(bounds), *results, *self._cheapest()]
         answer.statements += sentences(results)
         answer.tables += [table] * has_effects
         stated = [*self.failed[:1], *alone, *(c for line in table.main_lines for c in line.cells)]
@@ -185,8 +188,9 @@ class _Writer:
         # Only its own sentence says that a detector ignored a pause, which may be right.
         return [cell for cell in cells if cell not in stated or cell.row.get("only_detects")]
 
-    def _result(self, cell: Cell) -> str:
-        text = _results.describe(cell.row, self.shown, self.measures, self.rows)
+    def _result(self, cell: Cell, *, with_costs: bool = True) -> str:
+        measures = self.measures if with_costs else []
+        text = _results.describe(cell.row, self.shown, measures, self.rows)
         size_is_said = f" {cell.row['nodes']:,} hosts" in text
         return self._about([cell], f"{self.grid.names([cell])[0]} {text}", not size_is_said)
 
@@ -219,12 +223,12 @@ class _Writer:
 
     # Missed hosts
 
-    def _failures(self) -> Iterator[str]:
+    def _failures(self, *, with_costs: bool) -> Iterator[str]:
         """The cell that missed the most hosts, with the cause; then the other cells that did."""
         if not self.failed:
             return
         worst, *others = self.failed
-        yield self._result(worst)
+        yield self._result(worst, with_costs=with_costs)
         if others:
             shares = figures.span([100 * self.shown.share(cell.row) for cell in others], 100, "%")
             has_dead = any(figures.removed(cell.row) for cell in others)
@@ -252,19 +256,22 @@ class _Writer:
 
     # Bounds
 
-    def _broken_bounds(self) -> Iterator[str]:
-        """Names the cells that broke a bound, if the cell that missed the most hosts did not. That
-        cell comes next, and would seem to have broken it."""
+    def _broken_bounds(self, bounds: Sequence[Verdict]) -> Iterator[str]:
+        """Says which cells broke a bound, or how, if missed hosts come next. They would seem to be
+        the reason."""
         metrics = {
             cell: [each["metric"] for each in cell.row["bounds"] if each["verdict"] == REFUTED]
             for cell in self.grid.cells
             if cell.row.get("bounds")
         }
         cells = [cell for cell in metrics if metrics[cell]]
+        refuted = [bound for bound in bounds if bound.verdict == REFUTED]
         if self.failed and 0 < len(cells) < len(metrics) and self.failed[0] not in cells:
             broken = [*dict.fromkeys(metric for cell in cells for metric in metrics[cell])]
             subject = self._list(cells, f"{len(cells)} of {len(metrics)} cells")
             yield f"{subject} broke the bound on {wording.listed(broken, 'metrics')}"
+        elif self.failed and len(refuted) == 1 and refuted[0].refutation:
+            yield f"{refuted[0].part}: {refuted[0].refutation.partition(';')[0]}"
 
     def _cheapest(self) -> Iterator[str]:
         """The cheapest cell that keeps the bounds. Only cells with the same size, loss and faults
@@ -291,6 +298,8 @@ class _Writer:
         if any(measure.kind == _measures.LOAD for measure in self.measures):
             yield from _loads.notes(self.rows)
         yield from _remarks.of_causes(self.rows, self.swept)
+        if not any(measure.kind == _measures.MISTAKES for measure in self.measures):
+            yield from _remarks.of_false_convictions(self.rows)
         if _measures.faults_distort([cell.row for cell in self.cells], self.shown):
             which = "some" if any(effect.cells for effect in effects) else "the"
             yield f"faults came too late or struck unequally, so {which} cells are not comparable"
@@ -305,7 +314,7 @@ class _Writer:
         topic, judged = self.shown.topic, [*filter(figures.has_result, self.rows)]
         has_faults = any(row.get("faults") for row in judged)
         if figures.is_saturated(judged) and (has_faults or len(self.cells) < len(judged)):
-            yield "only the load was measured, not delivery: all hosts began with the multicast"
+            yield "these runs test the load, not delivery: all hosts began with the multicast"
         if not (topic and self.cells):
             return
         if topic.best is None:
@@ -315,16 +324,23 @@ class _Writer:
                 rows = [row for row in judged if row["protocol"] in idle]
                 load = _results.describe_no_load(topic, rows)
                 yield f"{wording.listed(idle, 'protocols')} {load}"
-        elif rows := [row for row in judged if not figures.has_receiver(row)]:
-            yield f"{_results.describe_no_receiver(rows)} in {len(rows)} of {len(self.rows)} cells"
+        elif rows := [row for row in judged if not _results.has_figures(row, self.shown)]:
+            reason = "too few of their runs have a result"
+            if not any(map(figures.has_receiver, rows)):
+                reason = _results.describe_no_receiver(rows)
+            yield f"the answer leaves out {len(rows)} of {len(self.rows)} cells: {reason}"
 
 
 def _explain_missing_tests(lines: Sequence[Line]) -> Iterator[str]:
     """Says why some effects have means but no test. Unequal faults have a caveat of their own."""
     effects = [(each, line) for line in lines for each in line.effects if each.untestable]
     rows = [(each.measure, [cell.row for cell in line.cells]) for each, line in effects]
-    if untested := [each for each, _ in effects if each.shape == _effects.NO_TEST]:
-        has_time = any(each.measure.kind == _measures.TIME for each in untested)
+    if any(each.shape == _effects.NO_TEST for each, _ in effects):
+        has_time = any(
+            measure.kind == _measures.TIME and not (measure.applies(row) or measure.obstacle(row))
+            for measure, own in rows
+            for row in own
+        )
         times = "; times leave out missing deliveries" * has_time
         yield f"no test where a cell missed hosts or was cut short{times}"
     if mixed := [row for measure, own in rows if measure.mixes_counts(own) for row in own]:
@@ -354,7 +370,7 @@ def _describe_doubt(unclear: Sequence[Effect], *, is_single: bool) -> str:
         batches = max(measure.figure.mean(row).runs for row in rows)
         return "so few rounds can leave even a large difference unclear" * (batches < _FEW_RUNS)
     if (runs := max(map(healthy, rows))) < _FEW_RUNS:
-        return f"{runs} runs a cell can leave even a large difference unclear; raise --repeats"
+        return f"{runs} runs a cell can leave even a large difference unclear; raise repeats"
     if not is_single or measure.alpha != _measures.FIRST_ALPHA:
         return ""
     means = [measure.tested_figure(rows[:2]).mean(row) for row in rows[:2]]

@@ -145,7 +145,11 @@ class Grid:
         `against push`."""
         if axis != RIVALS:
             changed = [*dict.fromkeys([axis, *_differ(cells, self.varied)])]
-            spans = (_describe_span(name, cells, is_axis=name == axis) for name in changed)
+            # A parameter that only the first of two networks has is in no name.
+            first_only = {*self.varied} & cells[0].settings.keys() - cells[-1].settings.keys()
+            own = _settings.phrases({n: cells[0].settings[n] for n in sorted(first_only)})
+            spans = [_describe_span(axis, cells, is_axis=True, variant=own)]
+            spans += [_describe_span(name, cells, is_axis=False) for name in changed[1:]]
             return self.names(cells, but=changed)[-1], " and ".join(spans)
         first, second = (
             " ".join([name, *(along(key, [cell]) for key in _differ(cells, _SIZE_AND_LOSS))])
@@ -165,8 +169,9 @@ def _name_value(name: str, value: Any) -> str:
     return text if name == "faults" or text.startswith(name) else f"{name} = {text}"
 
 
-def _describe_span(name: str, cells: Sequence[Cell], *, is_axis: bool) -> str:
-    """`from fan_out = 0 to 8`, or `0 via 300 to 8` if the middle does not lie between the ends."""
+def _describe_span(name: str, cells: Sequence[Cell], *, is_axis: bool, variant: str = "") -> str:
+    """`from fan_out = 0 to 8`, or `0 via 300 to 8` if the middle does not lie between the ends.
+    The `variant` of the first cell follows its value."""
     if name in _SIZE_AND_LOSS:
         return "from " + along(name, [cells[0], cells[-1]], " to ").partition(" ")[2]
     values = [cell.settings[name] for cell in cells if name in cell.settings]
@@ -174,7 +179,7 @@ def _describe_span(name: str, cells: Sequence[Cell], *, is_axis: bool) -> str:
     is_numeric = all(type(value) in (int, float) for value in values)
     is_ordered = is_axis or (is_numeric and sorted(values) in (values, values[::-1]))
     via = f" via {' and '.join(middle)}" if middle and not is_ordered else ""
-    return f"from {_name_value(name, values[0])}{via} to {last}"
+    return f"from {_settings.label(_name_value(name, values[0]), variant)}{via} to {last}"
 
 
 def along(axis: str, cells: Sequence[Cell], joint: str = "") -> str:

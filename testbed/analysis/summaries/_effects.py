@@ -60,7 +60,7 @@ class Effect:
     shape: str = ""
     """A law, or the place of a peak or a dip. Without `cells`, the reason."""
     part: str = ""
-    """The span of the `cells`, if they are not the ends of their line."""
+    """If the `cells` are not the ends of their line: their span, and the means at the ends."""
     untestable: Sequence[Cell] = ()
     """Without `cells`, the cells whose means are shown, although they may not be tested."""
 
@@ -292,9 +292,18 @@ def _find_effect(
     if len(cells) > 2:
         effect = _examine_middle(effect, axis, cells)
     if (effect.cells[0], effect.cells[-1]) != (line[0], line[-1]):
-        first, last = (_describe_point(axis, effect.cells[at]) for at in (0, -1))
-        effect = replace(effect, part=f"from {first} to {last} only")
+        effect = replace(effect, part=_describe_part(effect, axis, line))
     return effect
+
+
+def _describe_part(effect: Effect, axis: str, line: Sequence[Cell]) -> str:
+    """`from 0% to 30%; hosts missed at 90%`, or `from 4 to 6; 2.3 at 12`."""
+    first, last = (_describe_point(axis, effect.cells[at]) for at in (0, -1))
+    parts, measure = [f"from {first} to {last}"], effect.measure
+    for end in (cell for cell in (line[0], line[-1]) if cell not in effect.cells):
+        amount = measure.obstacle(end.row) or measure.amounts([end.row], unit=False)
+        parts.append(f"{amount} at {_describe_point(axis, end)}")
+    return "; ".join(parts)
 
 
 def _show_without_test(measure: Measure, line: Sequence[Cell]) -> Effect:
@@ -353,8 +362,10 @@ def _examine_middle(ends: Effect, axis: str, cells: Sequence[Cell]) -> Effect:
         for one, other in parts:
             if test(one, other, 2 * tests) == CLEAR:
                 return replace(ends, cells=[one, other], result=CLEAR, tests=2 * tests)
-    if ends.result == SAME and any(measure.test(first.row, c.row) != SAME for c in middle):
-        return replace(ends, result=CHANCE)
+    unlike = [cell for cell in middle if measure.test(first.row, cell.row) != SAME]
+    if ends.result == SAME and unlike:
+        farthest = max(unlike, key=lambda cell: abs(value(cell) - value(first)))
+        return replace(ends, cells=[first, farthest, last], result=CHANCE)
     return ends
 
 

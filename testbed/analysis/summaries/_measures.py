@@ -232,6 +232,8 @@ def _of_detectors(rows: Sequence[Row], shown: Figures, *, times: bool = True) ->
 def _of_loads(rows: Sequence[Row], shown: Figures) -> list[Measure]:
     found = []
     for load in _loads.of(rows):
+        if all(row.get("subnets") == 1 and load.mean(row).value == 0 for row in rows):
+            continue  # no packet has a reason to leave the only subnet
         place = load.head.removeprefix("load of ").removesuffix(" load")
         place = f"the {place}" if place == "core" or place.startswith("busiest ") else place
         found.append(Measure(LOAD, load, f"{place}'s load", shown, place))

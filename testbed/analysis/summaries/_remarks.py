@@ -70,8 +70,6 @@ def of_terms(
 
 def of_runs(rows: Sequence[Row], shown: Figures) -> Iterator[str]:
     """The remarks below the table of cells."""
-    if not (figures.has_detection_only(rows) or shown.topic is figures.MEMBERS):
-        yield from _false_convictions(rows)
     silent = [row["protocol"] for row in rows if row.get("only_detects") and row["messages"]]
     for name in dict.fromkeys(silent):
         yield f"{name} reported no delivery, so it counts only as a failure detector"
@@ -204,7 +202,7 @@ def _program_counts(rows: Sequence[Row], names: Sequence[str]) -> Iterator[str]:
         )
 
 
-def _false_convictions(rows: Sequence[Row]) -> Iterator[str]:
+def of_false_convictions(rows: Sequence[Row]) -> Iterator[str]:
     figure = figures.figure("false_convictions")
     if most := max((figure.mean(row).value for row in rows if figure.metric in row), default=0):
         yield f"hosts made {'up to ' * (len(rows) > 1)}{figure.say(figures.number(most))}"

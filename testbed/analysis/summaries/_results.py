@@ -56,14 +56,14 @@ def has_failed(row: Row, shown: Figures) -> bool:
 
 
 def describe(row: Row, shown: Figures, measures: Sequence[Measure], among: Sequence[Row]) -> str:
-    """The predicate of a sentence: what a row achieved, and then its other measures or the cause
-    of its failure. The row is one of those `among`."""
+    """The predicate of a sentence: what a row achieved, its other `measures`, and the cause of any
+    failure. The row is one of those `among`."""
     has_missed = has_failed(row, shown)
     if row.get("only_detects"):
         parts = [*_detections(row), *_pauses(row), _mistakes(row), *_bandwidth(row)]
         text = wording.listed(parts[:1] if has_missed and len(among) > 1 else parts)
     elif has_missed:
-        text = achievement(row, shown)
+        text = achievement(row, shown) + _costs(row, measures)
     else:
         return achievement(row, shown) + _time(row, shown) + _costs(row, measures)
     cause = (
@@ -233,8 +233,9 @@ def _costs(row: Row, measures: Sequence[Measure]) -> str:
     costs = [each for kind in (MISTAKES, COST, LOAD) for each in measures if each.kind == kind]
     amounts = []
     for each in costs:
-        if each.applies(row) and each.shown.topic and each.figure.metric != each.shown.topic.metric:
-            amount = each.figure.say(figures.number(each.value(row)))
+        is_topic = not each.shown.topic or each.figure.metric == each.shown.topic.metric
+        if not (is_topic or each.obstacle(row)):
+            amount = each.figure.say(each.amounts([row], unit=False))
             place = f" through {each.place}" * (each.kind == LOAD)
             amounts.append(f"{amount}{place} {each.figure.counted([row])}".rstrip())
     joint = "and" if figures.is_saturated([row]) else "for"

@@ -101,9 +101,28 @@ def test_a_time_is_compared_as_far_as_all_hosts_were_reached() -> None:
         row("push", rounds_to_all=time, residue=0 if time else 0.5) | {"loss_ratio": loss}
         for loss, time in ((0, 3), (0.3, 6), (0.9, None))
     ]
-    assert entries(rows) == {
-        "push from 0% to 90% loss": ["3 to 6, 2 times from 0% to 30% only", "100% to 50%, lower"]
-    }
+    time = "3 to 6, 2 times from 0% to 30%; hosts missed at 90%"
+    assert entries(rows) == {"push from 0% to 90% loss": [time, "100% to 50%, lower"]}
+
+
+def test_equal_ends_do_not_hide_a_middle_that_may_differ() -> None:
+    rows = [
+        row("push", 9, half, rounds_to_all=x) | {"fan_out": b}
+        for b, x, half in ((1, 3, 0.01), (2, 6, 9), (3, 3, 0.01))
+    ]
+    assert entries(rows) == {"push from fan_out = 1 to 3": ["3 to 6 to 3, unclear"]}
+
+
+def test_a_parameter_of_only_the_first_network_is_in_the_heading() -> None:
+    networks = (("star", {"subnets": 4}, 8), ("star", {"subnets": 8}, 16), ("hierarchy", {}, 4))
+    rows = [
+        row("push", rounds_to_all=x)
+        | {"topology": name, "parameters": own, "settings": {"topology": name, **own}}
+        for name, own, x in networks
+    ]
+    found = entries(rows)
+    assert found["push from topology = star (subnets = 4) to hierarchy"] == ["8 to 4, 1/2"]
+    assert found["push from topology = star (subnets = 8) to hierarchy"] == ["16 to 4, 1/4"]
 
 
 def test_a_cost_that_was_cut_short_takes_no_other_comparison_away() -> None:
@@ -123,7 +142,7 @@ def test_an_end_that_scatters_does_not_hide_a_clear_change_before_it() -> None:
         row("push", 9, half, rounds_to_all=x) | {"fan_out": b}
         for b, x, half in ((1, 3, 0.1), (2, 6, 0.1), (3, 7, 9))
     ]
-    assert entries(rows) == {"push from fan_out = 1 to 3": ["3 to 6, 2 times from 1 to 2 only"]}
+    assert entries(rows) == {"push from fan_out = 1 to 3": ["3 to 6, 2 times from 1 to 2; 7 at 3"]}
 
 
 @pytest.mark.parametrize("swept", [[], ["access"]])

@@ -31,7 +31,7 @@ QUESTIONS = re.findall(r"^\| (.+\?) \| `testbed (simulate .+)` \|$", SLIDES.read
 KILLED_NS = 20e9
 
 TIME = "the time to reach all hosts"
-FEW_RUNS = "runs a cell can leave even a large difference unclear; raise --repeats."
+FEW_RUNS = "runs a cell can leave even a large difference unclear; raise repeats."
 INTERVAL = r"\(95% interval \S+ to \S+\)"
 
 
@@ -410,7 +410,7 @@ def test_an_idle_core_is_the_answer_of_a_saturated_run() -> None:
     rows = [row("push", core_packets_per_round=0) | {"sources": "all"}]
     assert headline.of(rows) == (
         "Push ran with 8 hosts, and sent no packets through the core router. "
-        "Only the load was measured, not delivery: all hosts began with the multicast."
+        "These runs test the load, not delivery: all hosts began with the multicast."
     )
 
 
@@ -463,7 +463,7 @@ def test_the_cell_that_missed_hosts_is_not_taken_for_the_one_that_broke_a_bound(
 
 def test_cells_without_a_receiver_are_counted_beside_one_that_missed_hosts() -> None:
     rows = [row("pull", residue=0.125), row("push", hosts_cut_off=7)]
-    assert "Faults left no receiver in 1 of 2 cells." in headline.of(rows)
+    assert "The answer leaves out 1 of 2 cells: faults left no receiver." in headline.of(rows)
 
 
 def test_a_dead_source_is_named_beside_missed_hosts() -> None:
