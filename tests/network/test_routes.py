@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import random
+import threading
 import time
 from collections import Counter
 from itertools import pairwise, permutations
 from pathlib import Path
+from unittest import mock
 
 import pandas as pd
 import pytest
 
 from agents import groups
+from testbed.emulator.hosts._agent_control import AgentControl
 from testbed.emulator.hosts.session import Session
 from testbed.emulator.network import Network
 from testbed.emulator.network.detours import Detours
@@ -99,6 +102,20 @@ def test_the_table_of_links_has_what_the_traces_predict_on_a_detour(tmp_path):
     assert meshes.counted(tables, "packets") == expected
     assert tables.links["control_bytes"].sum() == 0
     assert (tables.links["bytes"] == tables.links["packets"] * (sends["bytes"].max() + 28)).all()
+
+
+def test_agents_that_stop_late_do_not_use_a_link_that_was_down(tmp_path):
+    def send_stop_late(control, command, nodes=None):
+        if command["do"] == "stop":
+            threading.Timer(0.5, send, [control, command, nodes]).start()
+        else:
+            send(control, command, nodes)
+
+    send, down = AgentControl.send, faulty.fault(kind="link_down", at_s=0, link="r0-r1")
+    with mock.patch.object(AgentControl, "send", send_stop_late):
+        tables = faulty.run(tmp_path, down, "round_s=0.2", "repeats=2", "horizon_rounds=3")
+    assert tables.health["unexplained"] == []
+    assert tables.batches["core_packets"].sum() == 0
 
 
 def test_routes_change_under_traffic_without_unexplained_loss(tmp_path):

@@ -30,6 +30,9 @@ from testbed.records.fidelity.unplanned_loss import UnplannedLoss
 ORDER_BYTES = 50_000
 """The maximum size of the start commands in one message. The socket can hold four times as much."""
 
+STOP_S = 1.0
+"""The longest wait for agents to confirm the end of their runs. A later agent is late anyway."""
+
 READY_S = 60.0
 """The timeout for agents to start, or to end after a signal."""
 
@@ -132,6 +135,13 @@ class AgentControl:
             self.activity.pop(run, None)
         self._hang_detector.ask(self._fleet.pids, runs, time.monotonic())
         self.send({"do": "stop", "runs": list(runs)})
+
+    def await_stop(self, run: int) -> None:
+        """Waits until all agents that are not paused have confirmed the end of a run."""
+        deadline_s = time.monotonic() + STOP_S
+        for process in [each for each in self._fleet.pids if each not in self._fleet.paused]:
+            while self._hang_detector.owes(process, run) and time.monotonic() < deadline_s:
+                self.listen(0.01)
 
     def skip(self, skip: Skip, meanwhile: Callable[[], None]) -> None:
         self.await_restarts()  # they must have their commands before the clock moves

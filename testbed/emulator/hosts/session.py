@@ -283,8 +283,13 @@ class Session:
 
     def stop(self, runs: Sequence[int]) -> None:
         """Ends runs on all agents. Agents drop datagrams that arrive later, with the reason
-        `other_run`."""
+        `other_run`.
+
+        After the last run, it waits for the agents. Otherwise a late agent could send through a
+        link that was down for its run, but that the caller has restored."""
         self._agent_control.stop_runs(runs)
+        if runs and not (self._agent_control.active_runs or self.program or self.skipping):
+            self._agent_control.await_stop(runs[-1])
 
     def infections(self, timeout_s: float) -> list[tuple[int, int]]:
         """Returns a pair (run, node) for each node that a multicast has reached since the last
