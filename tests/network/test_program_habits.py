@@ -67,7 +67,7 @@ def test_a_flood_has_the_same_figures_in_three_languages(tmp_path: Path) -> None
     subprocess.run(["gcc", "-static", "-o", tmp_path / "c", SOURCES / "flood.c"], check=True)
     c = describe(tmp_path / "c.toml", tmp_path / "c")
     js = describe(tmp_path / "js.toml", "node", SOURCES / "flood.js")
-    tables = play(tmp_path, c, js, flood(tmp_path, {}), repeats=9, horizon_rounds=1)
+    tables = play(tmp_path, c, js, flood(tmp_path, {}), repeats=21, horizon_rounds=1)
     assert_healthy(tables)
     rows = metrics.per_run(tables)
     assert (rows["residue"] == 0).all()
@@ -75,8 +75,7 @@ def test_a_flood_has_the_same_figures_in_three_languages(tmp_path: Path) -> None
     added = metrics.added_core_packets.compute(tables).dropna().tolist()
     assert len(added) >= 3 and added == pytest.approx([8] * len(added))
     medians = rows.groupby("protocol")["seconds_to_all"].median()
-    assert medians.max() - medians.min() < 0.005
-    if medians.max() >= 0.005:
+    if medians.max() >= 0.005:  # so they also differ by less
         raise Late(f"seconds until all hosts have it: {medians.to_dict()}", 0.005)
 
 
