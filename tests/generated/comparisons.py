@@ -57,8 +57,9 @@ LOADS = {
 }
 PLACE = r"(?:the (?:core|busiest (?:link|router|switch))|[\w-]+)"
 NOUN = (
-    "the time to (?:reach all (?:live )?hosts|the last receiver|agreement|detect a failure)"
-    f"|{PLACE}'s load|the cost|the (?:number|rate) of mistakes|the share of [a-z ]+?"
+    "the time to (?:reach all (?:live |connected )?hosts|the last receiver|agreement"
+    f"|detect a failure)|{PLACE}'s load|the cost|the (?:number|rate) of mistakes"
+    "|the share of [a-z ]+?"
 )
 UNIT = rf" (?:rounds?|ms|seconds?|{'|'.join(COSTS)}|packets? a (?:round|multicast))(?:{TERMS})?"
 MEAN = rf"(?:>?{NUMBER}%?|n/a)"

@@ -29,7 +29,7 @@ from tests.generated.screen import NUMBER, Untrue, number, require, shows
 
 RANGE = rf"{NUMBER}(?: (?:and|to) {NUMBER})?"
 SHARES = rf"{NUMBER}%(?: (?:and|to) {NUMBER}%)?"
-COVERAGE = rf"\(coverage ({SHARES})(?: of the live hosts)?\)"
+COVERAGE = rf"\(coverage ({SHARES})(?: of the (?:live|connected) hosts)?\)"
 COMPLETE = r"\(all in \d+ of \d+ runs\)"
 UP = "up(?:(?:,| and) forwarding)?(?: and connected)?"
 DOWN = "(?:dead|paused|dropping packets)(?: or (?:paused|dropping packets))*"
@@ -380,9 +380,16 @@ class Headline:
     def _breach(self, words: str) -> None:
         require(len(self.breakers) == 1 and words in self.below, "the verdicts do not say that")
 
-    def _left_out(self, count: str, total: str, no_receiver: str) -> None:
+    def _totals(self, protocol: str, amounts: str) -> None:
+        cells = [cell for cell in self.sending if cell.protocol == protocol and cell.has_totals]
+        check_range(amounts, [mean_of(cell, "traffic") for cell in cells], "the total cost")
+
+    def _left_out(self, count: str, values: str, names: str, no_receiver: str) -> None:
         stated = {*self.about, *(self.cells[at] for each in self.effects for at in each["cells"])}
-        require(int(count) <= len(self.cells) - len(stated), f"it is about {len(stated)} cells")
+        named = [] if count else self._listed(values, names)
+        absent = int(count or len(named))
+        require(stated.isdisjoint(named), "it is about one of them")
+        require(0 < absent <= len(self.cells) - len(stated), f"it is about {len(stated)} cells")
         if not no_receiver:
             return
         left = [mean_of(c, "hosts_reached") + mean_of(c, "hosts_missed") for c in self.sending]
@@ -390,7 +397,7 @@ class Headline:
             each <= 1 + 1e-9 and not mean_of(cell, "hosts_missed")
             for each, cell in zip(left, self.sending, strict=True)
         )
-        require((int(count), int(total)) == (found, len(self.cells)), f"{left} hosts were left")
+        require(absent == found, f"{left} hosts were left")
 
     def _coverage(self, cell: Cell) -> float:
         return 100 * abs((self.topic in FAILURES) - mean_of(cell, self.topic))
@@ -667,8 +674,8 @@ class Headline:
         rf"|about {NUMBER} more runs of each would decide on (?:{comparisons.NOUN})": _few_runs,
         "(?:there is no core|the chosen core is in doubt|topology_aware spares the chosen)[^;]*; "
         "the busiest (?:router|switch) is (.+)": _busiest_for_core,
-        r"the answer leaves out (\d+) of (\d+) cells: (?:(faults left (?:no|hardly any) receiver)"
-        "|too few of their runs have a result)": _left_out,
+        r"the answer leaves out (?:(\d+) of \d+ cells|runs (.+)|(.+)): "
+        "(?:(faults left (?:no|hardly any) receiver)|too few runs have a result)": _left_out,
         r".+: (\d+ of \d+ runs broke it)(?:, with .+)?": _breach,
         r"(?:(\d+) of \d+ cells|runs (.+)|(.+)) broke (?:a bound|the bound on .+)": _broke,
         "each figure is from one run": _single_runs,
@@ -685,7 +692,8 @@ class Headline:
         "faults came too late or struck unequally, so (?:the|some) cells are "
         "not comparable": _not_comparable,
         rf"({NAME}) sent no payload, and with timing = (restart|immediate), "
-        "a host runs no round before it has one": _no_payload,
+        "a host runs no round before a payload": _no_payload,
+        rf"until it stopped, (\w+) sent ({RANGE}) messages? a host": _totals,
         rf"of the ({NUMBER}) hosts,( on average)? (.+) at the end": _hosts_left,
         "the experiment (?:also )?has the faults? (.+)": _faults,
         rf"{RUNS} (?:ended before|(met only some occurrences of)) "

@@ -231,12 +231,12 @@ class _Writer:
         yield self._result(worst, with_costs=with_costs)
         if others:
             shares = figures.span([100 * self.shown.share(cell.row) for cell in others], 100, "%")
-            has_dead = any(figures.removed(cell.row) for cell in others)
-            shares += " of the live hosts" * (has_dead and self.shown.topic is figures.SINGLE)
+            hosts = _measures.counted_hosts([cell.row for cell in others])
+            shares += f" of the {hosts}" * (hosts != "hosts" and self.shown.topic is figures.SINGLE)
             subject = self._list(others, f"{len(others)} more cells")
             yield f"{subject} fell short too (coverage {shares})"
         if _results.waits_for_first_round(worst.row):
-            timing = f"with timing = {worst.row['timing']}, a host runs no round before it has one"
+            timing = f"with timing = {worst.row['timing']}, a host runs no round before a payload"
             yield self._about(
                 [worst], f"{self.grid.names([worst])[0]} sent no payload, and {timing}"
             )
@@ -293,6 +293,8 @@ class _Writer:
 
     def _caveats(self, table: Table, stated: Sequence[Row]) -> Iterator[str]:
         effects = [effect for line in table.main_lines for effect in line.effects]
+        if any(each.measure.figure.metric == "traffic_to_last" for each in effects):
+            yield from _describe_totals(self.cells)
         yield from _explain_missing_tests(table.main_lines)
         yield from self._cells_without_figures()
         if any(measure.kind == _measures.LOAD for measure in self.measures):
@@ -325,10 +327,21 @@ class _Writer:
                 load = _results.describe_no_load(topic, rows)
                 yield f"{wording.listed(idle, 'protocols')} {load}"
         elif rows := [row for row in judged if not _results.has_figures(row, self.shown)]:
-            reason = "too few of their runs have a result"
+            cells = [cell for cell in self.grid.cells if cell.row in rows]
+            which = self._list(cells, f"{len(rows)} of {len(self.rows)} cells")
+            reason = "too few runs have a result"
             if not any(map(figures.has_receiver, rows)):
                 reason = _results.describe_no_receiver(rows)
-            yield f"the answer leaves out {len(rows)} of {len(self.rows)} cells: {reason}"
+            yield f"the answer leaves out {which}: {reason}"
+
+
+def _describe_totals(cells: Sequence[Cell]) -> Iterator[str]:
+    """A protocol that stops by itself may send most of its messages after the last delivery."""
+    stopping = [cell.row for cell in cells if not cell.row.get("cost_until")]
+    traffic = figures.figure("traffic")
+    for rows in group(stopping, lambda row: row["protocol"]):
+        total = traffic.say(figures.span([traffic.mean(row).value for row in rows]))
+        yield f"until it stopped, {rows[0]['protocol']} sent {total}"
 
 
 def _explain_missing_tests(lines: Sequence[Line]) -> Iterator[str]:

@@ -188,19 +188,25 @@ def of(rows: Sequence[Row], shown: Figures, *, has_misses: bool) -> list[Measure
     found[1:] = [replace(each, alpha=alpha) for each in found[1:]]
     if has_misses and shown.topic:
         noun = f"the share of {_SHARES[shown.topic.metric]}"
-        if shown.topic is figures.SINGLE and any(map(figures.removed, rows)):
-            noun = noun.replace("hosts", "live hosts")
+        if shown.topic is figures.SINGLE:
+            noun = noun.replace("hosts", counted_hosts(rows))
         share = figures.figure(shown.topic.metric)
         found.append(Measure(COVERAGE, share, noun, shown, alpha=_COVERAGE_ALPHA))
     return found
+
+
+def counted_hosts(rows: Sequence[Row]) -> str:
+    """The hosts that a multicast must reach."""
+    if any(figures.hosts("cut_off", row) for row in rows):
+        return "connected hosts"
+    return "live hosts" if any(map(figures.removed, rows)) else "hosts"
 
 
 def _of_multicasts(rows: Sequence[Row], shown: Figures) -> list[Measure]:
     assert shown.topic is not None
     found, cost = [], shown.cost
     if shown.time:
-        hosts = "live hosts" if any(map(figures.removed, rows)) else "hosts"
-        noun = _TIME_NOUNS[shown.topic.metric].format(hosts=hosts)
+        noun = _TIME_NOUNS[shown.topic.metric].format(hosts=counted_hosts(rows))
         found.append(Measure(TIME, shown.time, noun, shown))
     if shown.topic is figures.MEMBERS:
         return [*found, *_of_detectors(rows, shown, times=False)]

@@ -121,7 +121,8 @@ def test_messages_sent_while_a_run_is_stopped_count_until_the_runs_ended(tmp_pat
 def test_a_total_is_not_ranked_against_a_partial_cost(tmp_path: Path) -> None:
     result = simulate(tmp_path, protocols=["push", "pull"])
     assert figures.of(result.summary).cost.metric == "traffic_to_last"
-    assert "12" not in result.headline
+    compared_costs, _, total = result.headline.partition(" Until it stopped, ")
+    assert "12" not in compared_costs and total.startswith("push sent 12 messages a host.")
     total, partial = table(result.summary)["traffic"]
     assert total == "12" and partial.endswith("*")
     assert "core load per round" in table(result.summary)

@@ -463,7 +463,7 @@ def test_the_cell_that_missed_hosts_is_not_taken_for_the_one_that_broke_a_bound(
 
 def test_cells_without_a_receiver_are_counted_beside_one_that_missed_hosts() -> None:
     rows = [row("pull", residue=0.125), row("push", hosts_cut_off=7)]
-    assert "The answer leaves out 1 of 2 cells: faults left no receiver." in headline.of(rows)
+    assert "The answer leaves out push: faults left no receiver." in headline.of(rows)
 
 
 def test_a_dead_source_is_named_beside_missed_hosts() -> None:
