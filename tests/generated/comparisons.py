@@ -57,7 +57,7 @@ LOADS = {
 }
 PLACE = r"(?:the (?:core|busiest (?:link|router|switch))|[\w-]+)"
 NOUN = (
-    "the time to (?:reach all (?:live |connected )?hosts|the last receiver|agreement"
+    "the time to (?:reach all (?:live |remaining )?hosts|the last receiver|agreement"
     f"|detect a failure)|{PLACE}'s load|the cost|the (?:number|rate) of mistakes"
     "|the share of [a-z ]+?"
 )
@@ -211,7 +211,11 @@ def _check_untested(effect: Effect, values: Samples) -> None:
 def _check_entry(effect: Effect, sizes: Sequence[int], tests: int, values: Samples) -> None:
     means, is_share = [*map(fmean, values)], effect["measure"] == "coverage"
     amounts, change = effect["text"].split(", ")
-    change, stated = change.partition(" from ")[0], numbers_in(amounts)
+    stated, (change, _, part) = numbers_in(amounts), change.partition(" from ")
+    if part:  # the means of the line's ends are shown, too
+        start = re.search(rf"({NUMBER}%?)(?: via .+?)? to ", effect["comparison"])
+        is_later = start[1] != part.split()[0] and not amounts.startswith("n/a")
+        stated = stated[is_later:][: len(means)]
     stated = stated[::-1] if " vs " in amounts else stated * (len(means) // len(stated))
     for text, mean in zip(stated, means, strict=True):
         check_range(text, [mean], "the mean", 100 if is_share else math.nan)

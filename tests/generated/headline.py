@@ -29,7 +29,7 @@ from tests.generated.screen import NUMBER, Untrue, number, require, shows
 
 RANGE = rf"{NUMBER}(?: (?:and|to) {NUMBER})?"
 SHARES = rf"{NUMBER}%(?: (?:and|to) {NUMBER}%)?"
-COVERAGE = rf"\(coverage ({SHARES})(?: of the (?:live|connected) hosts)?\)"
+COVERAGE = rf"\(coverage ({SHARES})(?: of the (?:live|remaining) hosts)?\)"
 COMPLETE = r"\(all in \d+ of \d+ runs\)"
 UP = "up(?:(?:,| and) forwarding)?(?: and connected)?"
 DOWN = "(?:dead|paused|dropping packets)(?: or (?:paused|dropping packets))*"

@@ -384,7 +384,7 @@ def _describe_doubt(unclear: Sequence[Effect], *, is_single: bool) -> str:
         return "so few rounds can leave even a large difference unclear" * (batches < _FEW_RUNS)
     if (runs := max(map(healthy, rows))) < _FEW_RUNS:
         return f"{runs} runs a cell can leave even a large difference unclear; raise repeats"
-    if not is_single or measure.alpha != _measures.FIRST_ALPHA:
+    if not is_single or unclear[0].part or measure.alpha != _measures.FIRST_ALPHA:
         return ""
     means = [measure.tested_figure(rows[:2]).mean(row) for row in rows[:2]]
     gap = means[1].less(means[0])

@@ -18,6 +18,8 @@ _T = TypeVar("_T")
 
 RIVALS = "protocol"
 """Stands for the axis in a comparison of rivals."""
+MOST_VALUES = 6
+"""With more networks or variants of one protocol, the extremes stand for all."""
 _SIZE_AND_LOSS = ("nodes", "loss_ratio")
 _LEADING = (*_SIZE_AND_LOSS, "topology", "faults")
 """Other settings follow from these, and not the other way round."""
@@ -63,14 +65,16 @@ class Grid:
 
     def series(self, axis: str, cells: Sequence[Cell]) -> Iterator[list[Cell]]:
         """The cells of one protocol that differ in this axis alone, in its order. Values without
-        an order, such as networks, give pairs of the first value and each other one."""
+        an order, such as networks, give pairs: of the first value and each other one, and then,
+        if they are few, of the later values."""
         others = [name for name in self.axes if name != axis]
         for own in group((c for c in cells if axis in c.settings), lambda c: c.row["protocol"]):
             if axis not in self.numeric:
-                first = own[0].settings[axis]
-                starts = [cell for cell in own if cell.settings[axis] == first]
-                ends = [cell for cell in own if cell.settings[axis] != first]
-                yield from ([a, b] for b in ends for a in starts if not _differ([a, b], others))
+                values = [*dict.fromkeys(cell.settings[axis] for cell in own)]
+                for at, value in enumerate(values if len(values) <= MOST_VALUES else values[:1]):
+                    starts = [cell for cell in own if cell.settings[axis] == value]
+                    ends = [cell for cell in own if cell.settings[axis] in values[at + 1 :]]
+                    yield from ([a, b] for b in ends for a in starts if not _differ([a, b], others))
                 continue
             for line in group(own, lambda cell: cell.values(others)):
                 line.sort(key=lambda cell: cell.position(axis))

@@ -14,7 +14,7 @@ from typing import Any
 
 from testbed.analysis.stats import _growth, estimates
 from testbed.analysis.summaries import _measures, _settings, figures, wording
-from testbed.analysis.summaries._axes import RIVALS, Cell, Grid, group
+from testbed.analysis.summaries._axes import MOST_VALUES, RIVALS, Cell, Grid, group
 from testbed.analysis.summaries._measures import CHANCE, CLEAR, COVERAGE, SAME, UNTESTED, Measure
 from testbed.analysis.summaries._results import join_clauses
 from testbed.analysis.summaries.figures import Mean
@@ -43,8 +43,6 @@ FIELDS = (
 
 _MOST_PRINTED = 10
 """A table with more lines and headings shows only its `main_lines`."""
-_MOST_VALUES = 6
-"""With more networks or variants of one protocol, the extremes stand for all."""
 
 
 @dataclass(frozen=True)
@@ -60,7 +58,9 @@ class Effect:
     shape: str = ""
     """A law, or the place of a peak or a dip. Without `cells`, the reason."""
     part: str = ""
-    """If the `cells` are not the ends of their line: their span, and the means at the ends."""
+    """The span of the `cells`, if they are not the ends of their line."""
+    with_ends: Sequence[Cell] = ()
+    """With a `part`: the `cells` and the ends, so that the means agree with the heading."""
     untestable: Sequence[Cell] = ()
     """Without `cells`, the cells whose means are shown, although they may not be tested."""
 
@@ -74,7 +74,8 @@ class Effect:
 
     @property
     def is_constant(self) -> bool:
-        return bool(self.cells) and all(math.isclose(x, self.values[0]) for x in self.values)
+        is_whole = bool(self.cells) and not self.part
+        return is_whole and all(math.isclose(x, self.values[0]) for x in self.values)
 
     @property
     def ratio(self) -> float:
@@ -154,6 +155,7 @@ class Line:
             noun, amounts = effect.measure.noun, self._amounts(effect, " against ", unit=True)
             if amounts:
                 verb = {HIGHER: "rose from", LOWER: "fell from"}.get(effect.verdict, "went from")
+                verb = "went from" if effect.part else verb
                 verb = "was" if self.axis == RIVALS or effect.is_constant else verb
                 change = self.entry(effect)[1]
                 is_said = verb != "was" and change in (HIGHER, LOWER)
@@ -161,7 +163,7 @@ class Line:
         return f"{self.name} {self.heading}: {join_clauses(clauses) or 'nothing can be compared'}"
 
     def _amounts(self, effect: Effect, against: str, *, unit: bool) -> str:
-        rows, joint = [cell.row for cell in effect.shown], " to "
+        rows, joint = [cell.row for cell in effect.with_ends or effect.shown], " to "
         if not rows:
             return ""
         if self.axis == RIVALS:
@@ -217,7 +219,7 @@ class Table:
         chosen: set[Line] = set()
         for own in group(self.lines, lambda line: (line.axis, line.cells[-1].row["protocol"])):
             held = [line for line in own if line.is_held]
-            main = held if len(held) <= _MOST_VALUES else []
+            main = held if len(held) <= MOST_VALUES else []
             findings: dict[tuple[int, str], dict[Line, float]] = {}
             for line in own:
                 for place, effect in enumerate(line.effects):
@@ -225,7 +227,7 @@ class Table:
                         findings.setdefault((place, effect.verdict), {})[line] = _size(effect)
             chosen.update(main)
             for sizes in findings.values():
-                if chosen.isdisjoint(sizes) or len(held) > _MOST_VALUES:
+                if chosen.isdisjoint(sizes) or len(held) > MOST_VALUES:
                     chosen.add(max(sizes, key=sizes.__getitem__))
             chosen.update(own[-1:] if chosen.isdisjoint(own) else ())
         return [line for line in self.lines if line in chosen]
@@ -273,7 +275,26 @@ def find(
         )
         for cells, *effects in zip(compared, *columns, strict=True)
     ]
+    lines = _without_implied(lines)
     return [line for alike in group(lines, lambda line: line.heading) for line in alike]
+
+
+def _without_implied(lines: Sequence[Line]) -> list[Line]:
+    """Two later values of a setting without an order keep their line only for a difference in a
+    measure in which neither differs from the first value."""
+    ends = {line.cells[-1] for line in lines}
+    from_first = {line.cells[-1]: line for line in lines if line.cells[0] not in ends}
+
+    def find_clear(*lines: Line) -> set[Measure]:
+        return {each.measure for line in lines for each in line.effects if each.result == CLEAR}
+
+    return [
+        line
+        for line in lines
+        if line.axis == RIVALS
+        or not from_first.keys() >= {*line.cells}
+        or find_clear(line) - find_clear(*map(from_first.__getitem__, line.cells))
+    ]
 
 
 def _find_effect(
@@ -292,18 +313,10 @@ def _find_effect(
     if len(cells) > 2:
         effect = _examine_middle(effect, axis, cells)
     if (effect.cells[0], effect.cells[-1]) != (line[0], line[-1]):
-        effect = replace(effect, part=_describe_part(effect, axis, line))
+        first, last = (_describe_point(axis, effect.cells[at]) for at in (0, -1))
+        shown = [*dict.fromkeys([line[0], *effect.cells, line[-1]])]
+        effect = replace(effect, part=f"from {first} to {last}", with_ends=shown)
     return effect
-
-
-def _describe_part(effect: Effect, axis: str, line: Sequence[Cell]) -> str:
-    """`from 0% to 30%; hosts missed at 90%`, or `from 4 to 6; 2.3 at 12`."""
-    first, last = (_describe_point(axis, effect.cells[at]) for at in (0, -1))
-    parts, measure = [f"from {first} to {last}"], effect.measure
-    for end in (cell for cell in (line[0], line[-1]) if cell not in effect.cells):
-        amount = measure.obstacle(end.row) or measure.amounts([end.row], unit=False)
-        parts.append(f"{amount} at {_describe_point(axis, end)}")
-    return "; ".join(parts)
 
 
 def _show_without_test(measure: Measure, line: Sequence[Cell]) -> Effect:

@@ -57,6 +57,8 @@ class Measure:
     place: str = "the core"
     """Where a load is counted."""
     alpha: float = FIRST_ALPHA
+    hosts: str = "hosts"
+    """The hosts that a time to reach all is about."""
 
     def value(self, row: Row) -> float:
         return 100 * self.shown.share(row) if self.kind == COVERAGE else self.figure.mean(row).value
@@ -66,9 +68,9 @@ class Measure:
         """The head of its column, with the unit."""
         if self.kind == COVERAGE:
             return self.noun.removeprefix("the share of ")
-        head = self.figure.head if self.kind == TIME else self.figure.plural
-        place = f"{self.place.removeprefix('the ')} " * (self.kind == LOAD)
-        return place + head
+        if self.kind == TIME:
+            return self.figure.head + f" {self.hosts}" * (self.hosts != "hosts")
+        return f"{self.place.removeprefix('the ')} " * (self.kind == LOAD) + self.figure.plural
 
     def obstacle(self, row: Row) -> str:
         """Why a row has no figure to show; "" if it has one, even one that may not be tested."""
@@ -197,8 +199,8 @@ def of(rows: Sequence[Row], shown: Figures, *, has_misses: bool) -> list[Measure
 
 def counted_hosts(rows: Sequence[Row]) -> str:
     """The hosts that a multicast must reach."""
-    if any(figures.hosts("cut_off", row) for row in rows):
-        return "connected hosts"
+    if any(figures.hosts(state, row) for state in ("cut_off", "dropping") for row in rows):
+        return "remaining hosts"
     return "live hosts" if any(map(figures.removed, rows)) else "hosts"
 
 
@@ -206,8 +208,9 @@ def _of_multicasts(rows: Sequence[Row], shown: Figures) -> list[Measure]:
     assert shown.topic is not None
     found, cost = [], shown.cost
     if shown.time:
-        noun = _TIME_NOUNS[shown.topic.metric].format(hosts=counted_hosts(rows))
-        found.append(Measure(TIME, shown.time, noun, shown))
+        hosts = counted_hosts(rows) if shown.topic is figures.SINGLE else "hosts"
+        noun = _TIME_NOUNS[shown.topic.metric].format(hosts=hosts)
+        found.append(Measure(TIME, shown.time, noun, shown, hosts=hosts))
     if shown.topic is figures.MEMBERS:
         return [*found, *_of_detectors(rows, shown, times=False)]
     loads = _of_loads(rows, shown)

@@ -101,7 +101,7 @@ def test_a_time_is_compared_as_far_as_all_hosts_were_reached() -> None:
         row("push", rounds_to_all=time, residue=0 if time else 0.5) | {"loss_ratio": loss}
         for loss, time in ((0, 3), (0.3, 6), (0.9, None))
     ]
-    time = "3 to 6, 2 times from 0% to 30%; hosts missed at 90%"
+    time = "3 to 6 to n/a, 2 times from 0% to 30%"
     assert entries(rows) == {"push from 0% to 90% loss": [time, "100% to 50%, lower"]}
 
 
@@ -111,6 +111,16 @@ def test_equal_ends_do_not_hide_a_middle_that_may_differ() -> None:
         for b, x, half in ((1, 3, 0.01), (2, 6, 9), (3, 3, 0.01))
     ]
     assert entries(rows) == {"push from fan_out = 1 to 3": ["3 to 6 to 3, unclear"]}
+
+
+@pytest.mark.parametrize(("of_first", "lines"), [(9, 3), (0.1, 2)])
+def test_two_values_are_compared_if_the_first_hides_their_difference(of_first, lines) -> None:
+    timings = (("poisson", 3, of_first), ("free", 2, 0.1), ("sync", 4, 0.1))
+    found = entries(
+        [row("push", 9, half, rounds_to_all=x) | {"timing": t} for t, x, half in timings]
+    )
+    assert len(found) == lines
+    assert lines == 2 or found["push from timing = free to sync"] == ["2 to 4, 2 times"]
 
 
 def test_a_parameter_of_only_the_first_network_is_in_the_heading() -> None:
@@ -142,7 +152,7 @@ def test_an_end_that_scatters_does_not_hide_a_clear_change_before_it() -> None:
         row("push", 9, half, rounds_to_all=x) | {"fan_out": b}
         for b, x, half in ((1, 3, 0.1), (2, 6, 0.1), (3, 7, 9))
     ]
-    assert entries(rows) == {"push from fan_out = 1 to 3": ["3 to 6, 2 times from 1 to 2; 7 at 3"]}
+    assert entries(rows) == {"push from fan_out = 1 to 3": ["3 to 6 to 7, 2 times from 1 to 2"]}
 
 
 @pytest.mark.parametrize("swept", [[], ["access"]])
