@@ -10,7 +10,7 @@ import pandas as pd
 from testbed.analysis.queries import notes
 from testbed.analysis.queries.by_run import of_run
 from testbed.experiment.programs.note_names import BROADCASTS
-from testbed.records.tables import RunTables
+from testbed.records.tables import RunTables, cached_frame
 
 
 def programs(tables: RunTables) -> Mapping[str, Any]:
@@ -31,6 +31,7 @@ def of_maelstrom(tables: RunTables) -> list[int]:
     return [*notes.named(tables.events, BROADCASTS)["run"].unique()]
 
 
+@cached_frame
 def batches(tables: RunTables) -> pd.Series[bool]:
     """For each batch, whether its nodes were programs."""
     protocols = tables.runs.drop_duplicates("cell").set_index("cell")["protocol"]
