@@ -59,7 +59,7 @@ def latency(
     stretch: float = 1.0,
     **columns: Any,
 ) -> RunTables:
-    """Runs from one source each; `stretch` multiplies every time, as a slow machine would.
+    """Runs from node 0; `stretch` multiplies every time, as a slow machine would.
 
     Further `columns` overwrite those of `runs`.
     """
@@ -70,8 +70,8 @@ def latency(
         for node in range(nodes)
     ]
     runs: list[dict[str, Any]] = []
-    events: list[tuple[int, int, int, str, int, int]] = []
-    deliveries: list[tuple[int, int, int, int]] = []
+    sends: list[int] = []  # flat, because pandas is slow to read a million tuples
+    deliveries: list[tuple[int, int, int, int, int]] = []
     cells = [(protocol, nodes) for protocol in protocols for nodes in sizes]
     for cell, (protocol, nodes) in enumerate(cells):
         for _ in range(repeats):
@@ -81,17 +81,16 @@ def latency(
             runs.append(_run(run, cell, protocol, nodes, fan_out, "one") | boot | columns)
             at = [_ns(t * stretch) for t in drawn.infected_at]
             deliveries += [
-                (run, host, t, drawn.parent[host]) for host, t in enumerate(at) if t is not None
+                (run, host, t, 0, drawn.parent[host]) for host, t in enumerate(at) if t is not None
             ]
-            events += [
-                (run, ns, sender, "send", to, RUMOUR)
-                for t, sender, to in drawn.sends
-                if (ns := _ns(t * stretch)) is not None
-            ]
+            for t, sender, to in drawn.sends:
+                if (ns := _ns(t * stretch)) is not None:
+                    sends += (run, ns, sender, to)
+    events = pd.DataFrame(np.reshape(sends, (-1, 4)), columns=["run", "time_ns", "host", "peer"])
     return tables(
         runs=pd.DataFrame(runs),
-        events=pd.DataFrame(events, columns=["run", "time_ns", "host", "event", "peer", "type"]),
-        deliveries=pd.DataFrame(deliveries, columns=["run", "host", "time_ns", "parent"]),
+        events=events.assign(event="send", type=RUMOUR),
+        deliveries=pd.DataFrame(deliveries, columns=["run", "host", "time_ns", "origin", "parent"]),
         hosts=pd.DataFrame(hosts, columns=["boot", "node", "subnet"]),
     )
 
