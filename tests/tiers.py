@@ -1,7 +1,8 @@
 """The plugin for `pytest --tier short` (`make test`) and `--tier long` (`make test-long`).
 
 A test is short unless it has one of `LONG_MARKERS`. The marker `short` keeps a function or a case
-of a long file in the short tier. Tests with a marker of `ON_REQUEST` are in neither tier.
+of a long file in the short tier, and must be written in that file. Tests with a marker of
+`ON_REQUEST` are in neither tier.
 """
 
 from __future__ import annotations
@@ -9,6 +10,7 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Generator
+from pathlib import Path
 
 import pytest
 
@@ -16,6 +18,8 @@ from tests import packages
 
 LONG_MARKERS = {"long", "quiet", "browser"}
 ON_REQUEST = {"vm", "places", "daemons", "kills"}
+LONG_FILE = re.compile(r"^pytestmark = .*\bmark\.long\b", re.MULTILINE)
+SHORT_CASE = re.compile(r"\b(mark\.short|short_if)\b")
 NOTICE = re.compile(r":\d+: (Notice|PluginWarning): ")
 
 
@@ -41,6 +45,16 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_sessionstart(session: pytest.Session) -> None:
     packages.allowed = session.config.option.tier != "short"
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """The short tier leaves out long files without a short test. Each worker would compile and
+    import them."""
+    if config.option.tier == "short" and collection_path.match("test_*.py"):
+        text = collection_path.read_text(encoding="utf-8")
+        if LONG_FILE.search(text) and not SHORT_CASE.search(text):
+            return True
+    return None
 
 
 @pytest.hookimpl(wrapper=True)  # before tests that were late get the marker `quiet`

@@ -45,6 +45,17 @@ def test_markers_decide_the_tier(pytester, monkeypatch, argument, passed, skippe
     assert names == [passed, skipped, failed]
 
 
+def test_the_short_tier_imports_only_long_files_with_a_short_test(pytester, monkeypatch) -> None:
+    monkeypatch.setattr(packages, "allowed", packages.allowed)
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+    head = "import pytest\npytestmark = pytest.mark.long\n"
+    pytester.makepyfile(
+        test_long=head + "raise ImportError",
+        test_mixed=head + "@pytest.mark.short\ndef test_one(): pass",
+    )
+    pytester.inline_run("-p", "tests.tiers", "-Wignore", "--tier=short").assertoutcome(passed=1)
+
+
 @pytest.mark.parametrize(
     ("statuses", "problem", "flags", "status", "last_line"),
     [
