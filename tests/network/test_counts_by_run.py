@@ -34,7 +34,13 @@ def captured(file: Path) -> Iterator[tuple[int, int]]:
 def test_twenty_concurrent_runs_with_loss_equal_a_capture_run_by_run(tmp_path: Path) -> None:
     settings = ["nodes=16", "loss_ratio=0.3", "core=loss_ratio=0.2", "concurrent=20", "round_s=0.3"]
     result = testbed.run(
-        "latency", protocols=["push"], settings=settings, repeats=20, pcap=True, results=tmp_path
+        "latency",
+        protocols=["push"],
+        settings=settings,
+        repeats=20,
+        pcap=True,
+        plots=False,
+        results=tmp_path,
     )
     packets, size = Counter[int](), Counter[int]()
     (file,) = tmp_path.rglob("*.pcap")

@@ -14,7 +14,7 @@ pytestmark = pytest.mark.network
 
 def test_an_experiment_on_hosts_gives_its_tables(tmp_path: Path) -> None:
     settings = ("nodes=8", "protocol=push", "round_s=0.1")
-    result = testbed.run("latency", settings=settings, repeats=2, results=tmp_path)
+    result = testbed.run("latency", settings=settings, repeats=2, plots=False, results=tmp_path)
     assert result.tables.evidence == "emulated"
     assert_healthy(result.tables)
     assert len(result.deliveries) == 2 * 8

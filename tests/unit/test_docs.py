@@ -89,14 +89,17 @@ def test_the_index_lists_every_page() -> None:
     assert [str(page) for page in pages if f"]({page})" not in index] == ["index.md"]
 
 
-def test_the_reference_is_what_the_code_says() -> None:
-    pages = _manual.pages()
+@pytest.fixture(scope="module")
+def pages() -> dict[str, str]:
+    return _manual.pages()
+
+
+def test_the_reference_is_what_the_code_says(pages: dict[str, str]) -> None:
     stale = [name for name in pages if (DOCS / "reference" / name).read_text() != pages[name]]
     assert not stale, "run `make docs`"
 
 
-def test_the_reference_explains_every_setting_and_public_name() -> None:
-    pages = _manual.pages()
+def test_the_reference_explains_every_setting_and_public_name(pages: dict[str, str]) -> None:
     assert not re.findall(r"^\| `\w+` .*\|  \|$", pages["experiment-file.md"], re.M)
     for name in ("python.md", "protocol-interface.md"):
         assert not re.findall(r"^(### .*)\n+(?=#|\Z)", pages[name], re.M)
@@ -109,6 +112,7 @@ def test_every_path_that_a_page_names_exists(page: Path) -> None:
     assert [name for name in named if "NAME" not in name and not (ROOT / name).exists()] == []
 
 
+@pytest.mark.long
 def test_the_site_has_every_page_and_no_broken_link(tmp_path: Path) -> None:
     command = [sys.executable, "-m", "mkdocs", "build", "--site-dir", str(tmp_path)]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)

@@ -81,6 +81,7 @@ def test_a_validation_is_plotted_and_judged_from_any_folder(
         assert [row[key] for row in judged] == [row[key] for row in written]
 
 
+@pytest.mark.usefixtures("no_plots")
 def test_an_unfinished_validation_goes_on_with_its_own_code_only(
     stored: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -151,6 +151,7 @@ def test_the_reference_has_the_simulators_time(tmp_path: Path, seed: int) -> Non
         assert abs(ours.value - theirs.value) < 4 * math.hypot(ours.se, theirs.se)
 
 
+@pytest.mark.long
 def test_one_size_gets_its_constants_and_a_line_on_growth(tmp_path: Path) -> None:
     leaves = [f"r{number}" for number in range(8)]
     edges = [Edge(c, leaf, Impairment(loss_ratio=0.1)) for c in ("c1", "c2") for leaf in leaves]

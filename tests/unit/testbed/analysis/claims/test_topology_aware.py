@@ -57,6 +57,7 @@ def test_the_slowdown_is_predicted_by_the_reference(true: dict[str, Verdict]) ->
     assert true["time: constant"].predicted == pytest.approx(1.19, abs=0.03)
 
 
+@pytest.mark.long
 def test_choosing_uniformly_refutes_the_load_and_the_slowdown() -> None:
     always = {"push": synthetic.uniform_chance, "topology_aware": synthetic.uniform_chance}
     wrong = {"push": synthetic.push, "topology_aware": synthetic.push}
@@ -128,6 +129,7 @@ def test_a_topology_aware_push_that_stops_is_refuted() -> None:
     assert found["time: constant"].verdict == "inconclusive"
 
 
+@pytest.mark.long
 def test_a_subnet_that_waits_too_long_is_refuted_in_the_constant() -> None:
     def waits(nodes: int, fan_out: int, rng: object) -> object:
         drawn = synthetic.topology_aware(nodes, fan_out, rng)  # type: ignore[arg-type]
@@ -162,6 +164,7 @@ def test_a_network_without_a_core_is_told_to_name_one() -> None:
     )
 
 
+@pytest.mark.long
 def test_the_whole_family_is_judged_together(spread: RunTables) -> None:
     alone = judged(synthetic.core_load())["load: constant"]
     together = {(v.claim, v.part): v for v in claims.judge([], [synthetic.core_load(), spread])}[

@@ -30,7 +30,7 @@ def assert_predicted(points: pd.DataFrame) -> None:
 def hierarchy(tmp_path_factory: pytest.TempPathFactory) -> testbed.Result:
     settings = ["topology=hierarchy", "depth=2", "nodes=8,16", "run.rounds=60", "concurrent=20"]
     return testbed.simulate(
-        "core_load", settings=settings, seed=1, results=tmp_path_factory.mktemp("runs")
+        "core_load", settings=settings, seed=1, plots=False, results=tmp_path_factory.mktemp("runs")
     )
 
 
@@ -62,7 +62,7 @@ def test_two_cores_in_series_have_a_line_each_and_count_once_as_a_level(tmp_path
     (tmp_path / "in_series.py").write_text(CHAIN)
     settings = [f"topology={tmp_path}/in_series.py", "nodes=8", "repeats=30"]
     result = testbed.simulate(
-        "latency", protocols=["push"], settings=settings, seed=1, results=tmp_path
+        "latency", protocols=["push"], settings=settings, seed=1, plots=False, results=tmp_path
     )
     routers, _ = drawn(result, View(y=(LOAD,), hue="router"))
     assert [*routers["router"]] == ["c1 (core)", "c2 (core)"]
@@ -74,7 +74,7 @@ def test_two_cores_in_series_have_a_line_each_and_count_once_as_a_level(tmp_path
 @pytest.mark.long
 def test_the_load_while_the_rumor_spreads_is_predicted(tmp_path: Path) -> None:
     settings = ["nodes=8", "loss_ratio=0,0.4", "repeats=300"]
-    result = testbed.simulate("latency", settings=settings, seed=1, results=tmp_path)
+    result = testbed.simulate("latency", settings=settings, seed=1, plots=False, results=tmp_path)
     points, label = drawn(result, View(y=(LOAD,)))
     assert label == "core load (packets a round) while the rumor spreads"
     assert [*points["n"]] == [300] * 4

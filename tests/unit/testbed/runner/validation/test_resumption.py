@@ -25,7 +25,7 @@ from testbed.runner.validation import _judging, _plans, _resumption
 from testbed.runner.validation.entry import PlanExecutor, validate
 from tests.crashes import states
 
-pytestmark = pytest.mark.long
+pytestmark = [pytest.mark.long, pytest.mark.usefixtures("no_plots")]
 
 SETTINGS = ("nodes=8,16", "repeats=2", "rounds=2")
 CLAIMS = ("C1", "C11")  # latency, then core_load

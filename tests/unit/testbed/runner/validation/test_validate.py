@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import dataclasses
 import json
+from collections.abc import Callable
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -18,6 +20,7 @@ from testbed.experiment import experiment_file
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.records.fidelity import health
+from testbed.records.tables import RunTables
 from testbed.reports.outcome import Outcome
 from testbed.runner.simulation import simulate
 from testbed.runner.validation import _plans
@@ -146,15 +149,26 @@ def needed() -> list[tuple[str, str]]:
     return [(name, experiment) for name, protocols in found.items() for experiment in protocols]
 
 
+@pytest.fixture(scope="module")
+def simulated(tmp_path_factory: pytest.TempPathFactory) -> Callable[[str], RunTables]:
+    """Small runs of an experiment, which all its claims share."""
+
+    @cache
+    def tables_of(name: str) -> RunTables:
+        settings = ("nodes=8,16,32", "rounds=3" if name == "core_load" else "repeats=3")
+        loaded, folder = experiment.load(name, settings=settings), tmp_path_factory.mktemp(name)
+        return run_directory.load(simulate(loaded, seed=1, folder=folder, progress=Progress()))
+
+    return tables_of
+
+
 @pytest.mark.long
 @pytest.mark.parametrize(("name", "of"), needed())
 @pytest.mark.filterwarnings("error::testbed.errors.PluginWarning")
 def test_a_claim_finds_the_same_without_the_other_protocols(
-    name: str, of: str, tmp_path: Path
+    name: str, of: str, simulated: Callable[[str], RunTables]
 ) -> None:
-    settings = ("nodes=8,16,32", "rounds=3" if of == "core_load" else "repeats=3")
-    loaded = experiment.load(of, settings=settings)
-    tables = run_directory.load(simulate(loaded, seed=1, folder=tmp_path, progress=Progress()))
+    tables = simulated(of)
     mine = tables.runs["protocol"].isin(claims.load(name).CLAIM.protocols[of])
     runs, cells = (set(tables.runs.loc[mine, column]) for column in ("run", "cell"))
     alone = dataclasses.replace(
@@ -173,6 +187,7 @@ def test_a_claim_finds_the_same_without_the_other_protocols(
 
 
 @pytest.mark.long
+@pytest.mark.usefixtures("no_plots")
 def test_what_chance_left_open_runs_a_second_time(tmp_path: Path, ran: list[str]) -> None:
     """Too few rounds for a load within 3% of the formula."""
     settings = ("nodes=16,24,32,48,64", "rounds=4", "clock=real")
@@ -188,6 +203,7 @@ def test_what_chance_left_open_runs_a_second_time(tmp_path: Path, ran: list[str]
 
 
 @pytest.mark.long
+@pytest.mark.usefixtures("no_plots")
 def test_simulations_get_a_second_look_too(tmp_path: Path) -> None:
     settings = ("nodes=16,24,32,48,64", "rounds=4")
     outcome = validate(
@@ -207,6 +223,7 @@ def test_simulations_get_a_second_look_too(tmp_path: Path) -> None:
 
 
 @pytest.mark.long
+@pytest.mark.usefixtures("no_plots")
 def test_a_family_that_registers_no_looks_gets_a_second_one(tmp_path: Path, ran: list[str]) -> None:
     """90 runs cannot show at the family's level that 95% reach everybody, but 180 can."""
     settings = ("nodes=8", "repeats=90", "linger_rounds=0")
@@ -222,6 +239,7 @@ def test_only_small_streams_run_side_by_side() -> None:
 
 
 @pytest.mark.long
+@pytest.mark.usefixtures("no_plots")
 def test_an_experiment_that_was_late_beside_others_runs_again_alone(
     tmp_path: Path, ran: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -238,6 +256,7 @@ def test_an_experiment_that_was_late_beside_others_runs_again_alone(
 
 
 @pytest.mark.long
+@pytest.mark.usefixtures("no_plots")
 def test_runs_that_no_repetition_can_decide_are_not_repeated(
     tmp_path: Path, ran: list[str]
 ) -> None:
@@ -306,6 +325,7 @@ def test_a_quick_validation_loses_packets_and_kills_hosts() -> None:
 
 
 @pytest.mark.long
+@pytest.mark.usefixtures("no_plots")
 def test_an_open_claim_about_dead_hosts_gets_a_second_look(tmp_path: Path, ran: list[str]) -> None:
     """20 runs cannot show that 95% reach every survivor."""
     settings = ("nodes=8,16", "repeats=10", "clock=real")
