@@ -71,7 +71,7 @@ COST = rf">?{NUMBER} (?:{LOAD.replace('through (', 'through (?:')}|{'|'.join(COS
 RUNS = rf"({NUMBER}) of ({NUMBER}) runs?(?: overall| of ({NAMES}))?({SETTINGS})"
 CAUSE = (
     r"(the multicast died out(?: in (\d+) of \d+ runs)?)?(?:, (?:and )?)?"
-    rf"(?:(the runs?|\d+ of \d+ runs) ended at horizon_rounds(?:, after ({NUMBER}) rounds?)?"
+    rf"(?:(the runs?|\d+ of \d+ runs) ended at horizon_rounds(?:, after ({RANGE}) rounds?)?"
     rf"|no host sent a payload in the last ({NUMBER}) rounds of (the runs?|\d+ of \d+ runs))?"
     rf"(?:(?:, and )?({NUMBER}) hosts? (?:was|were) cut off)?"
     r"(?:(the runs?|\d+ of \d+ runs) (?:may have )?ended too early, with reports outstanding; "
@@ -354,7 +354,15 @@ class Headline:
         parted = mean_of(cell, "hosts_cut_off") * (cell.kind == "stream")
         check_range(cut_off or "0", [parted], "the hosts that were cut off", cell.nodes)
         require(stopped + dead == len(short), f"{len(short)} runs missed hosts")
-        return tables.check_stopped(stopped, number(rounds or "0"), cell.runs, self.goes_on)
+        return self._check_stopped(stopped, rounds, cell.runs)
+
+    def _check_stopped(self, count: int, rounds: str, runs: Sequence[Run]) -> None:
+        """So many runs were stopped after a number of rounds in this range."""
+        first, *_, last = [*map(number, numbers_in(rounds or "0"))] * 2
+        tables.check_stopped(count, first, runs, self.goes_on)
+        lengths = (run.watched_s / run.row.round_s for run in runs if run.hosts["missed"])
+        within = sum(first - 1e-6 <= each < last + 1 for each in lengths)
+        require(not rounds or within >= count, f"only {within} runs had that length")
 
     @property
     def _worst(self) -> Cell:
@@ -541,7 +549,7 @@ class Headline:
 
     def _stopped(self, count: str, total: str, name: str, words: str, rounds: str) -> None:
         runs = self._among(total, name, words)
-        tables.check_stopped(int(number(count)), number(rounds), runs, self.goes_on)
+        self._check_stopped(int(number(count)), rounds, runs)
         others = [
             run for cell in self.cells for run in cell.runs if all(run is not r for r in runs)
         ]
@@ -701,7 +709,7 @@ class Headline:
         rf"the faults? (.+) did not occur in {RUNS}": _without_fault,
         rf"the faults? (.+) first took effect after the last delivery in {RUNS}": _after_delivery,
         rf"{RUNS} ended at horizon_rounds: "
-        rf"({NUMBER}) rounds? after the (?:stream|multicast), "
+        rf"({RANGE}) rounds? after the (?:stream|multicast), "
         "deliveries were still missing": _stopped,
         rf"a source was ({tables.DEAD})(?: packets)? at the end of {RUNS}": _failed_source,
         rf"only a part of the stream was sent in {RUNS}": _partly_sent,

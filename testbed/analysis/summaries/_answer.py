@@ -235,6 +235,7 @@ class _Writer:
             shares += f" of the {hosts}" * (hosts != "hosts" and self.shown.topic is figures.SINGLE)
             subject = self._list(others, f"{len(others)} more cells")
             yield f"{subject} fell short too (coverage {shares})"
+        yield from _remarks.of_causes(self.rows, self.swept)
         if _results.waits_for_first_round(worst.row):
             timing = f"with timing = {worst.row['timing']}, a host runs no round before a payload"
             yield self._about(
@@ -299,7 +300,8 @@ class _Writer:
         yield from self._cells_without_figures()
         if any(measure.kind == _measures.LOAD for measure in self.measures):
             yield from _loads.notes(self.rows)
-        yield from _remarks.of_causes(self.rows, self.swept)
+        if not self.failed:
+            yield from _remarks.of_causes(self.rows, self.swept)
         if not any(measure.kind == _measures.MISTAKES for measure in self.measures):
             yield from _remarks.of_false_convictions(self.rows)
         if _measures.faults_distort([cell.row for cell in self.cells], self.shown):

@@ -315,7 +315,8 @@ def _find_effect(
     if (effect.cells[0], effect.cells[-1]) != (line[0], line[-1]):
         first, last = (_describe_point(axis, effect.cells[at]) for at in (0, -1))
         shown = [*dict.fromkeys([line[0], *effect.cells, line[-1]])]
-        effect = replace(effect, part=f"from {first} to {last}", with_ends=shown)
+        part = f"from {first} to {last}" + " hosts" * (axis == "nodes")
+        effect = replace(effect, part=part, with_ends=shown)
     return effect
 
 

@@ -130,10 +130,10 @@ def _named(faults: Sequence[str]) -> str:
 def _stopped(rows: Sequence[Row], names: Sequence[str], explained: Sequence[Row]) -> Iterator[str]:
     stopped = [figures.stopped(row, rows) for row in rows]
     if not {*map(id, compress(rows, stopped))} <= {*map(id, explained)}:
-        first = min(compress(rows, stopped), key=lambda row: row["stopped_after_rounds"] or 0)
+        first, *_ = own = [*compress(rows, stopped)]
         start = "stream" if figures.STREAM.metric in first else "multicast"
         missing = (
-            f"{_results.describe_horizon(first)} after the {start}, deliveries were still missing"
+            f"{_results.describe_horizons(own)} after the {start}, deliveries were still missing"
         )
         key = "duration_s" if first.get("duration_s") else "horizon_rounds"
         yield f"{_runs(rows, names, stopped)} ended at {key}: {missing}"

@@ -100,7 +100,7 @@ def cause_of_misses(row: Row, shown: Figures, among: Sequence[Row]) -> str:
         if idle := row.get("stalled_rounds"):
             causes.append(f"no host sent a payload in the last {idle:,} rounds of {which}")
         else:
-            causes.append(f"{which} ended at {limit}, after {describe_horizon(row)}")
+            causes.append(f"{which} ended at {limit}, after {describe_horizons([row])}")
     # Only the share of a stream counts the hosts that were cut off as missed.
     if figures.STREAM.metric in row and (cut_off := figures.hosts("cut_off", row)):
         hosts = part_of(cut_off, row["nodes"])
@@ -112,11 +112,18 @@ def _count_runs(count: int, runs: int) -> str:
     return f"{count:,} of {runs:,} runs" if count < runs else f"the run{'s' * (runs > 1)}"
 
 
-def describe_horizon(row: Row) -> str:
-    """When the first run of a row was stopped. A program without a period has no rounds."""
-    if row.get("has_period", True):
-        return figures.figure("rounds_to_all").say(figures.horizon(row))
-    return f"{figures.horizon(row, row['round_s'])} s"
+def describe_horizons(rows: Sequence[Row]) -> str:
+    """When the stopped runs of some rows ended: `40 to 640 rounds`. A program without a period has
+    no rounds."""
+    has_rounds = all(row.get("has_period", True) for row in rows)
+    lengths = [
+        (row.get(key) or row["stopped_after_rounds"] or 0) * (1 if has_rounds else row["round_s"])
+        for row in rows
+        for key in ("stopped_after_rounds", "last_stopped_after_rounds")
+    ]
+    tenths = dict.fromkeys(math.floor(10 * end + 1e-6) for end in (min(lengths), max(lengths)))
+    span = " to ".join(f"{end / 10:.10g}" for end in tenths)
+    return figures.figure("rounds_to_all").say(span) if has_rounds else f"{span} s"
 
 
 def longer_runs(rows: Sequence[Row]) -> str:

@@ -212,12 +212,12 @@ def _summarise_endings(
     )
     late_faults = outcomes.late_faults(tables)
     late_faults = late_faults[late_faults["run"].isin(run_outcomes.index)]
+    # On hosts, a run is stopped some milliseconds after its horizon.
+    horizons = [math.floor(rounds + 1e-6) for rounds in rounds_until_stop.dropna()]
     return {
         "stopped_runs": len(rounds_until_stop),
-        # On hosts, a run is stopped some milliseconds after its horizon.
-        "stopped_after_rounds": math.floor(rounds_until_stop.min() + 1e-6)
-        if rounds_until_stop.notna().any()
-        else None,
+        "stopped_after_rounds": min(horizons, default=None),
+        "last_stopped_after_rounds": max(horizons, default=None),
         "stalled_rounds": math.floor(stalled_rounds + 1e-6) if stalled_rounds > 0 else None,
         "cost_until": _costs.counted_until(tables, valid_runs, conditions),
         "ends_at_last_delivery": _costs.planned_end(tables, valid_runs, conditions)
