@@ -38,7 +38,8 @@ def check(case: Case, folder: Path) -> Report:
     except Exception:
         return Report(findings=[f"traceback: {traceback.format_exc(limit=-3)}"])
     reader = _Reader(file, case.seed, output)
-    report = Report(output.screen.replace(screen.BAR, " "))
+    warned = "".join(f"testbed: {each.message}\n" for each in output.warnings)
+    report = Report(warned + output.screen.replace(screen.BAR, " "))
     parts: Sequence[Callable[[], object]] = (
         reader.warnings,
         reader.hosts,

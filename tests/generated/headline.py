@@ -388,8 +388,8 @@ class Headline:
     def _breach(self, words: str) -> None:
         require(len(self.breakers) == 1 and words in self.below, "the verdicts do not say that")
 
-    def _totals(self, protocol: str, amounts: str) -> None:
-        cells = [cell for cell in self.sending if cell.protocol == protocol and cell.has_totals]
+    def _totals(self, name: str, amounts: str) -> None:
+        cells = [c for c in self.sending if tables.describes(name, c) and c.has_totals]
         check_range(amounts, [mean_of(cell, "traffic") for cell in cells], "the total cost")
 
     def _left_out(self, count: str, values: str, names: str, no_receiver: str) -> None:
@@ -652,9 +652,9 @@ class Headline:
         tables.check_dead(state, self.sending)
         self._count(lambda run: any(origin in run.hosts["dead"] for origin, _ in run.sent), *runs)
 
-    def _false_alarms(self, most: str) -> None:
+    def _false_alarms(self, means: str) -> None:
         counts = filter(None, (cell.values("false_convictions") for cell in self.cells))
-        check_numbers([most], [max(map(fmean, counts), default=0)], "false_convictions")
+        check_range(means, [*map(fmean, counts)], "false_convictions")
 
     def _silent(self, *runs: str) -> None:
         self._count(lambda run: not run.cell.is_measured(0), *runs)
@@ -688,7 +688,7 @@ class Headline:
         r"(?:(\d+) of \d+ cells|runs (.+)|(.+)) broke (?:a bound|the bound on .+)": _broke,
         "each figure is from one run": _single_runs,
         rf"(.+) ran with ({RANGE}) hosts(?:, (.+))?": _what_ran,
-        rf"hosts made (?:up to )?({NUMBER}) false convictions? a run": _false_alarms,
+        rf"hosts made a mean of ({RANGE}) false convictions? a run": _false_alarms,
         "(.+) sent no packets (.+)": _no_load,
         "no test where a cell missed hosts or was cut short"
         "(?:; times leave out missing deliveries)?": _no_test,
@@ -701,7 +701,7 @@ class Headline:
         "not comparable": _not_comparable,
         rf"({NAME}) sent no payload, and with timing = (restart|immediate), "
         "a host runs no round before a payload": _no_payload,
-        rf"until it stopped, (\w+) sent ({RANGE}) messages? a host": _totals,
+        rf"until it stopped, ({NAME}) sent ({RANGE}) messages? a host": _totals,
         rf"of the ({NUMBER}) hosts,( on average)? (.+) at the end": _hosts_left,
         "the experiment (?:also )?has the faults? (.+)": _faults,
         rf"{RUNS} (?:ended before|(met only some occurrences of)) "

@@ -295,9 +295,8 @@ class _Writer:
     def _caveats(self, table: Table, stated: Sequence[Row]) -> Iterator[str]:
         effects = [effect for line in table.main_lines for effect in line.effects]
         if any(each.measure.figure.metric == "traffic_to_last" for each in effects):
-            yield from _describe_totals(self.cells)
+            yield from self._describe_totals()
         yield from _explain_missing_tests(table.main_lines)
-        yield from self._cells_without_figures()
         if any(measure.kind == _measures.LOAD for measure in self.measures):
             yield from _loads.notes(self.rows)
         if not self.failed:
@@ -308,6 +307,7 @@ class _Writer:
             which = "some" if any(effect.cells for effect in effects) else "the"
             yield f"faults came too late or struck unequally, so {which} cells are not comparable"
         yield from _remarks.of_faults(self.rows, self.shown, self.swept)
+        yield from self._cells_without_figures()
         if len(stated) > 1 == max(map(healthy, stated)) and not figures.is_saturated(self.rows):
             yield "each figure is from one run"
         if unclear := [effect for effect in effects if effect.result == CHANCE]:
@@ -336,14 +336,17 @@ class _Writer:
                 reason = _results.describe_no_receiver(rows)
             yield f"the answer leaves out {which}: {reason}"
 
-
-def _describe_totals(cells: Sequence[Cell]) -> Iterator[str]:
-    """A protocol that stops by itself may send most of its messages after the last delivery."""
-    stopping = [cell.row for cell in cells if not cell.row.get("cost_until")]
-    traffic = figures.figure("traffic")
-    for rows in group(stopping, lambda row: row["protocol"]):
-        total = traffic.say(figures.span([traffic.mean(row).value for row in rows]))
-        yield f"until it stopped, {rows[0]['protocol']} sent {total}"
+    def _describe_totals(self) -> Iterator[str]:
+        """A protocol that stops by itself may send most of its messages after the last delivery."""
+        endless = {cell.row["protocol"] for cell in self.cells if cell.row.get("cost_until")}
+        totals: dict[str, list[float]] = {}
+        traffic = figures.figure("traffic")
+        for cell in (cell for cell in self.cells if not cell.row.get("cost_until")):
+            name = cell.row["protocol"]
+            name = self.grid.names([cell])[0] if name in endless else name
+            totals.setdefault(name, []).append(traffic.mean(cell.row).value)
+        for name, means in totals.items():
+            yield f"until it stopped, {name} sent {traffic.say(figures.span(means))}"
 
 
 def _explain_missing_tests(lines: Sequence[Line]) -> Iterator[str]:

@@ -204,8 +204,8 @@ def _program_counts(rows: Sequence[Row], names: Sequence[str]) -> Iterator[str]:
 
 def of_false_convictions(rows: Sequence[Row]) -> Iterator[str]:
     figure = figures.figure("false_convictions")
-    if most := max((figure.mean(row).value for row in rows if figure.metric in row), default=0):
-        yield f"hosts made {'up to ' * (len(rows) > 1)}{figure.say(figures.number(most))}"
+    if any(means := [figure.mean(row).value for row in rows if figure.metric in row]):
+        yield f"hosts made a mean of {figure.say(figures.span(means))}"
 
 
 def _rounds(rows: Sequence[Row], shown: Figures) -> Iterator[str]:
