@@ -106,9 +106,8 @@ def _pairs(cells: Sequence[Cell]) -> Iterator[tuple[Cell, Cell, str]]:
     for one, other in combinations(cells, 2):
         differences = tables.differences(one, other)
         if "topology" in differences:  # it brings its own parameters
-            differences = {
-                k: v for k, v in differences.items() if k not in one.stated["parameters"]
-            }
+            own = one.stated["parameters"].keys() - one.stated["options"].keys()
+            differences = {k: v for k, v in differences.items() if k not in own}
         if one.protocol != other.protocol or len(differences) != 1 or one.faults != other.faults:
             continue
         ((setting, values),) = differences.items()

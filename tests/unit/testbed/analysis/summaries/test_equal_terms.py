@@ -70,7 +70,7 @@ class Fixed({name}.{base}):
 
 def simulate(folder: Path, text: str = "", **settings: Any) -> Result:
     (folder / "mine.toml").write_text(text or "grid.nodes = 16")
-    settings = {"nodes": 16, "repeats": 6, **settings}
+    settings = {"nodes": 16, "repeats": 6, "plots": False, **settings}
     return testbed.simulate(folder / "mine.toml", seed=1, results=folder, **settings)
 
 
