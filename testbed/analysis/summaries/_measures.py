@@ -218,6 +218,8 @@ def _of_multicasts(rows: Sequence[Row], shown: Figures) -> list[Measure]:
     if cost and cost.metric in _CORE_TOTALS:
         # A count weighs a payload like an announcement, so similar counts can hide unequal bytes.
         cost = figures._bytes(rows) if shown.topic is figures.STREAM else figures.figure("traffic")
+    if cost and cost.metric == "traffic_to_last" and not any(map(shown.is_whole, rows)):
+        cost = figures.figure("traffic")  # a multicast that stalls early would seem cheap
     if cost and any(cost.metric in row for row in rows):
         found.append(Measure(COST, cost, "the cost", shown))
     return found

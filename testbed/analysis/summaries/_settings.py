@@ -37,6 +37,7 @@ _COMMON_OPTIONS = ("fan_out", "replacement", "retention")
 _GRAPHS = ("network", "overlay")
 """Their values are digests, which change with the size, the loss and the topology's parameters."""
 _OF_RUN = {each.name for each in fields(RunSettings)}
+_PARTIAL_LOSSES = ("added loss", "loss per link")
 _SELF_EXPLAINING = ("topology", "timing", "faults")
 _NUMERIC_FIELD = re.compile(r"(\w+)=(\d+(?:\.\d+)?)(?=[ ,;]|$)")
 
@@ -259,7 +260,7 @@ def total_loss(rows: Sequence[Row]) -> str:
     if others or not ratio or all(math.isclose(end, 100 * ratio) for end in ends):
         return ""
     shares = dict.fromkeys(f"{end:.3g}%" for end in (min(ends), max(ends)))
-    return f"({' to '.join(shares)} between hosts)" * (loss_noun(rows) == "added loss")
+    return f"({' to '.join(shares)} between hosts)" * (loss_noun(rows) in _PARTIAL_LOSSES)
 
 
 def _has_lossy_links(row: Row) -> bool:
