@@ -193,7 +193,8 @@ class Headline:
         """The share that says how much was achieved: the first one that all cells have."""
         own = "delivery_ratio" if self.cells[0].kind == "stream" else "residue"
         shares = ("noticed", "misled", "outdated", own)
-        return next((m for m in shares if all(c.values(m) for c in self.sending)), "")
+        with_receiver = [c for c in self.sending if c.values(own)] or self.sending
+        return next((m for m in shares if all(c.values(m) for c in with_receiver)), "")
 
     def _check_failures(self) -> None:
         """Missed hosts come first, and no cell that missed some is passed over. Without faults,

@@ -161,8 +161,10 @@ class Measure:
         values = [self.value(rows[at]) for at in known]
         numbers = figures.numbers(values) if apart else map(figures.number, values)
         texts = ["n/a"] * len(rows)
+        has_total = _equal_terms.mixes_costs(self.figure.metric, rows)
         for at, number in zip(known, numbers, strict=True):
-            texts[at] = ">" * self.is_lower_bound(rows[at]) + number
+            is_partial = has_total and _equal_terms.counted_until(self.figure.metric, rows[at])
+            texts[at] = ">" * bool(is_partial or self.is_lower_bound(rows[at])) + number
         if unit:
             end, own = known[-1] + 1, [rows[at] for at in known]
             counted = "" if self.mixes_counts(own) else self.figure.counted(own)  # see the caveats

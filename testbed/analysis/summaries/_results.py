@@ -15,6 +15,8 @@ def choose_figures(rows: Sequence[Row]) -> Figures:
     """The figures that a headline states. If no row has usable figures on its own topic, such as
     flipped bits, then missed hosts are the topic."""
     shown, rows = figures.of(rows), [*filter(figures.has_result, rows)]
+    if shown.topic is None:  # a cell without a receiver has no share of deliveries
+        shown = figures.of(rows := [*filter(figures.has_receiver, rows)] or rows)
     if shown.topic and not shown.time:  # a cell in which nothing arrived has no time
         timed = [row for row in rows if any(name in row for name in shown.topic.times)]
         shown = replace(
