@@ -196,12 +196,17 @@ class Headline:
         with_receiver = [c for c in self.sending if c.values(own)] or self.sending
         return next((m for m in shares if all(c.values(m) for c in with_receiver)), "")
 
+    @property
+    def _failed(self) -> list[Cell]:
+        """A cell without a receiver has no share of deliveries."""
+        return [c for c in self.sending if c.values(self.topic) and not is_whole(c, self.topic)]
+
     def _check_failures(self) -> None:
         """Missed hosts come first, and no cell that missed some is passed over. Without faults,
         there is no reason to withhold their figures."""
         if self.topic not in ("residue", "delivery_ratio") or self.cells[0].kind == "saturated":
             return
-        failed = [cell for cell in self.sending if not is_whole(cell, self.topic)]
+        failed = self._failed
         if failed and not any(cell.faults for cell in self.cells):
             require(
                 self.explained and self.said[self.said[0] in ("_broke", "_breach")] == "_result",
@@ -413,7 +418,7 @@ class Headline:
 
     def _short_too(self, count: str, values: str, names: str, shares: str) -> None:
         share = self._coverage
-        failed = [c for c in self.sending if not is_whole(c, self.topic) and c not in self.about]
+        failed = [cell for cell in self._failed if cell not in self.about]
         if names or values:
             cells = self._listed(values, names)
         else:
