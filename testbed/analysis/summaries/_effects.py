@@ -377,9 +377,10 @@ def _examine_middle(ends: Effect, axis: str, cells: Sequence[Cell]) -> Effect:
             if test(one, other, 2 * tests) == CLEAR:
                 return replace(ends, cells=[one, other], result=CLEAR, tests=2 * tests)
     unlike = [cell for cell in middle if measure.test(first.row, cell.row) != SAME]
-    if ends.result == SAME and unlike:
+    if unlike and (ends.result == SAME or ends.is_constant):
         farthest = max(unlike, key=lambda cell: abs(value(cell) - value(first)))
-        return replace(ends, cells=[first, farthest, last], result=CHANCE)
+        result = CHANCE if ends.result == SAME else ends.result
+        return replace(ends, cells=[first, farthest, last], result=result)
     return ends
 
 

@@ -148,7 +148,7 @@ def describe_uncompared(rows: Sequence[Row], shown: Figures) -> str:
     if topic and topic.best is None:
         return f", and {describe_no_load(topic, rows)}" * (not any(map(shown.share, rows)))
     if not any(map(figures.has_receiver, rows)):
-        return f", but {describe_no_receiver(rows)} that was up and connected"
+        return f", but {describe_no_receiver(rows)} that was up and connected at the end"
     if topic is None or figures.has_detection_only(rows):
         return ""
     if all(has_figures(row, shown) and shown.is_whole(row) for row in rows):

@@ -105,10 +105,11 @@ def test_a_time_is_compared_as_far_as_all_hosts_were_reached() -> None:
     assert entries(rows) == {"push from 0% to 90% loss": [time, "100% to 50%, lower"]}
 
 
-def test_equal_ends_do_not_hide_a_middle_that_may_differ() -> None:
+@pytest.mark.parametrize("of_ends", [0.01, 9])
+def test_equal_ends_do_not_hide_a_middle_that_may_differ(of_ends: float) -> None:
     rows = [
         row("push", 9, half, rounds_to_all=x) | {"fan_out": b}
-        for b, x, half in ((1, 3, 0.01), (2, 6, 9), (3, 3, 0.01))
+        for b, x, half in ((1, 3, of_ends), (2, 6, 9), (3, 3, of_ends))
     ]
     assert entries(rows) == {"push from fan_out = 1 to 3": ["3 to 6 to 3, unclear"]}
 
