@@ -181,7 +181,7 @@ def _check_ends(effect: Effect, values: Samples) -> None:
 def check_effect(effect: Effect, cells: Sequence[Cell], topic: str, tests: int) -> None:
     """`cells` are those of the effect. So many `tests` may share its error rate."""
     metric, is_tested = effect["metric"], effect["first"] is not None
-    if effect["text"].endswith(("hosts missed", "reports missing")):
+    if effect["text"].endswith(("hosts missed", "data outdated", "reports missing")):
         require(effect["measure"] == "time", "only a time can be missing for this reason")
         require(not all(is_whole(cell, topic) for cell in cells), "nothing was missed")
     if effect["measure"] == "time" and is_tested:

@@ -85,6 +85,8 @@ def _choose_cost(rows: Sequence[Row], shown: Figures) -> Measure | None:
         candidates.insert(0, Measure(LOAD, rate, "the core's load", shown))
     for cost in candidates:
         is_counted = all(0 < cost.value(row) < math.inf for row in rows)
+        if cost.is_lower_bound(min(rows, key=cost.value)):  # its whole cost may be the highest
+            continue
         if is_counted and not _equal_terms.mixes_costs(cost.figure.metric, rows):
             return cost
     return None

@@ -84,6 +84,8 @@ class Measure:
             return "reports missing"
         if topic is figures.STREAM and math.isfinite(value):  # of the deliveries that took place
             return ""
+        if topic is figures.REPLICAS and has_misses:
+            return "data outdated"
         return "hosts missed" if has_misses else "not measured"
 
     def is_lower_bound(self, row: Row) -> bool:

@@ -100,7 +100,8 @@ def cause_of_misses(row: Row, shown: Figures, among: Sequence[Row]) -> str:
         which = _count_runs(count, runs)
         limit = "duration_s" if row.get("duration_s") else "horizon_rounds"
         if idle := row.get("stalled_rounds"):
-            causes.append(f"no host sent a payload in the last {idle:,} rounds of {which}")
+            silence = f"no host sent a payload in the last {idle:,} rounds of {which}"
+            causes.append(f"{silence} (stopped after {describe_horizons([row])})")
         else:
             causes.append(f"{which} ended at {limit}, after {describe_horizons([row])}")
     # Only the share of a stream counts the hosts that were cut off as missed.

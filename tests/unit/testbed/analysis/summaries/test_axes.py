@@ -248,3 +248,15 @@ def test_fewer_but_longer_rounds_are_never_called_faster() -> None:
         "from round_s = 0.1 to 2: the time to reach all hosts fell from 6 to 4 rounds"
         in headline.of(rows)
     )
+
+
+def test_a_cost_that_was_cut_short_is_not_the_cheapest() -> None:
+    kept = [{"bound": "residue at most 0", "metric": "residue", "hosts": 0, "verdict": "supported"}]
+    rows = [
+        row(name, rounds_to_all=3, traffic=x)
+        | {"cost_until": "until the runs ended", "bounds": kept}
+        for name, x in (("a", 4), ("b", 9))
+    ]
+    assert "cheapest that keeps residue at most 0 is a" in headline.of(rows)
+    rows[0]["runs_cut_short"] = 5
+    assert "cheapest" not in headline.of(rows)
