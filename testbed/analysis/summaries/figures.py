@@ -379,6 +379,8 @@ def is_saturated(rows: Sequence[Row]) -> bool:
         bool(rows)
         and not has_detection_only(rows)
         and all(row.get("sources") == "all" and "delivery_ratio" not in row for row in rows)
+        # A stream whose hosts are all dead has no `delivery_ratio` either.
+        and all(row.get("settings", {}).get("kind") != "stream" for row in rows)
     )
 
 

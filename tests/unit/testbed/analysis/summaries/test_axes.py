@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from testbed.analysis.summaries import _answer, cell_summary, headline
+from testbed.analysis.summaries import _answer, cell_summary, figures, headline
 from tests.unit.testbed.analysis.summaries.test_headline import (
     FAULT,
     SMALL,
@@ -260,3 +260,9 @@ def test_a_cost_that_was_cut_short_is_not_the_cheapest() -> None:
     assert "cheapest that keeps residue at most 0 is a" in headline.of(rows)
     rows[0]["runs_cut_short"] = 5
     assert "cheapest" not in headline.of(rows)
+
+
+def test_a_stream_without_a_living_host_is_no_saturated_run() -> None:
+    stream = row("push", hosts_dead=8) | {"sources": "all", "settings": {"kind": "stream"}}
+    assert not figures.is_saturated([stream])
+    assert figures.is_saturated([stream | {"settings": {"kind": "saturated"}}])

@@ -137,7 +137,7 @@ def test_a_total_is_not_ranked_against_a_partial_cost(tmp_path: Path) -> None:
     assert f"(pull only {UNTIL})" in text_tables.not_compared(found)[0]
     stream = simulate(tmp_path, protocols=["push", "pull", "centralized"], kind="stream")
     costs = stream.effects.query("name == 'pull' and measure != 'time'")
-    assert costs["text"].str.fullmatch(r"[\d.]+ vs [\d.]+, not comparable").tolist() == [True] * 2
+    assert costs["text"].str.fullmatch(r">[\d.]+ vs [\d.]+, not comparable").tolist() == [True] * 2
     assert costs["ratio"].isna().all() and set(costs["verdict"]) == {"none"}
     best = figures.of(stream.summary).best(stream.summary)
     assert [row["protocol"] for row in best] == ["pull", "centralized"]
