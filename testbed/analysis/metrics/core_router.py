@@ -222,7 +222,7 @@ def core_bytes_per_node(tables: RunTables) -> pd.Series[float]:
     """Bytes that cross the core router in a second of a stream, for each node of the group.
 
     All packets count, with their IP headers. So this is the cost of a group that is never quiet.
-    Missing for older runs.
+    Missing for older runs, and for a stream that took no time.
     """
     batches = tables.batches
     if "core_bytes" not in batches:
@@ -230,7 +230,7 @@ def core_bytes_per_node(tables: RunTables) -> pd.Series[float]:
     cells = tables.runs.drop_duplicates("cell").set_index("cell")
     seconds = batches["rounds"] * batches["runs"] * batches["cell"].map(cells["round_s"])
     rates: pd.Series[float] = batches["core_bytes"] / seconds / batches["cell"].map(cells["nodes"])
-    return rates.where(streams.of_streams(tables) & ~idle(tables))
+    return rates.where(streams.of_streams(tables) & ~idle(tables) & (seconds > 0))
 
 
 @metric(
