@@ -52,9 +52,13 @@ def keepers(screen: Screen, cells: Sequence[Cell]) -> list[Cell]:
     return [cell for cell in cells if {word for c, word in verdicts if c is cell} == {"holds"}]
 
 
-def breakers(screen: Screen, cells: Sequence[Cell]) -> list[Cell]:
-    rows = (row for row in screen.verdicts if HEAD in row and row["verdict"] == "refuted")
-    return [*dict.fromkeys(_cell_of(row, cells) for row in rows)]
+def breakers(screen: Screen, cells: Sequence[Cell]) -> dict[str, set[Cell]]:
+    """The cells that break each bound in that table."""
+    found: dict[str, set[Cell]] = {}
+    for row in screen.verdicts:
+        if HEAD in row and row["verdict"] == "refuted":
+            found.setdefault(row[HEAD].partition(" (")[0], set()).add(_cell_of(row, cells))
+    return found
 
 
 def _cell_of(row: dict[str, str], cells: Sequence[Cell]) -> Cell:

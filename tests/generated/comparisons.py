@@ -44,6 +44,7 @@ COSTS = {
     "messages? a host": ("traffic", 1),
     "kB a host(?: and multicast)?": ("sent_bytes", 1e-3),
     "packets? a multicast through the core": ("core_packets_per_multicast", 1),
+    "bytes? per second per host": ("sent_bytes_per_second", 1),
     "messages? an operation": ("msgs_per_op", 1),
     "false convictions? a run": ("false_convictions", 1),
     "false convictions? per host-hour": ("false_conviction_rate", 1),
@@ -98,7 +99,7 @@ def samples(kind: str, text: str, topic: str, cells: Sequence[Cell]) -> list[Sam
     if (
         has_unit
         and (kind == "cost" or ("multicast" in text and kind == "the core"))
-        and "conviction" not in text
+        and not re.search("conviction|per second", text)
     ):
         partial_cells = [cell for cell in cells if not cell.has_totals]
         require(len(partial_cells) in (0, len(cells)), "totals and partial costs are mixed")

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import cached_property, partial
 from statistics import fmean
 from typing import ClassVar
@@ -34,14 +34,14 @@ COMPLETE = r"\(all in \d+ of \d+ runs\)"
 UP = "up(?:(?:,| and) forwarding)?(?: and connected)?"
 DOWN = "(?:dead|paused|dropping packets)(?: or (?:paused|dropping packets))*"
 SOME = rf"{RANGE} of {NUMBER} hosts(?: on average(?: {COMPLETE})?)?"
-REMOVED = rf"{NUMBER} (?:{DOWN}|cut off)(?:, {NUMBER} cut off)?"
+REMOVED = rf"{NUMBER} (?:{DOWN}|cut off)(?:, {NUMBER} cut off)?, {NUMBER} missed"
 HOSTS = rf"(?:all {NUMBER} hosts|{SOME}(?: \((?:all that were {UP}|{REMOVED})\))?)"
 AMOUNT = rf"(?:{HOSTS}|{SHARES} of the replicas(?: that were {UP})?)"
 LOSS_NOUN = "(?:added )?loss(?: per link)?"
-LOSS = rf"(?:at {NUMBER}% |without ){LOSS_NOUN}(?: \({SHARES} between hosts\))?"
+LOSS = rf"(?:(?:at {NUMBER}% |without ){LOSS_NOUN}|on lossy links)(?: \({SHARES} between hosts\))?"
 KEY = r"(?:[\w.-]+ ){0,2}?[\w.]+"
 VALUE = r"[\w.-]+"
-SETTING = rf"(?:{LOSS}|on lossy links|(?:with|and) (?:{NUMBER} hosts|{KEY} = {VALUE}))"
+SETTING = rf"(?:{LOSS}|(?:with|and) (?:{NUMBER} hosts|{KEY} = {VALUE}))"
 SETTINGS = rf"(?: {SETTING})*"
 
 RESULTS = {
@@ -72,7 +72,7 @@ RUNS = rf"({NUMBER}) of ({NUMBER}) runs?(?: overall| of ({NAMES}))?({SETTINGS})"
 CAUSE = (
     r"(the multicast died out(?: in (\d+) of \d+ runs)?)?(?:, (?:and )?)?"
     rf"(?:(the runs?|\d+ of \d+ runs) ended at horizon_rounds(?:, after ({RANGE}) rounds?)?"
-    rf"|no host sent a payload in the last ({NUMBER}) rounds of (the runs?|\d+ of \d+ runs)"
+    rf"|no host sent another payload in the last ({NUMBER}) rounds of (the runs?|\d+ of \d+ runs)"
     rf" \(stopped after {RANGE} rounds?\))?"
     rf"(?:(?:, and )?({NUMBER}) hosts? (?:was|were) cut off)?"
     r"(?:(the runs?|\d+ of \d+ runs) (?:may have )?ended too early, with reports outstanding; "
@@ -120,8 +120,8 @@ class Headline:
         """The kinds of faults that sentences have named."""
         self.said: list[str] = []
         self.keepers: Sequence[Cell] = ()
-        self.breakers: Sequence[Cell] = ()
-        """`keepers` keep all bounds of the experiment, and `breakers` break one."""
+        self.breakers: Mapping[str, set[Cell]] = {}
+        """`keepers` keep all bounds of the experiment, and `breakers` break each one."""
         self.below = ""
         """The text below the tables."""
 
@@ -164,6 +164,8 @@ class Headline:
         if "_none_sent" in self.said:
             return
         self._check_failures()
+        named = self.said.count("_broke") + self.said.count("_breach")
+        require(named == len(self.breakers), f"the bounds {[*self.breakers]} are broken")
         lost = (run.hosts["dead"] | run.hosts["cut_off"] for c in self.sending for run in c.sending)
         due = {
             "_hosts_left": any(lost) and self.cells[0].kind != "saturated",
@@ -209,10 +211,8 @@ class Headline:
             return
         failed = self._failed
         if failed and not any(cell.faults for cell in self.cells):
-            require(
-                self.explained and self.said[self.said[0] in ("_broke", "_breach")] == "_result",
-                "missed hosts are not first",
-            )
+            first = next(form for form in self.said if form not in ("_broke", "_breach"))
+            require(self.explained and first == "_result", "missed hosts are not first")
             require(len(failed) == 1 or "_short_too" in self.said, "more cells missed hosts")
 
     # Which cells
@@ -223,19 +223,19 @@ class Headline:
         for setting in re.findall(SETTING, words):
             if " = " in setting:
                 found = [c for c in found if tables.has(c, setting.partition(" ")[2])]
-            elif setting == "on lossy links":
-                found = [cell for cell in found if _has_lossy_links(cell)]
             elif "loss" in setting:
                 setting, _, total = setting.partition(" (")
                 loss = number([*numbers_in(setting), "0"][0]) / 100
                 found = [c for c in found if math.isclose(c.stated["loss_ratio"], loss)]
+                if setting == "on lossy links":
+                    found = [cell for cell in found if _has_lossy_links(cell)]
                 ends = [100 * end for cell in found for end in cell.path_loss]
                 for share in numbers_in(total):
                     require(any(shows(share, end) for end in ends), f"the paths lose {ends}")
                 if setting.endswith("per link"):
                     found = [cell for cell in found if tables.has(cell, "loss per_link")]
                     continue
-                for cell in found if "added" not in setting else ():
+                for cell in () if "added" in setting or "lossy" in setting else found:
                     same = all(math.isclose(end, loss, abs_tol=1e-9) for end in cell.path_loss)
                     require(same, f"{setting!r}, but {cell} loses {cell.path_loss}")
         for size in re.findall(rf"({NUMBER}) hosts", words):
@@ -288,7 +288,7 @@ class Headline:
             parted = any(mean_of(cell, "hosts_cut_off") for cell in cells)
             require(parted == ("connected" in complete), "hosts that are cut off are up, too")
         elif complete[:1].isdigit():
-            for state, words in (("dead", DOWN), ("cut_off", "cut off")):
+            for state, words in (("dead", DOWN), ("cut_off", "cut off"), ("missed", "missed")):
                 stated = [*re.findall(rf"({NUMBER}) {words}", complete), "0"][0]
                 check_range(stated, [mean_of(c, f"hosts_{state}") for c in cells], state, nodes)
             drops = any(fault["kind"] == "drop" for cell in cells for fault in cell.faults)
@@ -385,15 +385,15 @@ class Headline:
         phrases = (values.replace(listed[0], each) if listed else values for each in items)
         return [cell for each in phrases for cell in self._with(self.scope, each)]
 
-    def _broke(self, count: str, values: str, names: str) -> None:
-        self.scope = list(self.cells)
+    def _broke(self, count: str, values: str, names: str, bound: str) -> None:
+        self.scope, breakers = list(self.cells), self.breakers.get(bound, set())
         if count:
-            require(int(count) == len(self.breakers), f"{len(self.breakers)} cells did")
+            require(int(count) == len(breakers), f"{len(breakers)} cells did")
         else:
-            require({*self._listed(values, names)} == {*self.breakers}, "other cells did")
+            require({*self._listed(values, names)} == breakers, "other cells did")
 
-    def _breach(self, words: str) -> None:
-        require(len(self.breakers) == 1 and words in self.below, "the verdicts do not say that")
+    def _breach(self, bound: str, words: str) -> None:
+        require(bound in self.breakers and words in self.below, "the verdicts do not say that")
 
     def _totals(self, name: str, amounts: str) -> None:
         cells = [c for c in self.sending if tables.describes(name, c) and c.has_totals]
@@ -484,7 +484,10 @@ class Headline:
             return
         if result.startswith("and sent no packets"):
             self._no_load(protocols, result.removeprefix("and sent no packets "))
-        elif result.startswith("but faults left"):
+        elif "but faults left" in result:
+            shares = [100 * mean_of(c, "delivery_ratio") for c in self.sending if "%" in result]
+            if shares:
+                check_range(result.partition(", but")[0], shares, "the deliveries", 100)
             left = [mean_of(c, "hosts_reached") + mean_of(c, "hosts_missed") for c in self.sending]
             require(max(left) <= 1 + 1e-9, f"{left} hosts were left")
         else:
@@ -527,6 +530,7 @@ class Headline:
         cells = [cell for cell in self.sending if cell.nodes == number(nodes)]
         require(cells, "no cell has that size")
         left = {"dead", "cut_off"}
+        parts = parts.replace("lacked a multicast", "were missed")
         for part in _items(re.sub(" from some source| packets", "", parts)):
             found = re.fullmatch(rf"({RANGE}) (?:was|were) (missed|cut off|{tables.DEAD})", part)
             if not found:
@@ -691,8 +695,8 @@ class Headline:
         "the busiest (?:router|switch) is (.+)": _busiest_for_core,
         r"the answer leaves out (?:(\d+) of \d+ cells|runs (.+)|(.+)): "
         "(?:(faults left (?:no|hardly any) receiver)|too few runs have a result)": _left_out,
-        r".+: (\d+ of \d+ runs broke it)(?:, with .+)?": _breach,
-        r"(?:(\d+) of \d+ cells|runs (.+)|(.+)) broke (?:a bound|the bound on .+)": _broke,
+        r"(.+): (\d+ of \d+ runs broke it)(?:, .+)?": _breach,
+        r"(?:(\d+) of \d+ cells|runs (.+)|(.+)) broke the bound (.+)": _broke,
         "each figure is from one run": _single_runs,
         rf"(.+) ran with ({RANGE}) hosts(?:, (.+))?": _what_ran,
         rf"hosts made a mean of ({RANGE}) false convictions? a run": _false_alarms,
@@ -707,7 +711,7 @@ class Headline:
         "faults came too late or struck unequally, so (?:the|some) cells are "
         "not comparable": _not_comparable,
         rf"({NAME}) sent no payload, and with timing = (restart|immediate), "
-        "a host runs no round before a payload": _no_payload,
+        "hosts wait for one before they gossip": _no_payload,
         rf"until it stopped, ({NAME}) sent ({RANGE}) messages? a host": _totals,
         rf"of the ({NUMBER}) hosts,( on average)? (.+) at the end": _hosts_left,
         "the experiment (?:also )?has the faults? (.+)": _faults,

@@ -529,15 +529,17 @@ class Run:
 
     @property
     def false_conviction_rate(self) -> float | None:
+        count = self.false_convictions
+        return None if count is None else ratio(3600 * count, self.running_s(self.correct))
+
+    def running_s(self, hosts: Iterable[int]) -> float:
+        """The time for which these hosts were running, together."""
         stops = [spell for spell in self.spells if spell.effect in ("kill", "leave", "pause")]
         edges = {min(at_s, self.seconds) for s in stops for at_s in (s.from_s, s.until_s)}
-        running_s = sum(
-            (end - start)
-            * len(self.correct - {s.host for s in stops if s.from_s <= start < s.until_s})
+        return sum(
+            (end - start) * len({*hosts} - {s.host for s in stops if s.from_s <= start < s.until_s})
             for start, end in pairwise(sorted({0, self.seconds, *edges}))
         )
-        count = self.false_convictions
-        return None if count is None else ratio(3600 * count, running_s)
 
 
 def _in_rounds(seconds: Callable[[Run], float | None]) -> Callable[[Run], float | None]:
@@ -567,6 +569,9 @@ OF_RUN: dict[str, Callable[[Run], float | None]] = {
     "core_peak_mbit_per_second": lambda run: run.core_peak_mbit_per_second,
     "traffic_to_last": lambda run: run.traffic_to_last,
     "sent_bytes": lambda run: ratio(run.carried_bytes, run.cell.nodes * len(run.sent)),
+    "sent_bytes_per_second": lambda run: ratio(
+        run.carried_bytes, run.running_s(range(run.cell.nodes))
+    ),
     "duplicate_share": lambda run: run.duplicate_share if run.sent else None,
     "delivery_ratio": Run.delivery_ratio,
     "delivery_while_up": lambda run: run.delivery_ratio(while_up=True),

@@ -100,6 +100,7 @@ def of(
             answer.statements += sentences([_join("no run", kind, "can be judged")])
         elif not any(map(figures.has_result, own)):
             answer.statements.append("No multicast was sent.")
+            answer.caveats += sentences(_remarks.of_faults(own, figures.of(own), swept))
         else:
             writer = _Writer(own, swept, kind)
             writer.write(answer, writer.compare_all(gaps or {}), bounds)
@@ -237,7 +238,7 @@ class _Writer:
             yield f"{subject} fell short too (coverage {shares})"
         yield from _remarks.of_causes(self.rows, self.swept)
         if _results.waits_for_first_round(worst.row):
-            timing = f"with timing = {worst.row['timing']}, a host runs no round before a payload"
+            timing = f"with timing = {worst.row['timing']}, hosts wait for one before they gossip"
             yield self._about(
                 [worst], f"{self.grid.names([worst])[0]} sent no payload, and {timing}"
             )
@@ -258,21 +259,19 @@ class _Writer:
     # Bounds
 
     def _broken_bounds(self, bounds: Sequence[Verdict]) -> Iterator[str]:
-        """Says which cells broke a bound, or how, if missed hosts come next. They would seem to be
-        the reason."""
-        metrics = {
-            cell: [each["metric"] for each in cell.row["bounds"] if each["verdict"] == REFUTED]
-            for cell in self.grid.cells
-            if cell.row.get("bounds")
-        }
-        cells = [cell for cell in metrics if metrics[cell]]
-        refuted = [bound for bound in bounds if bound.verdict == REFUTED]
-        if self.failed and 0 < len(cells) < len(metrics) and self.failed[0] not in cells:
-            broken = [*dict.fromkeys(metric for cell in cells for metric in metrics[cell])]
-            subject = self._list(cells, f"{len(cells)} of {len(metrics)} cells")
-            yield f"{subject} broke the bound on {wording.listed(broken, 'metrics')}"
-        elif self.failed and len(refuted) == 1 and refuted[0].refutation:
-            yield f"{refuted[0].part}: {refuted[0].refutation.partition(';')[0]}"
+        """Says which cells broke each bound, or how a single cell did."""
+        judged = [cell for cell in self.grid.cells if cell.row.get("bounds")]
+        if len(judged) == 1:
+            refuted = (each for each in bounds if each.verdict == REFUTED and each.refutation)
+            yield from (f"{each.part}: {each.refutation.partition(';')[0]}" for each in refuted)
+            return
+        breakers: dict[str, list[Cell]] = {}
+        for cell in judged:
+            for each in (each for each in cell.row["bounds"] if each["verdict"] == REFUTED):
+                breakers.setdefault(each["bound"], []).append(cell)
+        for bound, cells in breakers.items():
+            subject = self._list(cells, f"{len(cells)} of {len(judged)} cells")
+            yield f"{subject} broke the bound {bound}"
 
     def _cheapest(self) -> Iterator[str]:
         """The cheapest cell that keeps the bounds. Only cells with the same size, loss and faults

@@ -90,14 +90,16 @@ def _hosts(rows: Sequence[Row], shown: Figures) -> Iterator[str]:
     """How many hosts were dead or cut off at the end, and then also how many were missed."""
     several = any(row.get("sources", "one") not in ("one", "1") for row in rows)
     states = {"dead": _dead(rows), "cut_off": f"cut off{' from some source' * several}"}
-    if shown.topic is figures.SINGLE:  # the other topics have a share in place of this count
+    if shown.topic in (figures.SINGLE, figures.STREAM):  # the others are not about deliveries
         states["missed"] = "missed"
     for nodes in sorted({row["nodes"] for row in rows if figures.removed(row)}):
         cells, parts = [row for row in rows if row["nodes"] == nodes], []
         for state, word in states.items():
             count = figures.span([figures.hosts(state, row) for row in cells], nodes)
             if count != "0":
-                parts.append(f"{count} {'was' if count == '1' else 'were'} {word}")
+                is_partly = state == "missed" and shown.topic is figures.STREAM
+                predicate = f"{'was' if count == '1' else 'were'} {word}"
+                parts.append(f"{count} {'lacked a multicast' if is_partly else predicate}")
         mean = " on average" * figures.vary(states, cells)
         yield f"of the {nodes:,} hosts,{mean} {wording.listed(parts)} at the end"
 

@@ -40,7 +40,7 @@ def has_figures(row: Row, shown: Figures) -> bool:
         return bool(row.get("only_detects"))
     is_of_minority = 2 * figures.figure(shown.topic.metric).mean(row).runs <= healthy(row)
     if shown.topic is figures.MEMBERS:  # a detector is right to ignore short outages
-        is_due = figures.hosts("dead", row) and row.get("runs_with_reports_due")
+        is_due = figures.removed(row) and row.get("runs_with_reports_due")
         return shown.is_whole(row) or bool(is_due and not is_of_minority)
     if shown.topic.best is None:  # a protocol without load had nothing to send, or no path
         return shown.share(row) > 0 or any(each.mean(row).value > 0 for each in _loads.of([row]))
@@ -100,7 +100,7 @@ def cause_of_misses(row: Row, shown: Figures, among: Sequence[Row]) -> str:
         which = _count_runs(count, runs)
         limit = "duration_s" if row.get("duration_s") else "horizon_rounds"
         if idle := row.get("stalled_rounds"):
-            silence = f"no host sent a payload in the last {idle:,} rounds of {which}"
+            silence = f"no host sent another payload in the last {idle:,} rounds of {which}"
             causes.append(f"{silence} (stopped after {describe_horizons([row])})")
         else:
             causes.append(f"{which} ended at {limit}, after {describe_horizons([row])}")
@@ -149,7 +149,12 @@ def describe_uncompared(rows: Sequence[Row], shown: Figures) -> str:
     if topic and topic.best is None:
         return f", and {describe_no_load(topic, rows)}" * (not any(map(shown.share, rows)))
     if not any(map(figures.has_receiver, rows)):
-        return f", but {describe_no_receiver(rows)} that was up and connected at the end"
+        shares = [100 * _mean(figures.STREAM.metric, row) for row in rows]
+        delivered = ""
+        if all(map(math.isfinite, shares)):
+            delivered = f", and delivered {figures.span(shares, 100, '%')} of the multicasts"
+        receiver = f"{describe_no_receiver(rows)} that was up and connected at the end"
+        return f"{delivered}, but {receiver}"
     if topic is None or figures.has_detection_only(rows):
         return ""
     if all(has_figures(row, shown) and shown.is_whole(row) for row in rows):
@@ -198,9 +203,10 @@ def achievement(row: Row, shown: Figures) -> str:
             hosts += f" (all that were {_remaining(row)})"
         elif figures.removed(row):  # or these hosts would seem to be missed
             dead = figures.dead([row]).replace("dropping", "dropping packets")
-            removed = {dead: figures.hosts("dead", row), "cut off": figures.hosts("cut_off", row)}
-            counts = (f"{part_of(n, nodes)} {state}" for state, n in removed.items() if n)
-            hosts += f" ({', '.join(counts)})"
+            words = {"dead": dead, "cut_off": "cut off", "missed": "missed"}
+            counts = {word: figures.hosts(state, row) for state, word in words.items()}
+            parts = (f"{part_of(each, nodes)} {word}" for word, each in counts.items() if each)
+            hosts += f" ({', '.join(parts)})"
         elif varies and (complete := row.get("runs_reaching_all")):
             hosts += f" (all in {complete:,} of {healthy(row):,} runs)"
         return topic.whole.format(f"all {nodes:,} hosts" if count == nodes else hosts)

@@ -254,10 +254,11 @@ def shared_loss(rows: Sequence[Row], grid: Sequence[Row]) -> str:
 
 
 def total_loss(rows: Sequence[Row]) -> str:
-    """`(39% between hosts)`, if the rows have one `loss_ratio` above 0, and links lose more."""
+    """`(39% between hosts)`, if the rows have one `loss_ratio`, and links lose more."""
     ends = [100 * end for row in rows for end in row.get("path_loss") or ()]
     ratio, *others = {row["loss_ratio"] for row in rows}
-    if others or not ratio or all(math.isclose(end, 100 * ratio) for end in ends):
+    is_lossy = ratio or all(map(_has_lossy_links, rows))
+    if others or not is_lossy or all(math.isclose(end, 100 * ratio) for end in ends):
         return ""
     shares = dict.fromkeys(f"{end:.3g}%" for end in (min(ends), max(ends)))
     return f"({' to '.join(shares)} between hosts)" * (loss_noun(rows) in _PARTIAL_LOSSES)

@@ -219,8 +219,10 @@ def _measured_loads(metric: str, cell: Arm, tables: RunTables) -> tuple[list[flo
 def _span(bound: Bound, values: Iterable[float]) -> str:
     """The least and the greatest value that broke a bound, for the end of a sentence."""
     broke = sorted(value for value in values if not bound.keeps(value))
-    ends = dict.fromkeys(f"{value:.4g}" for value in (*broke[:1], *broke[-1:]))
-    return f", with {' to '.join(ends)}" if ends else ""
+    finite = [*filter(math.isfinite, broke)]
+    ends = dict.fromkeys(f"{value:.4g}" for value in (*finite[:1], *finite[-1:]))
+    unfinished = f", {'or' if ends else 'and'} did not get that far" * (math.inf in broke)
+    return f", with {' to '.join(ends)}" * bool(ends) + unfinished
 
 
 def _remedy(kept: Proportion, share: float) -> str:

@@ -97,7 +97,7 @@ def test_the_horizon_is_not_blamed_if_hosts_had_long_stopped_sending(simulate: S
     pause = fault('kind = "pause"\nnodes = 1\nat_s = 0\nfor_rounds = 100')
     stalled = row_of(simulate("horizon_rounds = 30", once + pause, "loss_ratio = 0.5"))
     assert stalled["stopped_runs"] and 15 <= stalled["stalled_rounds"] <= 30
-    assert "no host sent a payload in the last" in headline.of([stalled])
+    assert "no host sent another payload in the last" in headline.of([stalled])
     spreading = row_of(simulate("horizon_rounds = 30", FOREVER + pause, "loss_ratio = 0.99"))
     assert spreading["stalled_rounds"] is None
     assert "ended at horizon_rounds" in headline.of([spreading])

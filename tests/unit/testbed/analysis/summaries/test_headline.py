@@ -274,7 +274,7 @@ def test_a_network_with_lossy_links_is_never_without_loss() -> None:
         for loss, ends in ((0, [0, 0.1]), (0.3, [0.3, 0.37]))
     ]
     assert headline.of(rows).startswith("Push from 0% to 30% added loss: ")
-    assert headline.of(rows[:1]).startswith("On lossy links, ")
+    assert headline.of(rows[:1]).startswith("On lossy links (0% to 10% between hosts), ")
     assert headline.of(rows[1:]).startswith("At 30% added loss (30% to 37% between hosts), ")
 
 
@@ -394,9 +394,12 @@ def test_the_rival_that_missed_the_most_hosts_comes_first() -> None:
     residues = {"tree": 0, "push": 0.25, "pull": 0.5}
     rows = [row(name, 1, residue=x) | {"path_loss": [0, 0.1]} for name, x in residues.items()]
     assert headline.of(rows).startswith(
-        "On lossy links, pull reached 4 of 8 hosts. Push fell short too (coverage 75%). "
+        "On lossy links (0% to 10% between hosts), pull reached 4 of 8 hosts. "
+        "Push fell short too (coverage 75%). "
     )
-    assert entries(rows)["pull against tree, on lossy links"] == ["50% vs 100%, no test"]
+    assert entries(rows)["pull against tree, on lossy links (0% to 10% between hosts)"] == [
+        "50% vs 100%, no test"
+    ]
     assert headline.of(rows).endswith("Each figure is from one run.")
 
 
@@ -433,7 +436,7 @@ def test_unclear_pairs_of_variants_do_not_hide_the_rivals() -> None:
 def test_missed_hosts_come_first_if_few_runs_have_the_share_in_question(topic: str) -> None:
     rare = {topic: {"mean": 0, "n": 1}, "runs_with_reports_due": 1}
     rows = [row("swim", residue=0.5, hosts_missed=3, hosts_dead=2) | rare]
-    assert headline.of(rows).startswith("Swim reached 3 of 8 hosts (2 dead)")
+    assert headline.of(rows).startswith("Swim reached 3 of 8 hosts (2 dead, 3 missed)")
 
 
 def test_a_fault_that_came_too_late_has_no_trend() -> None:
@@ -450,7 +453,7 @@ def test_a_fault_that_came_too_late_has_no_trend() -> None:
 
 def test_hosts_that_were_cut_off_do_not_seem_to_be_missed() -> None:
     rows = [row("push", residue=0.25, hosts_missed=1, hosts_dead=1, hosts_cut_off=3)]
-    assert headline.of(rows).startswith("Push reached 3 of 8 hosts (1 dead, 3 cut off)")
+    assert headline.of(rows).startswith("Push reached 3 of 8 hosts (1 dead, 3 cut off, 1 missed)")
 
 
 def test_the_cell_that_missed_hosts_is_not_taken_for_the_one_that_broke_a_bound() -> None:
@@ -458,7 +461,19 @@ def test_the_cell_that_missed_hosts_is_not_taken_for_the_one_that_broke_a_bound(
         return {"bounds": [{"bound": "b", "metric": "traffic", "hosts": 1, "verdict": verdict}]}
 
     rows = [row("pull", residue=0.5) | bounds("inconclusive"), row("push") | bounds("refuted")]
-    assert headline.of(rows).startswith("Push broke the bound on traffic. Pull reached 4 of 8")
+    assert headline.of(rows).startswith("Push broke the bound b. Pull reached 4 of 8")
+
+
+def test_each_broken_bound_is_named_with_its_cells_although_no_host_was_missed() -> None:
+    def bounds(**verdicts: str) -> dict:
+        entries = ({"bound": name, "verdict": word} for name, word in verdicts.items())
+        return {"bounds": [each | {"metric": "traffic", "hosts": 1} for each in entries]}
+
+    rows = [
+        row("pull") | bounds(b="refuted", c="refuted"),
+        row("push") | bounds(b="supported", c="refuted"),
+    ]
+    assert headline.of(rows).startswith("Pull broke the bound b. Pull and push broke the bound c. ")
 
 
 def test_cells_without_a_receiver_are_counted_beside_one_that_missed_hosts() -> None:
@@ -468,7 +483,7 @@ def test_cells_without_a_receiver_are_counted_beside_one_that_missed_hosts() -> 
 
 def test_a_dead_source_is_named_beside_missed_hosts() -> None:
     rows = [row("push", residue=0.5, hosts_missed=3, hosts_dead=2) | {"runs_with_failed_source": 5}]
-    assert "(2 dead). A source was dead at the end of 5 of 5 runs." in headline.of(rows)
+    assert "(2 dead, 3 missed). A source was dead at the end of 5 of 5 runs." in headline.of(rows)
 
 
 def test_a_dead_source_is_named_beside_long_names() -> None:
@@ -479,7 +494,7 @@ def test_a_dead_source_is_named_beside_long_names() -> None:
 
 def test_a_cell_that_missed_its_only_receiver_fell_short() -> None:
     rows = [row("push", residue=0.5, hosts_missed=0.5, hosts_dead=7)]
-    assert headline.of(rows).startswith("Push reached 0.5 of 8 hosts (7 dead)")
+    assert headline.of(rows).startswith("Push reached 0.5 of 8 hosts (7 dead, 0.5 missed)")
 
 
 def test_a_few_stopped_runs_do_not_explain_replicas_that_are_outdated_in_all() -> None:
@@ -575,7 +590,7 @@ def test_a_stopped_run_took_more_than_the_horizon(tmp_path: Path) -> None:
 def test_a_dead_source_sends_no_multicast(tmp_path: Path) -> None:
     fault = FAULT.format("kill", 'nodes = "source"\nat_s = 0')
     rows = simulated(tmp_path, SMALL.format("", f'kind = "stream"\nmessages = 3\n{fault}'))
-    assert headline.of(rows) == "No multicast was sent."
+    assert headline.of(rows) == "No multicast was sent. The experiment has the fault kill."
 
 
 def test_runs_that_end_before_their_fault_say_so(tmp_path: Path) -> None:
