@@ -29,14 +29,14 @@ from tests.generated.screen import NUMBER, Untrue, number, require, shows
 
 RANGE = rf"{NUMBER}(?: (?:and|to) {NUMBER})?"
 SHARES = rf"{NUMBER}%(?: (?:and|to) {NUMBER}%)?"
-COVERAGE = rf"\(coverage ({SHARES})(?: of the (?:live|remaining) hosts)?\)"
+COVERAGE = rf"\(coverage ({SHARES})(?: of the (?:(?:live|remaining) hosts|replicas))?\)"
 COMPLETE = r"\(all in \d+ of \d+ runs\)"
 UP = "up(?:(?:,| and) forwarding)?(?: and connected)?"
 DOWN = "(?:dead|paused|dropping packets)(?: or (?:paused|dropping packets))*"
 SOME = rf"{RANGE} of {NUMBER} hosts(?: on average(?: {COMPLETE})?)?"
 REMOVED = rf"{NUMBER} (?:{DOWN}|cut off)(?:, {NUMBER} cut off)?, {NUMBER} missed"
 HOSTS = rf"(?:all {NUMBER} hosts|{SOME}(?: \((?:all that were {UP}|{REMOVED})\))?)"
-AMOUNT = rf"(?:{HOSTS}|{SHARES} of the replicas(?: that were {UP})?)"
+AMOUNT = rf"(?:{HOSTS}|{SHARES} of the replicas(?: that were {UP})?(?:, although they agreed)?)"
 LOSS_NOUN = "(?:added )?loss(?: per link)?"
 LOSS = rf"(?:(?:at {NUMBER}% |without ){LOSS_NOUN}|on lossy links)(?: \({SHARES} between hosts\))?"
 KEY = r"(?:[\w.-]+ ){0,2}?[\w.]+"
@@ -122,6 +122,8 @@ class Headline:
         self.keepers: Sequence[Cell] = ()
         self.breakers: Mapping[str, set[Cell]] = {}
         """`keepers` keep all bounds of the experiment, and `breakers` break each one."""
+        self.broken: set[str] = set()
+        """The bounds that sentences have called broken."""
         self.below = ""
         """The text below the tables."""
 
@@ -164,8 +166,7 @@ class Headline:
         if "_none_sent" in self.said:
             return
         self._check_failures()
-        named = self.said.count("_broke") + self.said.count("_breach")
-        require(named == len(self.breakers), f"the bounds {[*self.breakers]} are broken")
+        require(self.broken == {*self.breakers}, f"the bounds {[*self.breakers]} are broken")
         lost = (run.hosts["dead"] | run.hosts["cut_off"] for c in self.sending for run in c.sending)
         due = {
             "_hosts_left": any(lost) and self.cells[0].kind != "saturated",
@@ -269,6 +270,8 @@ class Headline:
                 r.row.faulty for c in cells for r in c.sending
             )
             require(left_out == (" that w" in text), "the share is of other hosts")
+            times = (mean_of(cell, "rounds_to_agreement") for cell in cells)
+            require("agreed" not in text or max(times) < math.inf, "the replicas did not agree")
         else:
             require(metric == "residue" or all(is_whole(c, metric) for c in cells), "not at all")
             if hosts := re.search(HOSTS, text):
@@ -387,13 +390,15 @@ class Headline:
 
     def _broke(self, count: str, values: str, names: str, bound: str) -> None:
         self.scope, breakers = list(self.cells), self.breakers.get(bound, set())
+        self.broken.add(bound)
         if count:
             require(int(count) == len(breakers), f"{len(breakers)} cells did")
         else:
             require({*self._listed(values, names)} == breakers, "other cells did")
 
     def _breach(self, bound: str, words: str) -> None:
-        require(bound in self.breakers and words in self.below, "the verdicts do not say that")
+        require(len(self.cells) == 1 and words in self.below, "the verdicts do not say that")
+        self.broken.add(bound)
 
     def _totals(self, name: str, amounts: str) -> None:
         cells = [c for c in self.sending if tables.describes(name, c) and c.has_totals]
@@ -485,8 +490,9 @@ class Headline:
         if result.startswith("and sent no packets"):
             self._no_load(protocols, result.removeprefix("and sent no packets "))
         elif "but faults left" in result:
-            shares = [100 * mean_of(c, "delivery_ratio") for c in self.sending if "%" in result]
-            if shares:
+            if all(c.kind == "stream" and c.values("delivery_ratio") for c in self.sending):
+                shares = [100 * mean_of(cell, "delivery_ratio") for cell in self.sending]
+                require("%" in result, "it lacks the deliveries")
                 check_range(result.partition(", but")[0], shares, "the deliveries", 100)
             left = [mean_of(c, "hosts_reached") + mean_of(c, "hosts_missed") for c in self.sending]
             require(max(left) <= 1 + 1e-9, f"{left} hosts were left")
@@ -527,17 +533,20 @@ class Headline:
     # The remarks
 
     def _hosts_left(self, nodes: str, mean: str, parts: str) -> None:
-        cells = [cell for cell in self.sending if cell.nodes == number(nodes)]
-        require(cells, "no cell has that size")
-        left = {"dead", "cut_off"}
-        parts = parts.replace("lacked a multicast", "were missed")
+        cells, left = self.sending, {"dead", "cut_off"}
+        sizes = [cell.nodes for cell in cells]
+        check_range(nodes, sizes, "the size")
+        wrong_words = "missed" if self.topic == "delivery_ratio" else "lacked"
+        require(wrong_words not in parts, "a host of a stream may lack only some multicasts")
+        left |= {"missed"} if self.topic in ("residue", "delivery_ratio") else set()
+        parts = re.sub("others? lacked a multicast", "were missed", parts)
         for part in _items(re.sub(" from some source| packets", "", parts)):
             found = re.fullmatch(rf"({RANGE}) (?:was|were) (missed|cut off|{tables.DEAD})", part)
             if not found:
                 raise Untrue(f"{part!r} is not understood")
             state = found[2].replace(" ", "_") if found[2] in ("missed", "cut off") else "dead"
             means = [mean_of(cell, f"hosts_{state}") for cell in cells]
-            check_range(found[1], means, state, cells[0].nodes)
+            check_range(found[1], means, state, max(sizes))
             varies = any(len(set(cell.values(f"hosts_{state}"))) > 1 for cell in cells)
             require(mean or not varies, "a mean must be called a mean")
             if state == "dead":
@@ -663,7 +672,13 @@ class Headline:
         tables.check_dead(state, self.sending)
         self._count(lambda run: any(origin in run.hosts["dead"] for origin, _ in run.sent), *runs)
 
-    def _false_alarms(self, means: str) -> None:
+    def _counts_all(self) -> None:
+        lost = (run.hosts["dead"] | run.hosts["cut_off"] for c in self.cells for run in c.runs)
+        require(any(lost), "no host was removed")
+
+    def _false_alarms(self, names: str, means: str) -> None:
+        detectors = {cell.protocol for cell in self.cells if cell.values("false_convictions")}
+        require({*_items(names)} in (detectors, {f"{len(detectors)} protocols"}), "others did")
         counts = filter(None, (cell.values("false_convictions") for cell in self.cells))
         check_range(means, [*map(fmean, counts)], "false_convictions")
 
@@ -699,7 +714,8 @@ class Headline:
         r"(?:(\d+) of \d+ cells|runs (.+)|(.+)) broke the bound (.+)": _broke,
         "each figure is from one run": _single_runs,
         rf"(.+) ran with ({RANGE}) hosts(?:, (.+))?": _what_ran,
-        rf"hosts made a mean of ({RANGE}) false convictions? a run": _false_alarms,
+        "the bound on reach also counts the hosts that a fault removed": _counts_all,
+        rf"the hosts of (.+) made a mean of ({RANGE}) false convictions? a run": _false_alarms,
         "(.+) sent no packets (.+)": _no_load,
         "no test where a cell missed hosts or was cut short"
         "(?:; times leave out missing deliveries)?": _no_test,
@@ -713,7 +729,7 @@ class Headline:
         rf"({NAME}) sent no payload, and with timing = (restart|immediate), "
         "hosts wait for one before they gossip": _no_payload,
         rf"until it stopped, ({NAME}) sent ({RANGE}) messages? a host": _totals,
-        rf"of the ({NUMBER}) hosts,( on average)? (.+) at the end": _hosts_left,
+        rf"of the ({RANGE}) hosts,( on average)? (.+) at the end": _hosts_left,
         "the experiment (?:also )?has the faults? (.+)": _faults,
         rf"{RUNS} (?:ended before|(met only some occurrences of)) "
         "the faults? (.+?)(?: took effect)?": _before_fault,

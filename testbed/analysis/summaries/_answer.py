@@ -234,6 +234,7 @@ class _Writer:
             shares = figures.span([100 * self.shown.share(cell.row) for cell in others], 100, "%")
             hosts = _measures.counted_hosts([cell.row for cell in others])
             shares += f" of the {hosts}" * (hosts != "hosts" and self.shown.topic is figures.SINGLE)
+            shares += " of the replicas" * (self.shown.topic is figures.REPLICAS)
             subject = self._list(others, f"{len(others)} more cells")
             yield f"{subject} fell short too (coverage {shares})"
         yield from _remarks.of_causes(self.rows, self.swept)
@@ -259,16 +260,18 @@ class _Writer:
     # Bounds
 
     def _broken_bounds(self, bounds: Sequence[Verdict]) -> Iterator[str]:
-        """Says which cells broke each bound, or how a single cell did."""
-        judged = [cell for cell in self.grid.cells if cell.row.get("bounds")]
-        if len(judged) == 1:
-            refuted = (each for each in bounds if each.verdict == REFUTED and each.refutation)
-            yield from (f"{each.part}: {each.refutation.partition(';')[0]}" for each in refuted)
+        """Says which cells broke each bound, or how the only cell did. A sweep has no `bounds`;
+        those of a stored result overrule its rows, which are judged anew."""
+        refuted = {each.part: each.refutation for each in bounds if each.verdict == REFUTED}
+        if bounds and len(self.grid.cells) == 1:
+            yield from (f"{part}: {how.partition(';')[0]}" for part, how in refuted.items() if how)
             return
+        judged = [cell for cell in self.grid.cells if cell.row.get("bounds")]
         breakers: dict[str, list[Cell]] = {}
         for cell in judged:
-            for each in (each for each in cell.row["bounds"] if each["verdict"] == REFUTED):
-                breakers.setdefault(each["bound"], []).append(cell)
+            for each in cell.row["bounds"]:
+                if each["verdict"] == REFUTED and (each["bound"] in refuted or not bounds):
+                    breakers.setdefault(each["bound"], []).append(cell)
         for bound, cells in breakers.items():
             subject = self._list(cells, f"{len(cells)} of {len(judged)} cells")
             yield f"{subject} broke the bound {bound}"
@@ -306,6 +309,7 @@ class _Writer:
             which = "some" if any(effect.cells for effect in effects) else "the"
             yield f"faults came too late or struck unequally, so {which} cells are not comparable"
         yield from _remarks.of_faults(self.rows, self.shown, self.swept)
+        yield from _remarks.of_reach(self.rows)
         yield from self._cells_without_figures()
         if len(stated) > 1 == max(map(healthy, stated)) and not figures.is_saturated(self.rows):
             yield "each figure is from one run"

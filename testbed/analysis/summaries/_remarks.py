@@ -36,13 +36,11 @@ _ENDINGS = {
 
 
 def of_faults(rows: Sequence[Row], shown: Figures, swept: Sequence[str]) -> list[str]:
-    """The faults, and the hosts that they removed at the largest size."""
-    struck = [row for row in rows if figures.has_result(row) and figures.removed(row)]
-    nodes = max((row["nodes"] for row in struck), default=0)
-    largest = [row for row in rows if figures.has_result(row) and row["nodes"] == nodes]
-    hosts = [*_hosts(largest, shown)]
+    """The faults, and the hosts that they removed."""
+    judged = [*filter(figures.has_result, rows)]
+    hosts = [_hosts(judged, shown)] if any(map(figures.removed, judged)) else []
     # If the runs ended during the fault, a remark says that instead.
-    is_cut = any(figures.hosts("cut_off", r) and not r.get("runs_within_fault") for r in largest)
+    is_cut = any(figures.hosts("cut_off", r) and not r.get("runs_within_fault") for r in judged)
     evident = bool(hosts) and not is_cut
     return [*_faults(rows, varied.labels(rows, swept), shown, evident=evident), *hosts]
 
@@ -86,22 +84,23 @@ def of_causes(rows: Sequence[Row], swept: Sequence[str]) -> Iterator[str]:
             yield sentence.format(runs=runs, dead=_dead(rows))
 
 
-def _hosts(rows: Sequence[Row], shown: Figures) -> Iterator[str]:
+def _hosts(rows: Sequence[Row], shown: Figures) -> str:
     """How many hosts were dead or cut off at the end, and then also how many were missed."""
     several = any(row.get("sources", "one") not in ("one", "1") for row in rows)
     states = {"dead": _dead(rows), "cut_off": f"cut off{' from some source' * several}"}
     if shown.topic in (figures.SINGLE, figures.STREAM):  # the others are not about deliveries
         states["missed"] = "missed"
-    for nodes in sorted({row["nodes"] for row in rows if figures.removed(row)}):
-        cells, parts = [row for row in rows if row["nodes"] == nodes], []
-        for state, word in states.items():
-            count = figures.span([figures.hosts(state, row) for row in cells], nodes)
-            if count != "0":
-                is_partly = state == "missed" and shown.topic is figures.STREAM
-                predicate = f"{'was' if count == '1' else 'were'} {word}"
-                parts.append(f"{count} {'lacked a multicast' if is_partly else predicate}")
-        mean = " on average" * figures.vary(states, cells)
-        yield f"of the {nodes:,} hosts,{mean} {wording.listed(parts)} at the end"
+    sizes, parts = [row["nodes"] for row in rows], []
+    for state, word in states.items():
+        count = figures.span([figures.hosts(state, row) for row in rows], max(sizes))
+        if count != "0":
+            predicate = f"{'was' if count == '1' else 'were'} {word}"
+            if state == "missed" and shown.topic is figures.STREAM:
+                predicate = f"other{'s' * (count != '1')} lacked a multicast"
+            parts.append(f"{count} {predicate}")
+    mean = " on average" * figures.vary(states, rows)
+    hosts = figures.span(sizes, max(sizes))
+    return f"of the {hosts} hosts,{mean} {wording.listed(parts)} at the end"
 
 
 def _dead(rows: Sequence[Row]) -> str:
@@ -204,10 +203,19 @@ def _program_counts(rows: Sequence[Row], names: Sequence[str]) -> Iterator[str]:
         )
 
 
+def of_reach(rows: Sequence[Row]) -> Iterator[str]:
+    """Unlike the coverage, the metric `reach` is a share of all hosts."""
+    struck = filter(figures.removed, rows)
+    if any(bound["metric"] == "reach" for row in struck for bound in row.get("bounds", ())):
+        yield "the bound on reach also counts the hosts that a fault removed"
+
+
 def of_false_convictions(rows: Sequence[Row]) -> Iterator[str]:
     figure = figures.figure("false_convictions")
-    if any(means := [figure.mean(row).value for row in rows if figure.metric in row]):
-        yield f"hosts made a mean of {figure.say(figures.span(means))}"
+    detectors = [row for row in rows if figure.metric in row]
+    if any(means := [figure.mean(row).value for row in detectors]):
+        names = wording.listed([*dict.fromkeys(row["protocol"] for row in detectors)], "protocols")
+        yield f"the hosts of {names} made a mean of {figure.say(figures.span(means))}"
 
 
 def _rounds(rows: Sequence[Row], shown: Figures) -> Iterator[str]:

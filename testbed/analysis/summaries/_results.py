@@ -40,7 +40,9 @@ def has_figures(row: Row, shown: Figures) -> bool:
         return bool(row.get("only_detects"))
     is_of_minority = 2 * figures.figure(shown.topic.metric).mean(row).runs <= healthy(row)
     if shown.topic is figures.MEMBERS:  # a detector is right to ignore short outages
-        is_due = figures.removed(row) and row.get("runs_with_reports_due")
+        # Of a single multicast with hosts that were only cut off, the missed hosts say more.
+        away = figures.removed(row) if figures.STREAM.metric in row else figures.hosts("dead", row)
+        is_due = away and row.get("runs_with_reports_due")
         return shown.is_whole(row) or bool(is_due and not is_of_minority)
     if shown.topic.best is None:  # a protocol without load had nothing to send, or no path
         return shown.share(row) > 0 or any(each.mean(row).value > 0 for each in _loads.of([row]))
@@ -219,7 +221,8 @@ def achievement(row: Row, shown: Figures) -> str:
     if topic in (figures.STREAM, figures.REPLICAS) and left_out:
         text += f" that {'was' if topic is figures.STREAM else 'were'} "
         text += _remaining(row, with_cut_off=is_stream)
-    return text
+    has_agreed = topic is figures.REPLICAS and math.isfinite(_mean("rounds_to_agreement", row))
+    return text + ", although they agreed" * has_agreed
 
 
 def percent(share: float) -> str:

@@ -221,8 +221,8 @@ def _span(bound: Bound, values: Iterable[float]) -> str:
     broke = sorted(value for value in values if not bound.keeps(value))
     finite = [*filter(math.isfinite, broke)]
     ends = dict.fromkeys(f"{value:.4g}" for value in (*finite[:1], *finite[-1:]))
-    unfinished = f", {'or' if ends else 'and'} did not get that far" * (math.inf in broke)
-    return f", with {' to '.join(ends)}" * bool(ends) + unfinished
+    ways = [f"with {' to '.join(ends)}"] * bool(ends) + ["by not finishing"] * (math.inf in broke)
+    return f", {' or '.join(ways)}" if ways else ""
 
 
 def _remedy(kept: Proportion, share: float) -> str:

@@ -464,6 +464,29 @@ def test_the_cell_that_missed_hosts_is_not_taken_for_the_one_that_broke_a_bound(
     assert headline.of(rows).startswith("Push broke the bound b. Pull reached 4 of 8")
 
 
+def test_dead_hosts_do_not_seem_to_be_of_the_largest_size_alone() -> None:
+    rows = [row("push", rounds_to_all=n, hosts_dead=n / 2) | {"nodes": n} for n in (6, 16)]
+    assert "Of the 6 to 16 hosts, 3 to 8 were dead at the end." in headline.of(rows)
+
+
+def test_replicas_that_agree_on_outdated_data_do_not_seem_to_disagree() -> None:
+    agreed, apart = (row("bayou", outdated=1, rounds_to_agreement=each) for each in (5, None))
+    assert "on 0% of the replicas, although they agreed" in headline.of([agreed])
+    assert "agreed" not in headline.of([apart])
+
+
+def test_a_bound_on_reach_is_told_from_the_coverage_of_live_hosts() -> None:
+    bound = {"bound": "reach at least 1", "metric": "reach", "hosts": None, "verdict": "refuted"}
+    for dead in (0, 2):
+        said = headline.of([row("push", hosts_dead=dead) | {"bounds": [bound]}])
+        assert ("The bound on reach also counts the hosts" in said) == bool(dead)
+
+
+def test_false_convictions_are_of_the_protocol_that_made_them() -> None:
+    rows = [row("push", rounds_to_all=3), row("swim", rounds_to_all=3, false_convictions=20)]
+    assert "The hosts of swim made a mean of 20 false convictions a run." in headline.of(rows)
+
+
 def test_each_broken_bound_is_named_with_its_cells_although_no_host_was_missed() -> None:
     def bounds(**verdicts: str) -> dict:
         entries = ({"bound": name, "verdict": word} for name, word in verdicts.items())

@@ -40,10 +40,10 @@ def test_a_broken_bound_is_refuted_and_counted() -> None:
     assert row.verdict == "refuted" and row.reasons[0].startswith("40 of 40 runs broke it")
 
 
-def test_a_run_that_never_got_that_far_has_no_figure_among_the_breaches() -> None:
+def test_a_run_that_did_not_finish_has_no_figure_among_the_breaches() -> None:
     bound = Bound("rounds_to_all", most=1)
-    assert bounds._span(bound, [0.5, 3, 2, math.inf]) == ", with 2 to 3, or did not get that far"
-    assert bounds._span(bound, [math.inf]) == ", and did not get that far"
+    assert bounds._span(bound, [0.5, 3, 2, math.inf]) == ", with 2 to 3 or by not finishing"
+    assert bounds._span(bound, [math.inf]) == ", by not finishing"
 
 
 def test_both_ends_of_a_range_count() -> None:
