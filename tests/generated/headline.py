@@ -36,7 +36,9 @@ DOWN = "(?:dead|paused|dropping packets)(?: or (?:paused|dropping packets))*"
 SOME = rf"{RANGE} of {NUMBER} hosts(?: on average(?: {COMPLETE})?)?"
 REMOVED = rf"{NUMBER} (?:{DOWN}|cut off)(?:, {NUMBER} cut off)?, {NUMBER} missed"
 HOSTS = rf"(?:all {NUMBER} hosts|{SOME}(?: \((?:all that were {UP}|{REMOVED})\))?)"
-AMOUNT = rf"(?:{HOSTS}|{SHARES} of the replicas(?: that were {UP})?(?:, although they agreed)?)"
+AGREED = "(?:, although the replicas of each run agreed)?"
+SENT = f"sent (?:about )?{RANGE} packets? a round"
+AMOUNT = rf"(?:{HOSTS}|{SHARES} of the replicas(?: that were {UP})?{AGREED})"
 LOSS_NOUN = "(?:added )?loss(?: per link)?"
 LOSS = rf"(?:(?:at {NUMBER}% |without ){LOSS_NOUN}|on lossy links)(?: \({SHARES} between hosts\))?"
 KEY = r"(?:[\w.-]+ ){0,2}?[\w.]+"
@@ -53,13 +55,9 @@ RESULTS = {
     "reported each failure to every host that was up": "noticed",
     f"had made {SHARES} of the possible failure reports when the runs ended": "noticed",
     f"gave wrong data to (?:no host|{SHARES} of the hosts)": "misled",
-    f"sent {RANGE} packets? a round through the core router(?:s together)?": (
-        "core_packets_per_round"
-    ),
-    f"sent {RANGE} packets? a round over the busiest link": "busiest_link_packets_per_round",
-    f"sent {RANGE} packets? a round through the busiest (?:router|switch)": (
-        "busiest_router_packets_per_round"
-    ),
+    f"{SENT} through the core router(?:s together)?": ("core_packets_per_round"),
+    f"{SENT} over the busiest link": "busiest_link_packets_per_round",
+    f"{SENT} through the busiest (?:router|switch)": ("busiest_router_packets_per_round"),
 }
 """What a protocol did, and the metric that says whether it is true."""
 MEANS = ("delivery_ratio", "noticed")
@@ -332,12 +330,10 @@ class Headline:
         topic = self._did(did, [cell])
         if self.topic in ("noticed", "misled") and topic in ("residue", "delivery_ratio"):
             self.topic = topic  # too few runs have the other share, so missed hosts are the topic
-        if time:
-            times = self._time(time, topic, cell)
-            if interval:
-                mean, half = fmean(times), tables.half_width(times)
-                ends = [max(0, mean - half), mean + half]
-                check_numbers(numbers_in(interval), ends, "the interval")
+        values = self._time(time, topic, cell) if time else cell.values(topic)
+        if interval:
+            mean, half = fmean(values), tables.half_width(values)
+            check_numbers(numbers_in(interval), [max(0, mean - half), mean + half], "the interval")
         for each in re.findall(COST, cost or ""):
             self._cost(each, topic, cell)
         if cell.kind != "saturated" and not is_whole(cell, topic):
@@ -470,7 +466,9 @@ class Headline:
             not count or int(count) in {len(c.runs) for c in self.cells}, "they were not so many"
         )
 
-    def _busiest_for_core(self, names: str) -> None:
+    def _busiest_for_core(self, is_idle: str, names: str) -> None:
+        loads = (mean_of(cell, "core_packets_per_round") for cell in self.cells)
+        require(not is_idle or not any(loads), "packets crossed the core")
         busiest = {name for cell in self.cells for name in cell.busiest("router")}
         named = {each.partition(" for ")[0] for each in names.split(", ")}
         require({n for each in named for n in each.split(" or ")} <= busiest, f"it was {busiest}")
@@ -706,7 +704,8 @@ class Headline:
         r"(?:(\d) runs a cell|so few rounds) can leave even a large difference unclear"
         "(?:; raise repeats)?"
         rf"|about {NUMBER} more runs of each would decide on (?:{comparisons.NOUN})": _few_runs,
-        "(?:there is no core|the chosen core is in doubt|topology_aware spares the chosen)[^;]*; "
+        "(?:there is no core|the chosen core is in doubt|topology_aware spares the chosen"
+        "|(no packet crossed) the core)[^;]*; "
         "the busiest (?:router|switch) is (.+)": _busiest_for_core,
         r"the answer leaves out (?:(\d+) of \d+ cells|runs (.+)|(.+)): "
         "(?:(faults left (?:no|hardly any) receiver)|too few runs have a result)": _left_out,
@@ -734,7 +733,7 @@ class Headline:
         rf"{RUNS} (?:ended before|(met only some occurrences of)) "
         "the faults? (.+?)(?: took effect)?": _before_fault,
         rf"the faults? (.+) did not occur in {RUNS}": _without_fault,
-        rf"the faults? (.+) first took effect after the last delivery in {RUNS}": _after_delivery,
+        rf"the faults? (.+) began only after the last delivery in {RUNS}": _after_delivery,
         rf"{RUNS} ended at horizon_rounds: "
         rf"({RANGE}) rounds? after the (?:stream|multicast), "
         "deliveries were still missing": _stopped,

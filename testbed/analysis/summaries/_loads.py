@@ -41,9 +41,15 @@ def of(rows: Sequence[Row]) -> list[Figure]:
 
 
 def needs_busiest(rows: Sequence[Row]) -> bool:
-    """Whether the network of some row has no core, or a doubtful one."""
+    """Whether the network of some row has no core, or a doubtful one; or no core had a load."""
     has_no_core = any("busiest_router" in row and "core_routers" not in row for row in rows)
-    return has_no_core or any(map(busier_router, rows))
+    return has_no_core or any(map(busier_router, rows)) or _is_core_idle(rows)
+
+
+def _is_core_idle(rows: Sequence[Row]) -> bool:
+    """Whether no packet crossed the core while all hosts gossiped, as behind a failed link."""
+    is_idle = all(row.get(figures.LOAD, {}).get("mean") == 0 for row in rows)
+    return is_idle and figures.is_saturated(rows)
 
 
 def core(rows: Sequence[Row]) -> Figure | None:
@@ -112,7 +118,9 @@ def notes(rows: Sequence[Row]) -> list[str]:
         return []
     device = figures.device(rows)
     reason = "there is no core" + " in some cells" * any("core_routers" in row for row in rows)
-    if busier := [*dict.fromkeys(filter(None, map(busier_router, rows)))]:
+    if _is_core_idle(rows):
+        reason = "no packet crossed the core"
+    elif busier := [*dict.fromkeys(filter(None, map(busier_router, rows)))]:
         cause, own = "the chosen core is in doubt", rows
         if {row["protocol"] for row in rows if busier_router(row)} == {_SPARES_CORE}:
             cause = f"{_SPARES_CORE} spares the chosen core"

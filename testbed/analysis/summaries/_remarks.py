@@ -16,7 +16,7 @@ _USUAL_LATE_MS, _LATE_SHARE = 10, 0.02
 five hops, that may be a tenth of the time."""
 _LATE = {
     "after_end": "{runs} ended before {faults} took effect",
-    "after_delivery": "{faults} first took effect after the last delivery in {runs}",
+    "after_delivery": "{faults} began only after the last delivery in {runs}",
     "absent": "{faults} did not occur in {runs}",
     "partly": "{runs} met only some occurrences of {faults}",
 }

@@ -214,7 +214,8 @@ def achievement(row: Row, shown: Figures) -> str:
         return topic.whole.format(f"all {nodes:,} hosts" if count == nodes else hosts)
     share = shown.share(row)
     if topic.best is None:
-        return topic.part.format(figures.number(share), s="s" * (figures.number(share) != "1"))
+        load, interval = _with_interval(figures.figure(topic.metric).mean(row))
+        return topic.part.format(load, s="s" * (load.removeprefix("about ") != "1")) + interval
     text = topic.part.format(percent(1 - share if topic is figures.FLIPS else share))
     is_stream = figures.STREAM.metric in row  # its shares include hosts that are cut off
     left_out = figures.hosts("dead", row) if is_stream else figures.removed(row)
@@ -222,7 +223,7 @@ def achievement(row: Row, shown: Figures) -> str:
         text += f" that {'was' if topic is figures.STREAM else 'were'} "
         text += _remaining(row, with_cut_off=is_stream)
     has_agreed = topic is figures.REPLICAS and math.isfinite(_mean("rounds_to_agreement", row))
-    return text + ", although they agreed" * has_agreed
+    return text + ", although the replicas of each run agreed" * has_agreed
 
 
 def percent(share: float) -> str:
@@ -238,13 +239,17 @@ def _remaining(row: Row, *, with_cut_off: bool = False) -> str:
 def _time(row: Row, shown: Figures) -> str:
     if not (shown.topic and shown.time and math.isfinite((mean := shown.time.mean(row)).value)):
         return ""
-    time = _amount(shown.time, row)
-    if mean.low < 0:
-        time = f"about {time}"
-    elif mean.scatters:
-        value, low, high = figures.numbers([mean.value, mean.low, mean.high])
-        time = shown.time.say(value) + f" (95% interval {low} to {high})" * (low != high)
+    value, interval = _with_interval(mean)
+    time = shown.time.say(value) + interval
     return f" {'in a mean of' if healthy(row) > 1 else shown.topic.took} {time}"
+
+
+def _with_interval(mean: figures.Mean) -> tuple[str, str]:
+    """`4.5` and ` (95% interval 4.1 to 4.9)`; or `about 4.5`, if the interval reaches below 0."""
+    if mean.low < 0 or not mean.scatters:
+        return "about " * bool(mean.low < 0) + figures.number(mean.value), ""
+    value, low, high = figures.numbers([mean.value, mean.low, mean.high])
+    return value, f" (95% interval {low} to {high})" * (low != high)
 
 
 def _costs(row: Row, measures: Sequence[Measure]) -> str:

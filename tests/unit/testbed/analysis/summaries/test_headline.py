@@ -471,8 +471,20 @@ def test_dead_hosts_do_not_seem_to_be_of_the_largest_size_alone() -> None:
 
 def test_replicas_that_agree_on_outdated_data_do_not_seem_to_disagree() -> None:
     agreed, apart = (row("bayou", outdated=1, rounds_to_agreement=each) for each in (5, None))
-    assert "on 0% of the replicas, although they agreed" in headline.of([agreed])
+    assert "on 0% of the replicas, although the replicas of each run agreed" in headline.of(
+        [agreed]
+    )
     assert "agreed" not in headline.of([apart])
+
+
+def test_protocols_behind_a_failed_core_do_not_seem_idle(tmp_path: Path) -> None:
+    fault = FAULT.format("link_down", 'link = "r0-r1"\nat_s = 0')
+    grid = 'protocol = ["push", "pull"]\ntopology = "hierarchy"'
+    run = f'kind = "saturated"\nsources = "all"\n{fault}'
+    said = headline.of(simulated(tmp_path, SMALL.format(grid, run)))
+    assert re.search(
+        r"load was 0 against 0 .+'s load was [1-9].+ No packet crossed the core;", said
+    )
 
 
 def test_a_bound_on_reach_is_told_from_the_coverage_of_live_hosts() -> None:
