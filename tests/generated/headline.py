@@ -400,12 +400,13 @@ class Headline:
         cells = [c for c in self.sending if tables.describes(name, c) and c.has_totals]
         check_range(amounts, [mean_of(cell, "traffic") for cell in cells], "the total cost")
 
-    def _left_out(self, count: str, values: str, names: str, no_receiver: str) -> None:
+    def _left_out(self, count: str, values: str, names: str, no_receiver: str, right: str) -> None:
         stated = {*self.about, *(self.cells[at] for each in self.effects for at in each["cells"])}
         named = [] if count else self._listed(values, names)
         absent = int(count or len(named))
         require(stated.isdisjoint(named), "it is about one of them")
         require(0 < absent <= len(self.cells) - len(stated), f"it is about {len(stated)} cells")
+        require(not right or all(is_whole(cell, self.topic) for cell in named), "a host had some")
         if not no_receiver:
             return
         left = [mean_of(c, "hosts_reached") + mean_of(c, "hosts_missed") for c in self.sending]
@@ -494,6 +495,9 @@ class Headline:
                 check_range(result.partition(", but")[0], shares, "the deliveries", 100)
             left = [mean_of(c, "hosts_reached") + mean_of(c, "hosts_missed") for c in self.sending]
             require(max(left) <= 1 + 1e-9, f"{left} hosts were left")
+        elif "%" in result:
+            shares = [100 * mean_of(cell, "delivery_ratio") for cell in self.sending]
+            check_range(result, shares, "the deliveries", 100)
         else:
             require(all(is_whole(cell, self.topic) for cell in self.sending), "one fell short")
 
@@ -708,7 +712,8 @@ class Headline:
         "|(no packet crossed) the core)[^;]*; "
         "the busiest (?:router|switch) is (.+)": _busiest_for_core,
         r"the answer leaves out (?:(\d+) of \d+ cells|runs (.+)|(.+)): "
-        "(?:(faults left (?:no|hardly any) receiver)|too few runs have a result)": _left_out,
+        "(?:(faults left (?:no|hardly any) receiver)|too few runs have a result"
+        "|(no host had wrong data) yet, but runs ended with deliveries missing)": _left_out,
         r"(.+): (\d+ of \d+ runs broke it)(?:, .+)?": _breach,
         r"(?:(\d+) of \d+ cells|runs (.+)|(.+)) broke the bound (.+)": _broke,
         "each figure is from one run": _single_runs,

@@ -337,6 +337,8 @@ class _Writer:
             reason = "too few runs have a result"
             if not any(map(figures.has_receiver, rows)):
                 reason = _results.describe_no_receiver(rows)
+            elif all(self.shown.is_whole(row) and figures.stopped(row) for row in rows):
+                reason = "no host had wrong data yet, but runs ended with deliveries missing"
             yield f"the answer leaves out {which}: {reason}"
 
     def _describe_totals(self) -> Iterator[str]:

@@ -150,11 +150,10 @@ def describe_uncompared(rows: Sequence[Row], shown: Figures) -> str:
     topic, rows = shown.topic, [*filter(figures.has_result, rows)]
     if topic and topic.best is None:
         return f", and {describe_no_load(topic, rows)}" * (not any(map(shown.share, rows)))
+    shares, delivered = [100 * _mean(figures.STREAM.metric, row) for row in rows], ""
+    if all(map(math.isfinite, shares)):
+        delivered = f", and delivered {figures.span(shares, 100, '%')} of the multicasts"
     if not any(map(figures.has_receiver, rows)):
-        shares = [100 * _mean(figures.STREAM.metric, row) for row in rows]
-        delivered = ""
-        if all(map(math.isfinite, shares)):
-            delivered = f", and delivered {figures.span(shares, 100, '%')} of the multicasts"
         receiver = f"{describe_no_receiver(rows)} that was up and connected at the end"
         return f"{delivered}, but {receiver}"
     if topic is None or figures.has_detection_only(rows):
@@ -162,7 +161,7 @@ def describe_uncompared(rows: Sequence[Row], shown: Figures) -> str:
     if all(has_figures(row, shown) and shown.is_whole(row) for row in rows):
         hosts = "all hosts" + " that were up and connected" * any(map(figures.removed, rows))
         return f", and {topic.whole.format(hosts)}"
-    return ""
+    return delivered
 
 
 def describe_no_receiver(rows: Sequence[Row]) -> str:
