@@ -118,9 +118,7 @@ def notes(rows: Sequence[Row]) -> list[str]:
         return []
     device = figures.device(rows)
     reason = "there is no core" + " in some cells" * any("core_routers" in row for row in rows)
-    if _is_core_idle(rows):
-        reason = "no packet crossed the core"
-    elif busier := [*dict.fromkeys(filter(None, map(busier_router, rows)))]:
+    if busier := [*dict.fromkeys(filter(None, map(busier_router, rows)))]:
         cause, own = "the chosen core is in doubt", rows
         if {row["protocol"] for row in rows if busier_router(row)} == {_SPARES_CORE}:
             cause = f"{_SPARES_CORE} spares the chosen core"
@@ -128,6 +126,8 @@ def notes(rows: Sequence[Row]) -> list[str]:
         some = "" if all(map(busier_router, own)) else "in some cells, "
         routers = wording.listed(busier, "others")
         reason = f"{cause}: {some}{routers} carried more of the packets between subnets"
+    elif _is_core_idle(rows):
+        reason = "no packet crossed the core"
     protocols: dict[str, dict[str, None]] = {}
     for row in rows:
         if "busiest_router" in row:
