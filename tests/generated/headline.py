@@ -714,7 +714,7 @@ class Headline:
         r"the answer leaves out (?:(\d+) of \d+ cells|runs (.+)|(.+)): "
         "(?:(faults left (?:no|hardly any) receiver)|too few runs have a result"
         "|(no host had wrong data) yet, but runs ended with deliveries missing)": _left_out,
-        r"(.+): (\d+ of \d+ runs broke it)(?:, .+)?": _breach,
+        r"(.+): (\d+ of \d+ runs broke it)(?:, with .+|, by not finishing)?": _breach,
         r"(?:(\d+) of \d+ cells|runs (.+)|(.+)) broke the bound (.+)": _broke,
         "each figure is from one run": _single_runs,
         rf"(.+) ran with ({RANGE}) hosts(?:, (.+))?": _what_ran,
