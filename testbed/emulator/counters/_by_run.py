@@ -123,12 +123,14 @@ class RunCounters:
 def table_text(keys: int, devices: Sequence[str] = ()) -> str:
     """The commands that create the counters of one router. `devices` are all its devices if
     multicasts can arrive: the mark of a copy names its device, and is restored."""
-    bits = "".join(
+    bits = [
         f"@th,{8 * (_UDP_HEADER_BYTES + byte)},8 & {1 << bit} != 0 "
         f"meta mark set meta mark | {1 << (8 * place + bit)}\n"
         for place, byte in enumerate(_MARK_BYTES)
         for bit in range(8)
-    )
+    ]
+    # The numbers of most runs are below 256, which saves half of the rules.
+    bits.insert(16, f"@th,{8 * (_UDP_HEADER_BYTES + _MARK_BYTES[-1])},16 == 0 return\n")
     marks = multicast_reach.marks(devices)
     inputs = {0: "iifname"} | {mark: f'"{device}"' for device, mark in marks.items()}
     chains = "".join(
@@ -148,7 +150,7 @@ counter datagrams {{ }}
 set traffic {{ type ifname . ifname . mark; size {keys}; flags dynamic; counter; }}
 chain marked {{
 meta mark set 0
-{bits}}}
+{"".join(bits)}}}
 {chains}chain forward {{
 type filter hook forward priority {FORWARD_PRIORITY};
 udp dport {PORT} goto from_0
