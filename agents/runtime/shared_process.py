@@ -303,17 +303,7 @@ class SharedProcess:
         return False
 
     def _next_due_ns(self) -> int:
-        """Returns the time of the next timer, report or retry of a send; 0 if there is none."""
-        due_ns = self._next_timer_ns()
-        if self.said:
-            due_ns = min(due_ns, self.said_ns)
-        if self.senders:
-            due_ns = min(due_ns, monotonic_ns() + RETRY_NS)
-        # A protocol may set a timer for any time, also one before the machine's start.
-        return 0 if due_ns >= _NEVER_NS else due_ns if due_ns > 0 else 1
-
-    def _next_timer_ns(self) -> int:
-        """Returns the time of the next timer.
+        """Returns the time of the next timer, report or retry of a send; 0 if there is none.
 
         Cancelled timers at the top of the heap are discarded first, because they would wake the
         process needlessly. One call discards only a limited number, because datagrams may be
@@ -323,10 +313,17 @@ class SharedProcess:
         while timers:
             due_ns, serial, run, name = timers[0]
             if run.waiting.get(name) == serial or not discards_left:
-                return due_ns
+                break
             heappop(timers)
             discards_left -= 1
-        return _NEVER_NS
+        else:
+            due_ns = _NEVER_NS
+        if self.said:
+            due_ns = min(due_ns, self.said_ns)
+        if self.senders:
+            due_ns = min(due_ns, monotonic_ns() + RETRY_NS)
+        # A protocol may set a timer for any time, also one before the machine's start.
+        return 0 if due_ns >= _NEVER_NS else due_ns if due_ns > 0 else 1
 
     def fire(self, now_ns: int) -> None:
         """Fires all timers that were due at `now_ns`. Each handler gets the actual time of its
@@ -334,9 +331,9 @@ class SharedProcess:
         timers = self.wakes
         # The number is limited, so that a timer that is always set in the past does not block other
         # nodes.
-        for fired_count in range(1, 4096 + 8 * len(self.members)):
-            if not timers or timers[0][0] > now_ns:
-                return
+        fired_count, limit = 0, 4095 + 8 * len(self.members)
+        while timers and timers[0][0] <= now_ns and fired_count < limit:
+            fired_count += 1
             timer = due_ns, serial, run, name = heappop(timers)
             member = run.outlet
             assert isinstance(member, SharedNode)
