@@ -111,6 +111,8 @@ class Document:
         table, _, rest = self._full(key).partition(".")
         if table in ("grid", "run"):
             getattr(self, table)[rest] = value
+            if rest in ("protocol", "topology"):
+                self.move_options(rest)
             return
         if table == "faults":
             place, _, name = rest.partition(".")
@@ -123,6 +125,14 @@ class Document:
             for options in owners.values():
                 options.pop(option, None)
         owners.setdefault(name or DEFAULT, {})[option] = value
+
+    def move_options(self, kind: str) -> None:
+        """Moves the options of a user's file to the path by which the grid now names that file."""
+        tables, sources = getattr(self, kind), as_list(self.grid[kind])
+        files = [each for each in sources if isinstance(each, str) and os.path.isfile(each)]
+        for name in [name for name in tables if name not in sources and os.path.isfile(name)]:
+            if same := [file for file in files if os.path.samefile(file, name)]:
+                tables.setdefault(same[0], {}).update(tables.pop(name))
 
     def assign_user_setting(self, key: str, value: Any) -> None:
         """Assigns a value that the user typed."""

@@ -262,6 +262,7 @@ def _set_grid_protocols(document: Document, protocols: Sequence[str]) -> None:
     """Makes `protocols` the protocols of the grid. Drops the options of the replaced protocols, and
     the options that no new protocol has."""
     document.grid["protocol"] = [*protocols]
+    document.move_options("protocol")
     known_options = document.options("protocol")
     for protocol in list(document.protocol):
         if protocol not in (DEFAULT, *protocols):

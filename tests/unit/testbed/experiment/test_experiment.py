@@ -493,6 +493,24 @@ def test_a_users_protocol_takes_options_under_the_name_that_results_give_it(
         assert (cell.protocol, cell.options["fan_out"]) == ("biased", fan_out)
 
 
+@pytest.mark.parametrize("table", ["biased", '"./biased.py"'])
+def test_a_protocol_keeps_its_options_under_another_path(tmp_path: Path, table: str) -> None:
+    code = "from agents.protocols.push import Push\n\nclass Biased(Push): ...\n"
+    (tmp_path / "biased.py").write_text(code)
+    file, typed = tmp_path / "mine.toml", f"{tmp_path}/../{tmp_path.name}/biased.py"
+    file.write_text(f'[grid]\nnodes = 8\nprotocol = "./biased.py"\n[protocol.{table}]\nfan_out = 3')
+    for choice in {"protocols": [typed]}, {"settings": [f"protocol={typed}"]}:
+        assert [c.options["fan_out"] for c in experiment.load(str(file), **choice).cells] == [3]
+
+
+def test_a_topology_keeps_its_parameters_under_another_path(tmp_path: Path) -> None:
+    (tmp_path / "net.py").write_text((Path(__file__).parents[4] / "topologies/star.py").read_text())
+    file, typed = tmp_path / "mine.toml", f"{tmp_path}/../{tmp_path.name}/net.py"
+    file.write_text('[grid]\nnodes = 10\ntopology = "./net.py"\n[topology.net]\nsubnets = 5')
+    cells = experiment.load(str(file), settings=[f"topology={typed}"]).cells
+    assert {len(cell.graph().subnets) for cell in cells} == {5}
+
+
 @pytest.mark.parametrize(("later", "subnets"), [([], 3), (["subnets=4"], 4)])
 def test_a_parameter_may_come_before_its_topology(later: list[str], subnets: int) -> None:
     settings = ["subnets=3", "topology=star", "nodes=12", *later]
