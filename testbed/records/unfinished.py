@@ -234,5 +234,7 @@ def _lock_matching_run(folder: Path, plan: Mapping[str, Any]) -> tuple[Checkpoin
 def _differences(header: Mapping[str, Any], plan: Mapping[str, Any]) -> list[str]:
     """What differs between two plans, in words. Simulated runs do not depend on the kernel."""
     names = [name for name in SAME if name != "kernel" or plan["evidence"] == "emulated"]
+    if "opened" not in header:  # an earlier version has not recorded them
+        names.remove("opened")
     words = SAME | {"engine": _spelling.option("engine")}
     return [words[name] for name in names if header.get(name) != plan.get(name)]

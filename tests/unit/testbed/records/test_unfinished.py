@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import shutil
 from pathlib import Path
 from typing import Any
@@ -179,6 +180,16 @@ def test_another_run_is_not_continued(tmp_path: Path, change: dict[str, Any], wo
         simulation.run(
             loaded(*settings), folder=tmp_path, progress=Progress(), resume=True, **change
         )
+
+
+def test_a_run_of_an_earlier_version_is_refused_only_for_its_code(tmp_path: Path) -> None:
+    path = interrupted(tmp_path) / "parts.jsonl"
+    first, *parts = path.read_text().splitlines(keepends=True)
+    header = json.loads(first) | {"code": "earlier"}
+    del header["opened"]
+    path.write_text("".join([f"{json.dumps(header)}\n", *parts]))
+    with pytest.raises(UsageError, match="was started with another code; use the same"):
+        simulation.run(loaded(), folder=tmp_path, progress=Progress(), resume=True)
 
 
 def test_without_an_unfinished_run_there_is_nothing_to_continue(tmp_path: Path) -> None:
