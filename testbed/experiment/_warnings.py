@@ -15,6 +15,7 @@ from agents._large_messages import packets, wire_bytes
 from testbed import _spelling
 from testbed.errors import Notice
 from testbed.experiment.cells import Cell, build_graph
+from testbed.experiment.experiment_file import DEFAULT, Document, describe_owner
 from testbed.experiment.programs import catalog as programs
 from topologies.graph import Graph, GraphError
 from topologies.parts._core import only_names
@@ -22,6 +23,24 @@ from topologies.parts._core import only_names
 
 def _warn(text: str) -> None:
     warnings.warn(f"warning: {text}", Notice, stacklevel=3)
+
+
+def warn_of_namesakes(document: Document, file_options: Mapping[str, Mapping[str, Any]]) -> None:
+    """Warns if a protocol, such as ./push.py, has replaced one of the same name, and so lacks
+    options that seem to be its own. `file_options` are the file's tables, by protocol."""
+    sources = document.names("protocol")
+    for replaced, options in file_options.items():
+        if replaced in (DEFAULT, *sources) or not (unset := options.keys() - document.chosen):
+            continue
+        name = programs.load(replaced).name
+        for source in (each for each in sources if programs.load(each).name == name):
+            if lost := [o.name for o in describe_owner("protocol", source) if o.name in unset]:
+                example = f"protocol.{name}.{lost[0]}=VALUE"
+                _warn(
+                    f"{document.name} sets {', '.join(lost)} for {replaced}, and not for {source}, "
+                    f"although results call both {name}; give your values, as in "
+                    + _spelling.either(f"--set {example}", f'settings=["{example}"]')
+                )
 
 
 def _ignores_interval(cell: Cell) -> bool:

@@ -297,9 +297,8 @@ class Document:
     def _name_other_owners(self, key: str) -> str:
         """Names the shipped topologies or protocols that have a key which the grid's lack."""
         table, _, option = key.rpartition(".")
-        for kind, shipped in (("topology", topologies.names()), ("protocol", registry.names())):
-            owners = [n for n in shipped if any(o.name == option for o in describe_owner(kind, n))]
-            if owners and table in ("", kind):
+        for kind in ("topology", "protocol"):
+            if table in ("", kind) and (owners := _shipped_owners(kind, option)):
                 return (
                     f"it is not for {' or '.join(self.names(kind))}, but for {', '.join(owners)}; "
                     f"choose one, as in {_spelling.setting(kind, owners[0])}"
@@ -374,9 +373,12 @@ def names() -> list[str]:
     return sorted(path.stem for path in FOLDER.glob("*.toml"))
 
 
-def read(name: str, variant: str, protocols: Sequence[str] = ()) -> Document:
+def read(
+    name: str, variant: str, protocols: Sequence[str] = (), settings: Sequence[str] = ()
+) -> Document:
     """Reads an experiment by its name or path, and applies the changes of a variant. The file may
-    also have options for `protocols`, which the caller will put into the grid."""
+    also have a table of options for each of `protocols`, and for a protocol or topology that
+    `settings` choose. The caller will put these into the grid."""
     path = _find(name)
     source = str(name)
     tables = _parse(source, path)
@@ -396,7 +398,7 @@ def read(name: str, variant: str, protocols: Sequence[str] = ()) -> Document:
     document.protocol = _owners(tables.get("protocol", {}))
     document.topology = _owners(tables.get("topology", {}))
     _find_files(document)
-    _check_owners(document, protocols)
+    _check_owners(document, protocols, settings)
     document.pair_lists()
     for kind in VARIANTS:
         changed = kind == variant or (kind, variant) == ("default", "full")
@@ -515,6 +517,12 @@ def _owners(table: Mapping[str, Any]) -> dict[str, dict[str, Any]]:
     return owners
 
 
+def _shipped_owners(kind: str, option: str) -> list[str]:
+    """The shipped protocols or topologies that have this option."""
+    shipped = registry.names() if kind == "protocol" else topologies.names()
+    return [name for name in shipped if any(o.name == option for o in describe_owner(kind, name))]
+
+
 def _source_of(kind: str, name: str, sources: Sequence[str]) -> str:
     """The file of `sources` that results call `name`, such as ./mine.py for "mine". Any other name
     stays as it is."""
@@ -527,20 +535,41 @@ def _source_of(kind: str, name: str, sources: Sequence[str]) -> str:
     return name
 
 
-def _check_owners(document: Document, protocols: Sequence[str]) -> None:
+def _chosen_by(settings: Sequence[str], kind: str) -> list[str]:
+    """The protocols or the topologies that the last setting of that key names."""
+    for key, _, value in (setting.partition("=") for setting in reversed(settings)):
+        if key.strip() in (kind, f"grid.{kind}"):
+            return [each for each in as_list(from_text(value.strip())) if isinstance(each, str)]
+    return []
+
+
+def _check_owners(document: Document, protocols: Sequence[str], settings: Sequence[str]) -> None:
     """Checks the tables of options, and files each under the source of its protocol or topology."""
     for kind, typed in (("protocol", protocols), ("topology", ())):
         tables: dict[str, dict[str, Any]] = getattr(document, kind)
         for name, content in [*tables.items()]:
             used = [*typed, *document.names(kind)]
+            if _source_of(kind, name, used) not in (DEFAULT, *used):
+                used += _chosen_by(settings, kind)
             if (owner := _source_of(kind, name, used)) not in (DEFAULT, *used):
                 raise UsageError(
                     f"{document.source}: [{kind}.{owner}] is not in the grid;"
                     f" {suggest_names(owner, (DEFAULT, *used))}"
                 )
             options = {info.name for each in used for info in describe_owner(kind, each)}
+            for key in content:
+                if key not in options and (others := _shipped_owners(kind, key)):
+                    raise UsageError(
+                        f"{document.source}: [{kind}.{name}] unknown key {key}; it is not for "
+                        f"{' or '.join(used)}, but for {', '.join(others)}; choose one in [grid]"
+                    )
             _known(document.source, f"{kind}.{name}", content, options)
             if owner != name:
+                if twice := sorted(content.keys() & tables.get(owner, {}).keys()):
+                    raise UsageError(
+                        f'{document.source}: [{kind}.{name}] and [{kind}."{owner}"] both set '
+                        f"{', '.join(twice)} of the same {kind}; keep one table"
+                    )
                 tables.setdefault(owner, {}).update(tables.pop(name))
 
 

@@ -73,7 +73,7 @@ def load(
     if reread:
         forget_files()
     try:
-        document = experiment_file.read(name, variant, protocols)
+        document = experiment_file.read(name, variant, protocols, settings)
     except (OptionError, GraphError) as error:
         raise UsageError(f"{name}: {error}") from error
     shipped_settings = dict(document.run) if document.folder == experiment_file.FOLDER else {}
@@ -81,9 +81,11 @@ def load(
         grid_protocols = (
             [*_add_baseline_protocol(protocols, document.names("protocol")[0])] if protocols else []
         )
+        file_options = dict(document.protocol)
         if grid_protocols:
             _set_grid_protocols(document, grid_protocols)
         _assign_settings(document, settings)
+        _warnings.warn_of_namesakes(document, file_options)
         if repeats is not None:
             document.assign("run.repeats", repeats)
         user_settings = {

@@ -121,7 +121,7 @@ def prepare(
     points are drawn.
     """
     forget_files()  # once for all trials
-    tables = experiment_file.read(name, variant, protocols)
+    tables = experiment_file.read(name, variant, protocols, settings)
     if protocols:
         tables.grid["protocol"] = list(protocols)
     for key, _, value in (setting.partition("=") for setting in settings):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 import json
+import warnings
 from pathlib import Path
 
 import pytest
@@ -11,7 +12,7 @@ import pytest
 from agents import registry
 from agents.options import OptionError, OptionInfo, describe
 from testbed import experiment
-from testbed.errors import UsageError
+from testbed.errors import Notice, UsageError
 from testbed.experiment import Experiment, experiment_file
 from testbed.experiment.settings import AUTO_ROUND_S, check_type
 
@@ -516,3 +517,49 @@ def test_a_parameter_may_come_before_its_topology(later: list[str], subnets: int
     settings = ["subnets=3", "topology=star", "nodes=12", *later]
     cells = experiment.load("latency", settings=settings).cells
     assert {len(cell.graph().subnets) for cell in cells} == {subnets}
+
+
+@pytest.fixture
+def own_push(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Changes to a folder with ./push.py and ./biased.py."""
+    monkeypatch.chdir(tmp_path)
+    for name in ("push.py", "biased.py"):
+        Path(name).write_text("from agents.protocols.push import Push\n\nclass Own(Push): ...\n")
+
+
+@pytest.mark.usefixtures("own_push")
+def test_a_file_may_have_options_for_what_a_setting_chooses() -> None:
+    tables = "[protocol.biased]\nfan_out = 3\n[topology.star]\nsubnets = 2\n"
+    Path("mine.toml").write_text(f"[grid]\nnodes = 8\n{tables}")
+    (cell,) = experiment.load(
+        "./mine.toml", settings=["protocol=./biased.py", "topology=star"]
+    ).cells
+    assert (cell.protocol, cell.options["fan_out"], len(cell.graph().subnets)) == ("biased", 3, 2)
+
+
+@pytest.mark.usefixtures("own_push")
+@pytest.mark.parametrize(
+    ("tables", "words"),
+    [
+        ("[topology]\ndepth = 3", "not for two_subnets, but for hierarchy; choose one in"),
+        (
+            '[protocol.biased]\nfan_out = 3\n[protocol."./biased.py"]\nfan_out = 4',
+            "both set fan_out",
+        ),
+    ],
+)
+def test_an_option_that_cannot_take_effect_is_refused(tables: str, words: str) -> None:
+    Path("mine.toml").write_text(f'[grid]\nprotocol = "./biased.py"\n{tables}\n')
+    with pytest.raises(UsageError, match=words):
+        experiment.load("./mine.toml")
+
+
+@pytest.mark.usefixtures("own_push")
+def test_options_for_a_replaced_protocol_of_the_same_name_are_named_as_left_out() -> None:
+    Path("mine.toml").write_text("[grid]\nnodes = 8\n[protocol.push]\nfan_out = 3\n")
+    with pytest.warns(Notice, match=r"sets fan_out for push, and not for \./push\.py"):
+        (cell,) = experiment.load("./mine.toml", protocols=["./push.py"]).cells
+    assert cell.options["fan_out"] == 2
+    with warnings.catch_warnings(action="error", category=Notice):
+        experiment.load("./mine.toml", protocols=["./push.py"], settings=["fan_out=3"])
+        experiment.load("./mine.toml", protocols=["./biased.py"])
