@@ -37,7 +37,7 @@ def imitate_macos() -> None:
     symbol = ctypes.CDLL.__getitem__
 
     def portable(library: ctypes.CDLL, name: str) -> Any:
-        if name in ("prctl", "unshare", "setns", "renameat2"):
+        if name in ("prctl", "unshare", "setns", "renameat2") or name.startswith("timerfd_"):
             raise AttributeError(f"{name}: symbol not found")
         return symbol(library, name)
 

@@ -11,8 +11,9 @@ _CLOCK_MONOTONIC, _NONBLOCK, _CLOEXEC, _ABSOLUTE = 1, 0o4000, 0o2000000, 1
 _ITIMERSPEC = Struct("4l")  # the interval and the time, each as seconds and nanoseconds
 
 libc = ctypes.CDLL(None, use_errno=True)
-# This is called for each round, and never blocks. So it neither releases the GIL nor saves errno.
-_timerfd_settime = ctypes.PyDLL(None).timerfd_settime
+# The timer is set for each round, which never blocks. So that call neither releases the GIL nor
+# saves errno. Functions are looked up at their first call, because macOS lacks them.
+_libc_with_gil = ctypes.PyDLL(None)
 
 
 class Timer:
@@ -30,7 +31,7 @@ class Timer:
         if at_ns != self._at_ns:
             self._at_ns = at_ns
             setting = _ITIMERSPEC.pack(0, 0, at_ns // 1_000_000_000, at_ns % 1_000_000_000)
-            if _timerfd_settime(self.descriptor, _ABSOLUTE, setting, None):
+            if _libc_with_gil.timerfd_settime(self.descriptor, _ABSOLUTE, setting, None):
                 raise OSError(f"timerfd_settime refuses the time {at_ns} ns")
 
     def clear(self) -> None:
