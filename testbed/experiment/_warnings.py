@@ -34,7 +34,8 @@ def warn_of_namesakes(document: Document, file_options: Mapping[str, Mapping[str
             continue
         name = programs.load(replaced).name
         for source in (each for each in sources if programs.load(each).name == name):
-            if lost := [o.name for o in describe_owner("protocol", source) if o.name in unset]:
+            lacking = unset - document.protocol.get(source, {}).keys()
+            if lost := [o.name for o in describe_owner("protocol", source) if o.name in lacking]:
                 example = f"protocol.{name}.{lost[0]}=VALUE"
                 _warn(
                     f"{document.name} sets {', '.join(lost)} for {replaced}, and not for {source}, "

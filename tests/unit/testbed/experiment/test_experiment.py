@@ -495,6 +495,7 @@ def test_a_users_protocol_takes_options_under_the_name_that_results_give_it(
 
 
 @pytest.mark.parametrize("table", ["biased", '"./biased.py"'])
+@pytest.mark.filterwarnings("error:.*results call both")
 def test_a_protocol_keeps_its_options_under_another_path(tmp_path: Path, table: str) -> None:
     code = "from agents.protocols.push import Push\n\nclass Biased(Push): ...\n"
     (tmp_path / "biased.py").write_text(code)
