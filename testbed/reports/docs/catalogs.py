@@ -49,7 +49,7 @@ and the experiment has a cell for each combination, up to {loader.MOST_CELLS:,}.
 ## `[protocol.NAME]` and `[topology.NAME]`
 
 The options of a [protocol](protocols.md), and the parameters of a [topology](topologies.md). The
-name `default` stands for all that have the option.
+name `default` stands for all that have the option, and `mine` for the file `./mine.py`.
 
 ## `[run]`
 
