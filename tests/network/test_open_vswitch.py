@@ -29,8 +29,8 @@ net.start()
 h1, h2, h3, s1 = net.get("h1", "h2", "h3", "s1")
 {rules}
 CLI(net)
-print("h2", " 1 received" in h1.cmd("ping -c1 -w8", h2.IP()))
-print("h3", " 1 received" in h1.cmd("ping -c1 -W.5", h3.IP()))
+print("h2", "bytes from" in h1.cmd("ping -c1 -w8", h2.IP()))
+print("h3", "bytes from" in h1.cmd("ping -c1 -W.5", h3.IP()))
 print(h1.cmd("LC_ALL=C timeout 3 bash -c ': </dev/tcp/10.0.0.2/9'"))
 print(s1.dpctl("dump-flows"))
 net.stop()
@@ -79,12 +79,12 @@ def test_a_new_rule_beats_the_default_controller_at_once(installed, tmp_path: Pa
     ("controller", "typed"),
     [
         (f"partial(Controller, command='env', cargs='{LEARNING} %d')", ""),
-        ("RemoteController", f"c0 {LEARNING} 6653 &\npy net.waitConnected()\n"),
+        ("RemoteController", f"c0 {LEARNING} 6653 &\n"),
     ],
     ids=["own", "remote"],
 )
 def test_a_learning_switch_installs_its_flows(installed, tmp_path, controller, typed) -> None:
-    said = shell(tmp_path, f"controller={controller}", typed=typed)
+    said = shell(tmp_path, f"controller={controller}", typed=f"{typed}py net.waitConnected()\n")
     assert "h2 True\nh3 False" in said and ("outside the lab" in said) == bool(typed)
     assert re.search(r'priority=77,\S*dl_dst=[0:]*2 actions=output:("s1-eth)?2', said)
 
