@@ -1,6 +1,6 @@
 """A first result where people try the testbed: from a fresh clone, with each kind of Python.
 
-`pytest -m places` takes some 20 minutes, and fetches Pythons, packages and libraries.
+These tests take some 10 minutes, and fetch Pythons, packages and libraries.
 """
 
 from __future__ import annotations
