@@ -60,3 +60,30 @@ def test_the_others_are_the_whole_group_without_the_node_itself(me: int) -> None
     assert sorted(others(Random(1), view, 6, replacement=False)) == [
         node for node in range(7) if node != me
     ]
+
+
+class Coarse(Random):
+    """`randrange` does not use `getrandbits` in a subclass that defines only `random`."""
+
+    def random(self) -> float:
+        return super().random()
+
+
+@pytest.mark.parametrize("kind", [Random, Coarse])
+@pytest.mark.parametrize("nodes", [2, 3, 5, 64, 65, 66, 1000, 2**32])
+def test_a_seed_gives_the_same_targets_as_single_draws(kind: type[Random], nodes: int) -> None:
+    group, me = range(10, 10 + nodes), range(11, 12)
+    single, many = kind(nodes), kind(nodes)
+    drawn = others(many, View(11, (group,)), 20, True) + pick_many(many, group, me, 20, True)
+    assert drawn == [pick(single, group, me) for _ in range(40)]
+    assert many.getstate() == single.getstate()
+
+
+def test_a_node_without_others_cannot_draw() -> None:
+    with pytest.raises(ValueError):
+        others(Random(1), View(0, (range(1),)), 1, replacement=True)
+
+
+def test_a_count_that_is_no_integer_is_not_rounded() -> None:
+    with pytest.raises(TypeError):
+        others(Random(1), View(0, (range(5),)), 1.5, replacement=True)
