@@ -47,7 +47,7 @@ from agents.runtime._timer import Timer
 from agents.runtime.protocol_run import ProtocolRun, RunSpec, watch
 from agents.runtime.shared_trace import SUFFIX, NodeTrace, SharedTrace
 from agents.runtime.stable_storage import StableStorage
-from agents.runtime.udp_driver import COMMAND_BYTES, GOODBYE_S, UdpDriver, open_udp
+from agents.runtime.udp_driver import COMMAND_BYTES, GOODBYE_S, IN_A_ROW, UdpDriver, open_udp
 from agents.runtime.warm_up import Stage
 from agents.runtime.watchdog import Hung
 
@@ -152,11 +152,12 @@ class SharedNode(UdpDriver):
         if self.unopened:  # a run must be started before its messages are handled
             for run in list(self.unopened):
                 self.open(run)
-        UdpDriver.receive(self)  # super() would be made anew for each datagram
-
-    def _is_reading(self) -> bool:
-        # While timers fire, a command may pause or kill the node, or start a run.
-        return self.crew.readers.get(self.udp_fd) is self and not self.unopened
+        reads_left = IN_A_ROW
+        while self._read_datagram() and reads_left:
+            # While timers fire, a command may pause or kill the node, or start a run.
+            if self.crew.readers.get(self.udp_fd) is not self or self.unopened:
+                return
+            reads_left -= 1
 
     def order(self, command: dict[str, Any]) -> None:
         """Carries out a command of the runner. If the node is paused, the command waits."""
@@ -261,28 +262,29 @@ class SharedProcess:
         self.epoll.register(self._timer.descriptor, EPOLLIN)
 
     def serve(self) -> None:
-        """Serves until all nodes were told to exit, or the runner closes its end."""
-        while not self.exiting:
-            self._step()
-
-    def _step(self) -> None:
-        """Fires the timers that are due, waits for the next event, and handles it."""
+        """Fires timers and handles events, until all nodes were told to exit, or the runner closes
+        its end."""
         poll, readers, timers = self.epoll.poll, self.readers, self.wakes
-        now_ns = monotonic_ns()
-        if timers and timers[0][0] <= now_ns:
-            self.fire(now_ns)
-        has_sent = self.senders and self._send_burst()
-        self._timer.set(self._next_due_ns())
-        ready_events = poll(0 if self.openings or has_sent or self.exiting else None, READS)
-        for fd, _ in ready_events:
-            if fd == self.channel_fd:
-                self._handle_command()
-            elif fd in readers:  # a command may have just ended or paused the node
-                readers[fd].receive()
-        if self.openings:
-            self._open_runs(max(OPENINGS, len(ready_events) // DATAGRAMS))
-        if self.said and monotonic_ns() >= self.said_ns - _REPORT_SLACK_NS:
-            self._flush()
+        first_timer = None  # the one that `self._timer` is set for
+        while not self.exiting:
+            if timers and timers[0][0] <= (now_ns := monotonic_ns()):
+                self.fire(now_ns)
+            has_sent = self.senders and self._send_burst()
+            # Most datagrams change no timer. If one cancels the first, that costs one wake-up.
+            has_output = self.said or self.senders
+            if has_output or not timers or timers[0] is not first_timer:
+                self._timer.set(self._next_due_ns())
+                first_timer = timers[0] if timers and not has_output else None
+            ready_events = poll(0 if self.openings or has_sent or self.exiting else None, READS)
+            for fd, _ in ready_events:
+                if fd in readers:  # a command may have just ended or paused the node
+                    readers[fd].receive()
+                elif fd == self.channel_fd:
+                    self._handle_command()
+            if self.openings:
+                self._open_runs(max(OPENINGS, len(ready_events) // DATAGRAMS))
+            if self.said and monotonic_ns() >= self.said_ns - _REPORT_SLACK_NS:
+                self._flush()
 
     def _open_runs(self, max_runs: int) -> None:
         """Starts up to `max_runs` of the runs that wait to be started."""
