@@ -1,8 +1,8 @@
 """Counts the agents' datagrams at every router by the run that their envelope names.
 
 The key of the set is (device in, device out, mark). nftables 1.0.2 takes no raw bytes of a packet
-in a key, so the mark holds the run and the message type while the packet is counted. They are
-copied bit by bit, because a rule cannot join two fields, and a test of one bit has no byte order.
+in a key, so the mark holds the run and the message type while the packet is counted. The run
+is added bit by bit, because a rule cannot join two fields, and a test of one bit has no byte order.
 
 The sets are emptied after each group of runs. A plain counter of the same datagrams checks
 every reading, because a full set drops keys silently.
@@ -15,7 +15,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import ExitStack, closing
 
 from agents.address_table import PORT
-from testbed.emulator.counters.routers import FORWARD_PRIORITY, CountersError
+from testbed.emulator.counters.routers import FORWARD_PRIORITY, TYPES, CountersError
 from testbed.emulator.kernel._nft_counters import CounterReader
 from testbed.emulator.kernel.netlink import NetlinkError
 from testbed.emulator.kernel.nft import Nft, NftError
@@ -32,9 +32,9 @@ MOST_KEYS = 1 << 20
 PLANNED_KEYS = 1 << 17
 """A group of runs should not need more, because the time of a listing grows with their square."""
 
-_MARK_BYTES = (0, 7, 6, 5)
-"""The bytes of the envelope (`agents.wire`) that make the mark, from its lowest byte: the type,
-and 24 bits of the run."""
+_RUN_BYTES = (7, 6, 5)
+"""The bytes of the envelope (`agents.wire`) that hold the lowest 24 bits of the run, lowest first.
+In the mark they stand above the type, which is byte 0 of the envelope."""
 _UDP_HEADER_BYTES = 8
 _KEY = struct.Struct("=16s16sI")
 
@@ -126,11 +126,12 @@ def table_text(keys: int, devices: Sequence[str] = ()) -> str:
     bits = [
         f"@th,{8 * (_UDP_HEADER_BYTES + byte)},8 & {1 << bit} != 0 "
         f"meta mark set meta mark | {1 << (8 * place + bit)}\n"
-        for place, byte in enumerate(_MARK_BYTES)
+        for place, byte in enumerate(_RUN_BYTES, 1)
         for bit in range(8)
     ]
-    # The numbers of most runs are below 256, which saves half of the rules.
-    bits.insert(16, f"@th,{8 * (_UDP_HEADER_BYTES + _MARK_BYTES[-1])},16 == 0 return\n")
+    # The numbers of most runs are below 256, which saves two thirds of the rules.
+    bits.insert(8, f"@th,{8 * (_UDP_HEADER_BYTES + _RUN_BYTES[-1])},16 == 0 return\n")
+    types = ", ".join(f"{kind} : {kind}" for kind in range(TYPES))
     marks = multicast_reach.marks(devices)
     inputs = {0: "iifname"} | {mark: f'"{device}"' for device, mark in marks.items()}
     chains = "".join(
@@ -150,6 +151,7 @@ counter datagrams {{ }}
 set traffic {{ type ifname . ifname . mark; size {keys}; flags dynamic; counter; }}
 chain marked {{
 meta mark set 0
+meta mark set @th,{8 * _UDP_HEADER_BYTES},8 map {{ {types} }}
 {"".join(bits)}}}
 {chains}chain forward {{
 type filter hook forward priority {FORWARD_PRIORITY};
