@@ -265,16 +265,16 @@ class SharedProcess:
         """Fires timers and handles events, until all nodes were told to exit, or the runner closes
         its end."""
         poll, readers, timers = self.epoll.poll, self.readers, self.wakes
-        first_timer = None  # the one that `self._timer` is set for
+        last_timer = None
         while not self.exiting:
             if timers and timers[0][0] <= (now_ns := monotonic_ns()):
                 self.fire(now_ns)
             has_sent = self.senders and self._send_burst()
-            # Most datagrams change no timer. If one cancels the first, that costs one wake-up.
-            has_output = self.said or self.senders
-            if has_output or not timers or timers[0] is not first_timer:
+            # After most datagrams, the loop still waits only for the same, uncancelled timer.
+            timer = timers[0] if timers and not (self.said or self.senders) else None
+            if not timer or timer is not last_timer or timer[2].waiting.get(timer[3]) != timer[1]:
                 self._timer.set(self._next_due_ns())
-                first_timer = timers[0] if timers and not has_output else None
+            last_timer = timer
             ready_events = poll(0 if self.openings or has_sent or self.exiting else None, READS)
             for fd, _ in ready_events:
                 if fd in readers:  # a command may have just ended or paused the node

@@ -6,12 +6,14 @@ import os
 import socket
 from collections.abc import Iterator
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from agents.address_table import AddressTable
 from agents.api import CancelTimer, SetTimer
-from agents.runtime.shared_process import FIRINGS, SharedProcess
+from agents.runtime import shared_process
+from agents.runtime.shared_process import FIRINGS, REPORT_NS, SharedProcess
 from agents.runtime.warm_up import Stage
 from tests.outlet import AT, SECOND, World
 
@@ -55,3 +57,30 @@ def test_the_timers_of_a_stopped_run_are_discarded_a_few_at_a_time(
     world.run.stop(AT)
     assert process._next_due_ns() == AT + SECOND
     assert process._next_due_ns() == 0
+
+
+def test_the_loop_follows_each_change_of_what_it_waits_for(
+    process: SharedProcess, world: World, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    world.protocol.answers["start"] = [SetTimer("a", 0.5)]
+    world.until(0)
+    events = [
+        lambda: None,
+        lambda: world.run._set_timer("b", AT + SECOND // 4),
+        lambda: world.run.waiting.pop("b"),
+        lambda: None,
+        lambda: process.report({"is": "ready", "node": 0}),
+        process._flush,
+        lambda: setattr(process, "exiting", True),
+    ]
+    sleeps_s = []
+
+    def poll(*_: object) -> list[tuple[int, int]]:
+        sleeps_s.append((process._timer._at_ns - AT) / SECOND)
+        events.pop(0)()
+        return []
+
+    monkeypatch.setattr(shared_process, "monotonic_ns", lambda: AT)
+    monkeypatch.setattr(process, "epoll", SimpleNamespace(poll=poll))
+    process.serve()
+    assert sleeps_s == [0.5, 0.5, 0.25, 0.5, 0.5, REPORT_NS / SECOND, 0.5]
