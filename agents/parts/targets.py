@@ -42,25 +42,10 @@ def pick_many(
     left = len(group) - gap
     if not replacement and count != 1:  # for one node, `sample` only takes longer
         return [member(group, without, index) for index in rng.sample(range(left), count)]
-    return _draw(rng, group.start, left, without.start, gap, count)
-
-
-def others(rng: Random, view: View, count: int, replacement: bool) -> list[NodeId]:
-    """Draws `count` nodes from all others, as `pick_many` does."""
-    group, me = view.everyone, view.me
-    if replacement:
-        return _draw(rng, group.start, len(group) - 1, me, 1, count)
-    return pick_many(rng, group, range(me, me + 1), count, replacement)
-
-
-def _draw(rng: Random, first: int, left: int, gap_start: int, gap: int, count: int) -> list[int]:
-    """Draws `count` times as `pick` does, from `left` nodes that begin at `first` and have a gap.
-
-    This runs in every round of every node, so it repeats the rejection sampling of `randrange`
-    without calling it. A subclass of `Random` may draw differently, and an empty range is an error.
-    """
+    # As `pick` does. This runs in every round of every node, so it repeats the rejection sampling
+    # of `randrange` itself. A subclass of `Random` may draw differently, and no node is an error.
     bits, is_plain = left.bit_length(), type(rng) is Random and left > 0
-    nodes = []
+    first, gap_start, nodes = group.start, without.start, []
     for _ in range(count):
         index = rng.getrandbits(bits) if is_plain else rng.randrange(left)
         while index >= left:
@@ -68,3 +53,9 @@ def _draw(rng: Random, first: int, left: int, gap_start: int, gap: int, count: i
         node = first + index
         nodes.append(node if node < gap_start else node + gap)
     return nodes
+
+
+def others(rng: Random, view: View, count: int, replacement: bool) -> list[NodeId]:
+    """Draws `count` nodes from all others, as `pick_many` does."""
+    me = range(view.me, view.me + 1)
+    return pick_many(rng, view.everyone, me, count, replacement)
