@@ -15,7 +15,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import ExitStack, closing
 
 from agents.address_table import PORT
-from testbed.emulator.counters.routers import FORWARD_PRIORITY, TYPES, CountersError
+from testbed.emulator.counters.routers import FORWARD_PRIORITY, MARK_TYPE_RULE, CountersError
 from testbed.emulator.kernel._nft_counters import CounterReader
 from testbed.emulator.kernel.netlink import NetlinkError
 from testbed.emulator.kernel.nft import Nft, NftError
@@ -131,7 +131,6 @@ def table_text(keys: int, devices: Sequence[str] = ()) -> str:
     ]
     # The numbers of most runs are below 256, which saves two thirds of the rules.
     bits.insert(8, f"@th,{8 * (_UDP_HEADER_BYTES + _RUN_BYTES[-1])},16 == 0 return\n")
-    types = ", ".join(f"{kind} : {kind}" for kind in range(TYPES))
     marks = multicast_reach.marks(devices)
     inputs = {0: "iifname"} | {mark: f'"{device}"' for device, mark in marks.items()}
     chains = "".join(
@@ -151,7 +150,7 @@ counter datagrams {{ }}
 set traffic {{ type ifname . ifname . mark; size {keys}; flags dynamic; counter; }}
 chain marked {{
 meta mark set 0
-meta mark set @th,{8 * _UDP_HEADER_BYTES},8 map {{ {types} }}
+{MARK_TYPE_RULE}
 {"".join(bits)}}}
 {chains}chain forward {{
 type filter hook forward priority {FORWARD_PRIORITY};

@@ -31,6 +31,8 @@ from topologies.parts.elements import router_port
 
 TABLE = "testbed_counters"
 TYPES = 256
+MARK_TYPE_RULE = f"meta mark set @th,64,8 map {{ {', '.join(f'{n} : {n}' for n in range(TYPES))} }}"
+"""Copies a datagram's message type, the first byte after the UDP header, into its mark."""
 PROTOCOLS = {"tcp": 6, "udp": 17, "icmp": 1}
 """The numbers of the IP protocols that nftables lists by a name."""
 
@@ -184,7 +186,6 @@ meta mark set {mark}
         for device, mark in marks.items()
     )
     ways = ", ".join(f"{mark} : goto copied_{mark}" for mark in marks.values())
-    types = ", ".join(f"{number} : {number}" for number in range(TYPES))
     return f"""table ip {TABLE}
 delete table ip {TABLE}
 table ip {TABLE} {{
@@ -197,7 +198,7 @@ type ifname . ifname . mark; size {keys}; flags dynamic; counter;
 chain typed {{
 counter name datagrams
 meta mark set {TYPES}
-meta mark set @th,64,8 map {{ {types} }}
+{MARK_TYPE_RULE}
 }}
 chain keyed {{
 jump typed
