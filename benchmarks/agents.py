@@ -47,13 +47,8 @@ LEAD_A_NODE_S = 0.0002
 """Time for a bare process to read when it starts."""
 DRAIN_S = 0.2
 
-Ready = Callable[[], object]
-"""Is called just before the gossip begins. With a barrier, two networks gossip at the same time."""
 
-
-def ours(
-    kind: str, agents: int, round_s: float, fan_out: int, seconds: float, ready: Ready = tuple
-) -> dict[str, Any]:
+def ours(kind: str, agents: int, round_s: float, fan_out: int, seconds: float) -> dict[str, Any]:
     """The testbed's session: routers, counters, agents and their traces."""
     options = {"fan_out": fan_out, "retention": "forever"}
     order = Order(1, 1, "push", options, "free", round_s, "all", PAYLOAD_BYTES)
@@ -61,7 +56,6 @@ def ours(
         folder = Path(name)
         graph = two_subnets.build(hosts=agents)
         with Session(graph, ["push"], folder, agents=kind) as session:
-            ready()
             start_ns = session.start([order])
             crew = [*session.fleet.pids.values()]
             cost = cost_of(crew, start_ns / 1e9, seconds, session.wait_until)
@@ -81,9 +75,7 @@ def ours(
     }
 
 
-def bare(
-    agents: int, round_s: float, fan_out: int, seconds: float, ready: Ready = tuple
-) -> dict[str, Any]:
+def bare(agents: int, round_s: float, fan_out: int, seconds: float) -> dict[str, Any]:
     """The floor; see benchmarks.bare_agents."""
     graph = two_subnets.build(hosts=agents)
     with tempfile.TemporaryDirectory() as name, Network(graph) as net:
@@ -107,7 +99,6 @@ def bare(
         with subprocess.Popen(command, **given) as process:
             process.stdout.read(agents)
             crowd = children(process.pid)
-            ready()
             at_s = time.monotonic() + LEAD_S + agents * LEAD_A_NODE_S
             process.stdin.write(START.pack(at_s) * agents)
             process.stdin.flush()

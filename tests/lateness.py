@@ -5,7 +5,7 @@ again with no other test beside it, whether it passed or failed: at the end of t
 `pytest -n` in the next session of `pytest -m quiet`.
 
 The second result counts. Only a check of time is excused, and only if a plain timer beside the test
-was too late as well. A check of time raises `Late`, as `assert_healthy` does.
+was too late as well. A check of time raises `Late`, as `assert_in_time` and `assert_healthy` do.
 
 A test that makes its runs late on purpose has the marker `late`.
 """
@@ -14,7 +14,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Generator
-from math import inf
+from math import inf, isfinite
 from pathlib import Path
 from typing import Any
 
@@ -35,6 +35,14 @@ class Late(AssertionError):
     def __init__(self, text: str, limit_s: float = inf) -> None:
         super().__init__(text)
         self.limit_s = limit_s
+
+
+def assert_in_time(measured_s: float, limit_s: float, planned_s: float = 0) -> None:
+    """Asserts an upper bound on a real time. `planned_s` is the part of that time which an idle
+    machine needs too, such as a link's delay."""
+    assert isfinite(measured_s), "no time was measured"
+    if measured_s >= limit_s:
+        raise Late(f"{measured_s:.4g} s is not below {limit_s:.4g} s", limit_s - planned_s)
 
 
 def assert_healthy(tables: RunTables) -> None:

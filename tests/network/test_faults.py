@@ -12,6 +12,7 @@ from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.runner.emulation import emulate
 from testbed.runner.simulation import simulate
+from tests.lateness import assert_in_time
 from tests.network.faulty import FILE, busy, fault, heard, run, signalled, span, steps, voided_for
 from tests.network.pairs import due
 
@@ -26,7 +27,8 @@ def test_the_dead_do_nothing_and_the_others_get_the_multicast(tmp_path: Path) ->
     for timeline in tables.manifest["timelines"]:
         (kill,) = timeline["played"]
         assert len(kill["nodes"]) == 4
-        assert -2e9 < kill["at_ns"] < 0, "before the start"
+        assert kill["at_ns"] < 0, "before the start"
+        assert_in_time(-kill["at_ns"] / 1e9, 2)
         mine = tables.events[tables.events["run"].isin(timeline["runs"])]
         assert not mine["host"].isin(kill["nodes"]).any()
         dead = tables.runs[tables.runs["run"].isin(timeline["runs"])]["faulty"]
@@ -77,7 +79,9 @@ def test_a_slow_node_is_stopped_most_of_the_time(tmp_path: Path) -> None:
     ]
     assert len(times_ns) > 20
     assert sum(times_ns.between(*each).sum() for each in asleep) < 0.1 * len(times_ns)
-    assert sum(until - since for since, until in asleep) > 0.6 * asleep[-1][1]
+    whole_s = asleep[-1][1] / 1e9
+    awake_s = whole_s - sum(until - since for since, until in asleep) / 1e9
+    assert_in_time(awake_s, 0.4 * whole_s, planned_s=0.25 * whole_s)
     assert not voided_for(tables, [1]), list(tables.runs["reasons"])
 
 
@@ -151,7 +155,7 @@ def test_links_change_with_the_weather(tmp_path: Path) -> None:
     mine = heard(tables)
     came_ns = mine.loc[mine["host"] == 1, "came_ns"]
     assert not came_ns.between(changed[1], again[0]).any()
-    assert came_ns.between(again[1], again[1] + 1e9).any()
+    assert_in_time((came_ns[came_ns >= again[1]].min() - again[1]) / 1e9, 1)
 
 
 @pytest.mark.long
@@ -186,7 +190,7 @@ def test_a_partition_holds_until_it_is_healed(tmp_path: Path) -> None:
     source = tables.deliveries[tables.deliveries["hop"] == 0].set_index("run")["host"]
     same = side == tables.deliveries["run"].map(source).isin([0, 1, 4])
     assert tables.deliveries.loc[~same, "time_ns"].min() > 2.4e9
-    assert tables.deliveries.loc[same, "time_ns"].max() < 4.8e9
+    assert_in_time(tables.deliveries.loc[same, "time_ns"].max() / 1e9, 4.8, planned_s=2.4)
     assert (tables.runs["survivors"] == 8).all()
 
 
@@ -297,8 +301,9 @@ def test_twins_have_the_same_faults_and_rounds(tmp_path: Path) -> None:
         planned = [(step["do"], step["nodes"]) for step in mine["steps"]]
         assert [(step["do"], step["nodes"]) for step in mine["played"]] == planned
         for step, played in zip(mine["steps"], mine["played"], strict=True):
-            early_ns = 2e9 if step["at_s"] == 0 else 0
-            assert -early_ns < played["at_ns"] - step["at_s"] * 1e9 < 0.4e9, "in its round"
+            late_s = played["at_ns"] / 1e9 - step["at_s"]
+            assert late_s > (-2 if step["at_s"] == 0 else 0)
+            assert_in_time(late_s, 0.4)  # in its round
     for column in ("seed", "survivors"):
         assert list(hosts.runs[column]) == list(twin.runs[column])
     assert [list(each) for each in hosts.runs["faulty"]] == [

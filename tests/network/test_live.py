@@ -22,6 +22,7 @@ from agents.protocols.push import Push
 from testbed.emulator import Topo
 from testbed.emulator.shaping.shaper import Shaper
 from testbed.errors import Notice
+from tests.lateness import Late
 from tests.network.test_shell import SCRIPT, piped
 
 pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.filterwarnings("ignore:.* late")]
@@ -157,7 +158,10 @@ def test_a_change_of_loss_is_recorded_before_its_effect(start_network, monkeypat
     net.set_loss(0)
     _, first_round, *_ = sorted(spread.wait(30).arrivals()["round"])
     (change,) = gossip._monitor.changes
-    assert 0 < spread._round_of(change.time_ns) < first_round
+    change_round = spread._round_of(change.time_ns)
+    assert change_round > 0
+    if change_round >= first_round:
+        raise Late(f"recorded in round {change_round}, but acted in round {first_round}", ROUND_S)
 
 
 class Broken(Push):

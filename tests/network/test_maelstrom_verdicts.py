@@ -12,6 +12,7 @@ from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.reports.outcome import Outcome
 from testbed.runner import emulation
+from tests.lateness import assert_in_time
 from tests.network.test_programs import short_idle_times  # noqa: F401
 
 pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
@@ -56,7 +57,7 @@ def test_a_figure_is_counted_or_missing(tmp_path: Path) -> None:
 
 def test_a_failed_read_is_named_and_costs_no_timeout(tmp_path: Path) -> None:
     outcome = run(tmp_path, "busy", name="latency")
-    assert means(outcome)["seconds_to_all"] < 2
+    assert_in_time(means(outcome)["seconds_to_all"], 2)
     assert "unanswered reads: 3; reads that failed: 3" in outcome.notes[-1]
     assert "the error 11: later" in logs(outcome.run_dir)
 

@@ -25,6 +25,7 @@ from testbed.emulator.kernel import raw_sockets
 from testbed.emulator.kernel.namespaces import in_netns
 from testbed.emulator.network import Network, TCIntf, TCLink
 from testbed.errors import ShapingError, UsageError
+from tests.lateness import assert_in_time
 from tests.network.mininets import running_shells, single
 
 pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
@@ -52,6 +53,12 @@ def shortest_ms(net: Network) -> float:
     found = re.search(r"= ([\d.]+)/", said)
     assert found, said
     return float(found[1])
+
+
+def assert_round_trip(net: Network, delay_ms: float, limit_ms: float) -> None:
+    measured_ms = shortest_ms(net)
+    assert measured_ms >= delay_ms
+    assert_in_time(measured_ms / 1000, limit_ms / 1000, planned_s=delay_ms / 1000)
 
 
 def arrives(net: Network, source: str, target: str) -> bool:
@@ -129,12 +136,12 @@ def test_delay_is_there_in_both_directions(switches: int) -> None:
         net.addLink(left, right, delay="10ms")
     with net:
         wanted = 2 * 10 * (switches + 1)
-        assert wanted <= shortest_ms(net) < wanted + 10
+        assert_round_trip(net, wanted, wanted + 10)
 
 
 def test_a_delay_of_one_interface_counts_once() -> None:
     with pair(params2={"delay": "20ms"}) as net:
-        assert 20 <= shortest_ms(net) < 30
+        assert_round_trip(net, 20, 30)
 
 
 def test_options_change_while_the_network_runs() -> None:
@@ -145,12 +152,12 @@ def test_options_change_while_the_network_runs() -> None:
         intf.config(loss=100)
         assert lost(net) == 1
         intf.config(delay="20ms")
-        assert 20 <= shortest_ms(net) < 30
+        assert_round_trip(net, 20, 30)
         intf.config(delay="40ms")
-        assert 40 <= shortest_ms(net) < 50
+        assert_round_trip(net, 40, 50)
         intf.config(loss=0)
         assert lost(net) == 0
-        assert shortest_ms(net) < 20
+        assert_round_trip(net, 0, 20)
 
 
 def test_a_delayed_link_carries_streams() -> None:

@@ -22,7 +22,7 @@ from testbed.records import run_directory
 from testbed.records.tables import RunTables
 from testbed.runner import emulation
 from tests import packages
-from tests.lateness import assert_healthy
+from tests.lateness import assert_healthy, assert_in_time
 
 pytestmark = [
     pytest.mark.long,
@@ -177,9 +177,10 @@ def test_whoever_leaves_in_order_is_not_taken_for_dead(tmp_path, monkeypatch, se
     tables = play(tmp_path, "swim", "cassandra", "serf", text=leave + EXPERIMENT, **stream)
     assert_healthy(tables)
     rows = metrics.per_run(tables).set_index("protocol")
-    for name, most_s in {"swim": 0.1, "cassandra": 0.1, "serf": 3.0}.items():
-        assert 0 < rows["seconds_to_goodbye"][name] < most_s, name
-    assert (rows["false_convictions"] == 0).all() and (rows["seconds_to_return"] < 4).all()
+    assert (rows["false_convictions"] == 0).all() and (rows["seconds_to_goodbye"] > 0).all()
+    for name, limit_s in {"swim": 0.1, "cassandra": 0.1, "serf": 3.0}.items():
+        assert_in_time(rows["seconds_to_goodbye"][name], limit_s)
+        assert_in_time(rows["seconds_to_return"][name], 4)
 
 
 @pytest.mark.daemons
@@ -294,7 +295,7 @@ try: socket.getaddrinfo("no.such.name", 80)
 except OSError: pass
 print(json.dumps({
     "name": socket.gethostname(), "other": socket.gethostbyname("h2"),
-    "home": os.environ["HOME"] == os.getcwd(), "quick": time.monotonic() - began < 1,
+    "home": os.environ["HOME"] == os.getcwd(), "lookup_s": time.monotonic() - began,
     "alone": len([p for p in os.listdir("/proc") if p.isdecimal()]),
 }))
 for id in sys.stdin: print(json.dumps({"deliver": id.strip()}))
@@ -305,8 +306,10 @@ for id in sys.stdin: print(json.dumps({"deliver": id.strip()}))
     lines = log.read_text(errors="replace").splitlines()
     (said,) = (json.loads(line) for line in lines if '"name"' in line)
     address = tables.hosts.set_index("name")["address"]["h2"]
-    assert said == {"name": "h1", "other": address, "home": True, "quick": True, "alone": 2}
+    lookup_s = said.pop("lookup_s")
+    assert said == {"name": "h1", "other": address, "home": True, "alone": 2}
     assert any(line.endswith("node: said by syslog") for line in lines)
+    assert_in_time(lookup_s, 1)
 
 
 def test_a_large_payload_reaches_a_program_as_line_size_and_file(tmp_path: Path) -> None:

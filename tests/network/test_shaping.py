@@ -31,6 +31,7 @@ from testbed.emulator.shaping.netem import LIMIT_PACKETS, replaced
 from testbed.emulator.shaping.nfqueue import Nfqueue
 from testbed.emulator.shaping.nftables import TABLE
 from testbed.errors import ShapingError
+from tests.lateness import assert_in_time
 from tests.network.traffic import Sockets, plausible, two_subnets
 from tests.network.weather import (
     Place,
@@ -186,9 +187,9 @@ def test_what_waits_for_a_link_that_goes_down_is_known(backend: str, way: str, s
         sockets = Sockets(net, graph)
         for _ in range(40):
             sockets.send_one(hosts[source], hosts[1 - source], b"payload")
-        deadline = time.monotonic() + 0.95
+        sent_s = time.monotonic()
         while applied.held() < 40:
-            assert time.monotonic() < deadline
+            assert_in_time(time.monotonic() - sent_s, 0.95)
         ends = net.get("h1").defaultIntf().link
         with applied.going_down([("r1", way)]):
             for _ in range(10):  # come after the look at the queue
@@ -242,7 +243,7 @@ def test_packets_that_are_read_late_are_known_to_be_however_late(backend: str) -
         afterwards_ms = applied.late_ms()
         applied.close()
     assert 400 <= late_ms < 5000
-    assert afterwards_ms < 300, "what was late before is not told again"
+    assert_in_time(afterwards_ms / 1000, 0.3)  # earlier lateness is not reported again
 
 
 @only("nfqueue")

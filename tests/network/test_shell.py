@@ -15,6 +15,8 @@ from subprocess import PIPE, STDOUT
 
 import pytest
 
+from tests.lateness import assert_in_time
+
 pytestmark = [pytest.mark.long, pytest.mark.network]
 
 SCRIPT = """
@@ -173,9 +175,10 @@ def test_a_script_s_own_netem_commands_hold_or_fail_aloud(write: Callable[[str],
     said = piped("", write(BY_HAND))
     assert re.findall(r"(\d) received", said.stdout) == ["0", "1", "1"]
     delayed_ms, plain_ms = map(float, re.findall(r"time=(\S+)", said.stdout))
-    assert plain_ms < 300 <= delayed_ms
+    assert delayed_ms >= 300
     refused, applied = "line 12: `tc qdisc add", "qdisc netem"
     assert (refused if said.returncode else applied) in said.stdout
+    assert_in_time(plain_ms / 1000, 0.3)
 
 
 def interfaces() -> list[str]:

@@ -15,6 +15,7 @@ from testbed.records import run_directory
 from testbed.records.tables import RunTables
 from testbed.runner import simulation
 from testbed.runner.emulation import emulate
+from tests.lateness import assert_in_time
 
 pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
@@ -69,7 +70,8 @@ def test_a_stream_ends_when_everybody_has_it(tmp_path: Path) -> None:
         assert list(runs["delivery_ratio"]) == [1.0] * 4
         assert (tables.events["event"] == "multicast").sum() == 4 * 2 * 4
         took_s = (runs["stop_ns"] - runs["start_ns"]) / 1e9
-        assert (took_s > 3 * 0.1).all() and (took_s < (3 * 0.1 + 40 * 0.2)).all()
+        assert (took_s > 3 * 0.1).all()
+        assert_in_time(took_s.max(), 3 * 0.1 + 40 * 0.2)
 
 
 def test_multicasts_of_protocols_are_accounted_for_and_cross_the_core_once(tmp_path: Path) -> None:

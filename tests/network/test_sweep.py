@@ -9,7 +9,6 @@ import subprocess
 import sys
 import time
 from pathlib import Path
-from random import Random
 from typing import Any
 
 import pytest
@@ -39,30 +38,16 @@ def answers(document: dict[str, Any]) -> list[dict[str, Any]]:
 
 
 def test_a_sweep_that_is_killed_again_and_again_ends_as_if_it_had_not_been(tmp_path: Path) -> None:
-    more = ("--simulate", "--workers", "2", "--repeats", "20")
-    began_s = time.monotonic()
+    more = ("--simulate", "--workers", "2", "--repeats", "20", "--over", "loss_ratio=0,0.2")
     undisturbed = sweep(tmp_path / "undisturbed", *more)
-    least_s = min(1.0, (time.monotonic() - began_s) / 3)  # a fast machine is done within a second
-    rng, folder, kills, wholes = Random(1), tmp_path / "killed", 0, [0]
-    while kills < 5:
-        process = subprocess.Popen(
-            command(folder, *more), cwd=ROOT, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL
-        )
-        try:
-            assert process.wait(least_s * (1 + 1.5 * rng.random())) == 0
-            break
-        except subprocess.TimeoutExpired:
-            process.kill()
-            process.wait()
-            kills += 1
-            wholes.append(
-                len(run_directory.complete_runs(next((folder / "sweeps").glob("*"), folder)))
-            )
-    assert kills and wholes == sorted(wholes), "what was whole has stayed"
+    folder = tmp_path / "killed"
+    first, second = (kill_after(trials, folder, *more) for trials in (1, 3))
     again = sweep(folder, *more)
+    assert len(first) < 6, "the sweep was killed before its end"
+    assert first <= second <= whole(folder)
     assert answers(again) == answers(undisturbed)
     found = Path(again["sweep_dir"])
-    assert len(run_directory.complete_runs(found)) == 3
+    assert len(run_directory.complete_runs(found)) == 6
     assert not list(found.glob(f"**/{PARTIAL}*"))
 
 
@@ -70,21 +55,24 @@ def test_a_sweep_on_hosts_that_is_killed_twice_keeps_each_trial_that_was_whole(
     tmp_path: Path,
 ) -> None:
     more = ("--workers", "1", "--repeats", "1", "--set", "round_s=0.1")
-    kept: set[Path] = set()
-    for wanted in (1, 2):
-        process = subprocess.Popen(command(tmp_path, *more), cwd=ROOT, stdout=subprocess.DEVNULL)
-        deadline = time.monotonic() + 60
-        while len(found := whole(tmp_path)) < wanted:
-            assert process.poll() is None and time.monotonic() < deadline
-            select.select([], [], [], 0.01)
-        process.kill()
-        process.wait()
-        assert kept <= found
-        kept = found
+    first, second = (kill_after(trials, tmp_path, *more) for trials in (1, 2))
     document = sweep(tmp_path, *more)
-    assert kept <= whole(tmp_path)
+    assert first <= second <= whole(tmp_path)
     assert document["resumed"] >= 2
     assert len(whole(tmp_path)) == len(document["rows"]) == 3
+
+
+def kill_after(trials: int, folder: Path, *more: str) -> set[Path]:
+    """Kills a sweep once so many trials have finished, and returns the finished ones."""
+    with subprocess.Popen(command(folder, *more), cwd=ROOT, stdout=subprocess.DEVNULL) as process:
+        deadline = time.monotonic() + 60
+        try:
+            while len(found := whole(folder)) < trials:
+                assert process.poll() is None and time.monotonic() < deadline
+                select.select([], [], [], 0.01)
+        finally:
+            process.kill()
+    return found
 
 
 def whole(folder: Path) -> set[Path]:

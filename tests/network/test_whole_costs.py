@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from testbed.analysis import metrics
+from tests.lateness import assert_in_time
 from tests.network import faulty
 
 pytestmark = [pytest.mark.network, pytest.mark.in_lab]
@@ -41,4 +42,6 @@ def test_all_messages_are_sent_and_received(
     runs = metrics.per_run(tables)
     assert (8 * runs["traffic"]).tolist() == [sends] * 2
     assert tables.events["event"].isin(["receive", "duplicate"]).sum() == 2 * sends
-    assert ((runs["stop_ns"] - runs["quiet_ns"]) / 1e9).between(0, 1).all()
+    silent_s = (runs["stop_ns"] - runs["quiet_ns"]) / 1e9
+    assert (silent_s >= 0).all()
+    assert_in_time(silent_s.max(), 1)
