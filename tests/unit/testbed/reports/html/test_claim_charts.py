@@ -77,6 +77,25 @@ def test_a_stored_claim_has_its_curves_or_else_its_numbers_as_a_picture(tmp_path
     assert Page(text).elements["script"] == 1
 
 
+def test_a_chart_draws_means_intervals_and_predictions_at_the_heights_of_its_grid(tmp_path):
+    (folder,) = shutil.copytree(STORED / "validation", tmp_path / "validation").glob("2*")
+    means = {8: Estimate(10.0, 1.0), 16: Estimate(20.0, 2.0)}
+    row = verdict("C9", "recurrence", curves=[curve("rounds", means, "N", float, log="x")])
+    (folder / "verdicts.json").write_text(json.dumps({"verdicts": [row.row()]}))
+    svg = re.search("<figure.*?</svg>", html.write(folder).read_text(), re.S)[0]
+    grid = {label: float(y) for y, label in re.findall(r' ([\d.]+)H\d+"/><text.*?>(\d+)<', svg)}
+
+    def values(pattern):
+        heights = [float(y) for found in re.finditer(pattern, svg) for y in found.groups()]
+        return pytest.approx(
+            [20 * (y - grid["0"]) / (grid["20"] - grid["0"]) for y in heights], abs=0.03
+        )
+
+    assert values(r'"mean" d="M\S+ ([\d.]+)') == [10, 20]
+    assert values(r'<path d="M\S+ (\S+)V(\S+)"') == [8.04, 11.96, 16.08, 23.92]
+    assert values(r'"prediction" d="M\S+ (\S+)L\S+ (\S+)"') == [8, 16]
+
+
 def test_a_validation_opens_with_latency_and_load(tmp_path):
     (folder,) = shutil.copytree(STORED / "validation", tmp_path / "validation").glob("2*")
     (folder / "plots").mkdir(exist_ok=True)

@@ -1,0 +1,184 @@
+"""The points, intervals and predictions of the quick validation's plots and of `overview`.
+
+The tests read matplotlib's artists, because the CSV file could be right beside a wrong drawing.
+"""
+
+from __future__ import annotations
+
+import math
+
+import numpy as np
+import pandas as pd
+from matplotlib.colors import to_hex
+from pytest import approx
+
+from testbed.reports.plots import (
+    _style,
+    dissemination_time,
+    half_the_nodes_die,
+    half_the_packets_die,
+    infection_curve,
+    interior_node_dies,
+    overview,
+)
+from testbed.simulator.oracles.reference import Epidemic
+from tests import synthetic
+from tests.unit.testbed.reports.plots.small_runs import Runs
+
+STUDENT_T = {3: 4.30265273, 30: 2.04522964}
+"""For a 95% interval, by the number of runs."""
+HALF_WIDTH = STUDENT_T[3] / math.sqrt(3)
+"""Of the runs m - 1, m and m + 1, whose standard deviation is 1."""
+SAMPLED = 4 * 0.73 / math.sqrt(1000)
+"""Four standard errors of a predicted time. It is the mean of 1,000 epidemics, whose standard
+deviation is at most 0.73 rounds here."""
+
+
+def panels(plot, *tables):
+    with _style.style_context():
+        return plot.draw(tables).axes
+
+
+def bars(axes):
+    """For each series, a row (x, low, mean, high) for each point."""
+    return [
+        np.array(
+            [
+                (x, low, mean, high)
+                for (x, mean), ((_, low), (_, high)) in zip(
+                    points.get_xydata(), intervals.get_segments(), strict=True
+                )
+            ]
+        )
+        for points, _, (intervals,) in axes.containers
+    ]
+
+
+def lines(axes):
+    """The points of each line that belongs to no error bar."""
+    in_bars = {artist for series in axes.containers for artist in series.get_children()}
+    return [line.get_xydata() for line in axes.lines if line not in in_bars]
+
+
+def expected_bars(means, shift=1.0):
+    rows = [(x * shift, mean - HALF_WIDTH, mean, mean + HALF_WIDTH) for x, mean in means.items()]
+    return approx(np.array(rows))
+
+
+def three_runs(means, **columns):
+    """Three runs of each size, which reach all hosts one round before, at and after its mean."""
+    times = iter(mean + step for mean in means.values() for step in (-1, 0, 1))
+
+    def draw(nodes, fan_out, rng):
+        return Epidemic([0, *[next(times)] * (nodes - 1)], [-1] + [0] * (nodes - 1), [], [])
+
+    return synthetic.latency(means, 3, protocols={"push": draw}, **columns)
+
+
+def interval_of(values):
+    mean, half = np.mean(values), STUDENT_T[len(values)] * pd.Series(values).sem()
+    return [mean - half, mean, mean + half]
+
+
+def last_deliveries(tables):
+    """For each cell, the round of the last delivery in each run."""
+    runs = tables.runs.set_index("run")
+    rounds = tables.deliveries.groupby("run")["time_ns"].max() / 1e9 / runs["round_s"]
+    return [group for _, group in rounds.groupby(runs["cell"])]
+
+
+def test_dissemination_time_draws_runs_means_fit_and_prediction() -> None:
+    """The source first sends after 1/2 round. Of three hosts, it misses one half of the time. Two
+    hosts then try in turn, every 1/2 round with the chance 3/4: 1/2 + 1/2 x 1/2 x 4/3 = 5/6."""
+    means = {nodes: 3 + 2 * math.log(nodes) for nodes in (2, 3, 4)}
+    (axes,) = panels(dissemination_time, three_runs(means))
+    *runs, fit, predicted = lines(axes)
+    assert bars(axes) == [expected_bars(means, shift=1 / 1.04)]
+    assert [[*each[:, 1]] for each in runs] == [approx([m - 1, m, m + 1]) for m in means.values()]
+    assert fit[:, 1] == approx(3 + 2 * np.log(fit[:, 0]))
+    assert predicted[:2] == approx(np.array([(2, 1 / 2), (3, 5 / 6)]), abs=SAMPLED)
+
+
+def test_infection_curve_draws_median_band_and_predictions() -> None:
+    """The second of two hosts is infected after 1, 2 and 3 rounds; in theory, after 1/2."""
+    (axes,) = panels(infection_curve, three_runs({2: 2}))
+    median, predicted, logistic = lines(axes)
+    times = median[:, 0]
+    assert median[:, 1] == approx(np.where(times < 2, 0.5, 1))
+    band = pd.DataFrame(axes.collections[0].get_paths()[0].vertices).groupby(0)[1]
+    # The deciles of (0.5, 0.5, 1) are 0.5 and 0.9; with a second 1, they are 0.6 and 1.
+    assert [*band.min()] == approx(np.select([times < 2, times < 3], [0.5, 0.6], 1))
+    assert [*band.max()] == approx(np.select([times < 1, times < 2], [0.5, 0.9], 1))
+    is_clear = abs(times - 0.5) > SAMPLED
+    assert predicted[is_clear, 1] == approx(np.where(times < 0.5, 0.5, 1)[is_clear])
+    assert logistic[:, 1] == approx(1 / (1 + np.exp(-4 * times)))  # b N / (N - 1) = 4
+
+
+def test_half_the_packets_die_draws_means_and_twice_the_time_without_loss() -> None:
+    clean, lossy, doubled = {4: 3, 8: 4}, {4: 7, 8: 9}, {4: 3.5, 8: 4.5}
+    (axes,) = panels(
+        half_the_packets_die,
+        three_runs(clean),
+        three_runs(lossy, loss_ratio=0.5),
+        three_runs(doubled, loss_ratio=0.5, fan_out=4),
+    )
+    assert bars(axes) == [
+        expected_bars(lossy),
+        expected_bars(doubled, shift=2**0.04),
+        expected_bars(clean),
+    ]
+    assert lines(axes) == [approx(np.array([(4, 6), (8, 8)]))]
+
+
+def test_half_the_nodes_die_draws_means_and_half_the_group_with_loss(tmp_path) -> None:
+    """Two hosts with 50% loss and the fan-out 2: a round fails with the chance 1/4, so the second
+    host waits 1/2 + 1/3 rounds."""
+    simulate, settings = Runs(tmp_path), ("nodes=4,8", "repeats=3", "protocol=push", "fan_out=2")
+    dead = simulate("half_the_nodes_die", *settings)
+    (axes,) = panels(half_the_nodes_die, dead)
+    small, large = map(interval_of, last_deliveries(dead))
+    assert bars(axes) == [approx(np.array([(4, *small), (8, *large)]))]
+    assert lines(axes)[0][0] == approx([4, 5 / 6], abs=SAMPLED)
+
+    lossy = simulate("half_the_packets_die", *settings, "loss_ratio=0.5")
+    (axes,) = panels(half_the_nodes_die, dead, lossy)
+    small, large = map(interval_of, last_deliveries(lossy))
+    whole, _, halved = bars(axes)
+    assert whole == approx(np.array([(4, *small), (8, *large)]))
+    assert halved == approx(np.array([(8 * 2**0.05, *small)]))
+
+
+def test_interior_node_dies_draws_each_delivery_and_the_lost_subtree(tmp_path) -> None:
+    """In a binary tree of 8 hosts, 3 are below the source's first child. It dies at 0.55 s, after
+    three of ten multicasts, which are 0.2 s apart. A delivery takes 10 to 150 ms."""
+    settings = "nodes=8", "repeats=1", "protocol=tree", "repair=none"
+    (axes,) = panels(interior_node_dies, Runs(tmp_path)("interior_node_dies", *settings))
+    (scatter,) = axes.collections
+    dots = pd.DataFrame(scatter.get_offsets(), columns=["time_s", "row"])
+    dots["is_below"] = [
+        to_hex(colour) == to_hex(interior_node_dies.BELOW) for colour in scatter.get_facecolors()
+    ]
+    rows = dots.sort_values("time_s").groupby("row")
+    assert [*rows.size()] == [10, 10, 10, 3, 3, 3]
+    assert [*rows["is_below"].mean()] == [0, 0, 0, 1, 1, 1]
+    delay_s = dots["time_s"] + 0.55 - 0.2 * rows.cumcount()
+    assert delay_s.round(6).between(0.01, 0.15).all()
+    assert axes.get_title().endswith("3 of 6 survivors cut off for good")
+    note = " ".join(text.get_text() for text in axes.figure.texts)
+    assert "predicted: 3 hosts cut off" in " ".join(note.split())
+
+
+def test_overview_draws_means_intervals_and_predictions(tmp_path) -> None:
+    """Of two hosts, the source sends one packet a round, the first after 1/2 round. With 20% loss,
+    1/4 of a round is lost on average. The core counts each packet."""
+    settings = "nodes=2", "repeats=30", "protocol=push", "loss_ratio=0.1,0.2"
+    tables = Runs(tmp_path)("latency", *settings)
+    time, traffic, load = panels(overview, tables)
+    rounds = last_deliveries(tables)
+    packets = [np.ceil(each) for each in rounds]
+    for axes, cells in ((time, rounds), (load, packets), (traffic, [p / 2 for p in packets])):
+        low, mean, high = np.transpose([interval_of(each) for each in cells])
+        (intervals,) = axes.collections
+        assert approx(np.array([(0.1, 0.2), mean])) == lines(axes)[0].T
+        assert approx(np.array([low, high])) == np.array(intervals.get_segments())[..., 1].T
+    assert lines(time)[1][:, 1] == approx([1 / 2 + 1 / 9, 1 / 2 + 1 / 4], abs=SAMPLED)
