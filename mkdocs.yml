@@ -34,6 +34,7 @@ nav:
       - guides/programs.md
       - guides/python.md
       - guides/machines.md
+      - guides/upgrading.md
   - Case studies:
       - case-studies/comparison.md
       - case-studies/systems.md
