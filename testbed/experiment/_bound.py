@@ -9,6 +9,8 @@ SHARE = 0.95
 OF_MEAN = (
     *("busiest_router_packets_per_round", "busiest_link_packets_per_round"),
     *("core_packets_per_round", "core_mbit_per_second"),
+    *("between_groups_packets_per_round", "between_groups_packets_per_multicast"),
+    *("between_groups_mbit_per_second", "between_groups_bytes_per_second"),
 )
 """Metrics whose bounds are for the mean of all runs, because routers cannot tell runs apart."""
 

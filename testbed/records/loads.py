@@ -25,7 +25,8 @@ from topologies.graph import Graph
 from topologies.parts.elements import link_label
 
 Amounts = npt.NDArray[np.int64]
-"""A row for each of `Graph.places`: packets and bytes with data, then those without."""
+"""A row for each of `Graph.places`: packets and bytes with data, then those without. Two further
+columns may have the packets and bytes that a link got from its router's own subnets."""
 
 MEASUREMENTS = 10
 """A cell's load is measured once in each run, and at least so many times if there is a choice.
@@ -53,19 +54,26 @@ def data_types(cell: Cell) -> set[int]:
     return {kind for kind, each in catalog.load(cell.protocol_source).messages.items() if each.DATA}
 
 
-def amounts_of(graph: Graph, counts: Iterable[Count], data: Container[int]) -> Amounts:
-    """The sums of the kernel's counts. `data` are the `data_types`."""
+def amounts_of(
+    graph: Graph, counts: Iterable[Count], data: Container[int], *, with_own: bool = False
+) -> Amounts:
+    """The sums of the kernel's counts. `data` are the `data_types`. `with_own` adds the two further
+    columns of `Amounts`."""
+    subnets = {subnet.name for subnet in graph.subnets}
     sums: dict[int, list[int]] = {}
     for count in counts:
         column = 0 if count.type in data else 2
         for place in (count.router, count.router), (count.router, count.target(graph)):
             if place in graph.places:
-                row = sums.setdefault(graph.places[place], [0, 0, 0, 0])
+                row = sums.setdefault(graph.places[place], [0] * 6)
                 row[column] += count.packets
                 row[column + 1] += count.bytes
-    amounts = np.zeros((len(graph.places), 4), np.int64)
-    amounts[[*sums]] = np.reshape([*sums.values()], (-1, 4))
-    return amounts
+                if count.input in subnets and place[1] != count.router:
+                    row[4] += count.packets
+                    row[5] += count.bytes
+    amounts = np.zeros((len(graph.places), 6), np.int64)
+    amounts[[*sums]] = np.reshape([*sums.values()], (-1, 6))
+    return amounts if with_own else amounts[:, :4]
 
 
 def boundaries(periods: int, least: int = 1, runs: int = 1) -> list[int]:
@@ -91,7 +99,7 @@ def tables(measurements: Sequence[Measurement]) -> dict[str, pd.DataFrame]:
 
 def _of_cell(cell: Cell, measurements: Sequence[Measurement]) -> tuple[pd.DataFrame, pd.DataFrame]:
     graph = cell.graph()
-    amounts = np.stack([each.amounts for each in measurements])
+    amounts, own = np.split(np.stack([each.amounts for each in measurements]), [4], axis=2)
     rounds = np.stack([np.broadcast_to(each.rounds, len(graph.routers)) for each in measurements])
     rounds = rounds[:, [graph.numbers[source] for source, _ in graph.places]]
     # Nobody knows which packets of a program carry data.
@@ -114,13 +122,16 @@ def _of_cell(cell: Cell, measurements: Sequence[Measurement]) -> tuple[pd.DataFr
 
     titles = {router.name: router.title for router in graph.routers}
     directions = [*graph.places][len(titles) :]
-    return frame(slice(len(titles)), router=[*titles], label=[*titles.values()]), frame(
+    links = frame(
         slice(len(titles), None),
         link=[graph.link(*ends).name for ends in directions],
         label=[link_label(*(titles[end] for end in sorted(ends))) for ends in directions],
         source=[source for source, _ in directions],
         target=[target for _, target in directions],
     )
+    if own.size and not graph.cores:
+        links[["own_packets", "own_bytes"]] = own[:, len(titles) :].reshape(-1, 2).astype(float)
+    return frame(slice(len(titles)), router=[*titles], label=[*titles.values()]), links
 
 
 def core_reading_periods(cell: Cell, everywhere: Sequence[int]) -> Sequence[int]:

@@ -22,7 +22,7 @@ NUMBERS = frozenset(
     {"run", "cell", "nodes", "loss_ratio", "round_s", "subnets", "survivors", "boot", "start_ns"}
     | {"stop_ns", "time_ns", "host", "peer", "type", "origin", "sequence", "hop", "parent", "round"}
     | {"bytes", "value", "node", "batch", "level", "packets", "runs", "rounds", "core_packets"}
-    | {"part", "quiet_ns", *AMOUNTS}
+    | {"part", "quiet_ns", "own_packets", "own_bytes", *AMOUNTS}
 )
 """Columns that must hold numbers, in any table."""
 

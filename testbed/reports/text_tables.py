@@ -347,7 +347,7 @@ def _annotate_column(column: Column, figure: Figure, rows: Sequence[Row]) -> Col
     seconds, or the end of the count for a cost."""
     if _equal_terms.in_seconds(figure.metric) or figure.metric == _cheapest.PEAK_MBIT:
         return replace(column, terms=_equal_terms.rounds_of(rows))
-    if figure.metric == figures.LOAD and not figures.is_saturated(rows):
+    if figure.metric in (figures.LOAD, _loads.GROUPS_PER_ROUND) and not figures.is_saturated(rows):
         count_ends = {row.get("cost_until", "") for row in rows} - {"", _costs.UNTIL_LAST}
         until = _costs.UNTIL_END if len(count_ends) > 1 else "".join(count_ends)
         if _equal_terms.mixes_windows(figure.metric, rows):

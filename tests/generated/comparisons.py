@@ -52,6 +52,8 @@ COSTS = {
 LOADS = {
     ("the core", "round"): ("core_packets_per_round", "core_crossings_per_round"),
     ("the core", "multicast"): ("core_packets_per_multicast",),
+    ("between groups", "round"): ("between_groups_packets_per_round",),
+    ("between groups", "multicast"): ("between_groups_packets_per_multicast",),
     ("the busiest link", "round"): ("busiest_link_packets_per_round",),
     ("the busiest router", "round"): ("busiest_router_packets_per_round",),
     ("the busiest router", "multicast"): ("busiest_router_packets_per_multicast",),
@@ -60,7 +62,7 @@ PLACE = r"(?:the (?:core|busiest (?:link|router|switch))|[\w-]+)"
 NOUN = (
     "the time to (?:reach all (?:live |remaining )?hosts|the last receiver|agreement"
     f"|detect a failure)|{PLACE}'s load|the cost|the (?:number|rate) of mistakes"
-    "|the share of [a-z ]+?"
+    "|the load between groups|the share of [a-z ]+?"
 )
 UNIT = rf" (?:rounds?|ms|seconds?|{'|'.join(COSTS)}|packets? a (?:round|multicast))(?:{TERMS})?"
 MEAN = rf"(?:>?{NUMBER}%?|n/a)"
@@ -83,7 +85,7 @@ def samples(kind: str, text: str, topic: str, cells: Sequence[Cell]) -> list[Sam
     elif kind == "cost":
         choices = {unit: [each] for unit, each in COSTS.items()}
     else:
-        kind = kind if kind in ("the core", "the busiest link") else "the busiest router"
+        kind = kind if (kind, "round") in LOADS else "the busiest router"
         own = {unit: names for (place, unit), names in LOADS.items() if place == kind}
         choices = {f"packets? a {unit}": [(n, 1) for n in names] for unit, names in own.items()}
     has_unit = bool(re.search(r"[a-zB]$", text))
@@ -164,7 +166,7 @@ def check_sentence(text: str, effects: Sequence[Effect], cells: Sequence[Cell], 
         direction = {"rose from": "higher", "fell from": "lower"}.get(verb, effect["verdict"])
         require(direction == effect["verdict"], f"it is {effect['verdict']}")
         if effect["measure"] != "coverage" and effect["first"] is not None:
-            kind = {"time": "time", "load": noun.removesuffix("'s load")}.get(
+            kind = {"time": "time", "load": re.sub("'s load|the load ", "", noun)}.get(
                 effect["measure"], "cost"
             )
             ends = [cells[effect["cells"][at]] for at in (0, -1)]

@@ -56,6 +56,7 @@ RESULTS = {
     f"had made {SHARES} of the possible failure reports when the runs ended": "noticed",
     f"gave wrong data to (?:no host|{SHARES} of the hosts)": "misled",
     f"{SENT} through the core router(?:s together)?": ("core_packets_per_round"),
+    f"{SENT} between groups": "between_groups_packets_per_round",
     f"{SENT} over the busiest link": "busiest_link_packets_per_round",
     f"{SENT} through the busiest (?:router|switch)": ("busiest_router_packets_per_round"),
 }
@@ -64,8 +65,8 @@ MEANS = ("delivery_ratio", "noticed")
 """Their times are means over several multicasts or failures, and must be called so."""
 DID = f"(?:{'|'.join(RESULTS)})"
 TIME = rf"in (?:a mean of )?(?:about )?{NUMBER} (?:rounds?|ms|seconds?)"
-LOAD = rf"packets? a (?:round|multicast) through ({comparisons.PLACE})"
-COST = rf">?{NUMBER} (?:{LOAD.replace('through (', 'through (?:')}|{'|'.join(COSTS)})(?:{TERMS})?"
+LOAD = rf"packets? a (?:round|multicast) (between groups|through {comparisons.PLACE})"
+COST = rf">?{NUMBER} (?:{LOAD.replace('(between', '(?:between')}|{'|'.join(COSTS)})(?:{TERMS})?"
 RUNS = rf"({NUMBER}) of ({NUMBER}) runs?(?: overall| of ({NAMES}))?({SETTINGS})"
 CAUSE = (
     r"(the multicast died out(?: in (\d+) of \d+ runs)?)?(?:, (?:and )?)?"
@@ -314,10 +315,11 @@ class Headline:
     @staticmethod
     def _cost(text: str, topic: str, cell: Cell) -> None:
         load = re.search(LOAD, text)
-        amount = text.replace(f" through {load[1]}", "") if load else text
+        amount = text.replace(f" {load[1]}", "") if load else text
+        kind = load[1].removeprefix("through ") if load else "cost"
         comparisons.check_any(
             lambda values: check_numbers(numbers_in(text)[:1], [fmean(values[0])], text),
-            comparisons.samples(load[1] if load else "cost", amount, topic, [cell]),
+            comparisons.samples(kind, amount, topic, [cell]),
         )
 
     # The forms of the findings
@@ -647,8 +649,12 @@ class Headline:
         require(bool(amount) == (len(rivals) > 1), f"{len(rivals)} cells keep the bounds")
         if not amount:
             return
+        if "the load decides" in doubt:
+            self._lightest(cell, rivals, *re.split(r" and (?=\d)", amount))
+            return
         if "Mbit/s" in amount or "a round" in amount:
-            metric = "core_mbit_per_second" if "Mbit/s" in amount else "core_packets_per_round"
+            metric = "between_groups" if "between groups" in amount else "core"
+            metric += "_mbit_per_second" if "Mbit/s" in amount else "_packets_per_round"
             costs = [each.values(metric) for each in rivals]
         else:
             costs = comparisons.samples("cost", amount, self.topic, rivals)[0]
@@ -658,6 +664,13 @@ class Headline:
         require(fmean(own) <= min(map(fmean, costs)) + 1e-9, "another one is cheaper")
         is_clear = all(is_below(own, other, alpha=0.1) for other in costs if other is not own)
         require(is_clear or "may be as cheap" in doubt, "the difference may be chance")
+
+    def _lightest(self, cell: Cell, rivals: Sequence[Cell], cost: str, load: str) -> None:
+        for text in cost, load:
+            self._cost(text, self.topic, cell)
+        costs = comparisons.samples("cost", cost, self.topic, rivals)[0]
+        is_dearer = is_below(min(costs, key=fmean), costs[rivals.index(cell)], alpha=0.001)
+        require(not is_dearer or len(cell.runs) < 5, "another one is clearly cheaper")
 
     def _single_runs(self) -> None:
         require(all(len(cell.runs) == 1 for cell in self.cells), "a cell has more")

@@ -662,6 +662,8 @@ class Cell:
             )
         elif metric in ("core_packets_per_multicast", "added_core_packets"):  # none is idle
             found = (ratio(row.core_packets, self._sent_in(row)) for row in _at_core(self.batches))
+        elif metric.startswith("between_groups"):
+            found = () if self.graph.cores else self._between_groups(metric)
         elif metric == "busiest_router_packets_per_multicast":
             label, rows = label or self.busiest("router")[0], self.loads["router"]
             found = (
@@ -677,6 +679,24 @@ class Cell:
             kind = metric.removeprefix("busiest_").removesuffix("_packets_per_round")
             found = self._rates(kind, label or self.busiest(kind)[0]) if self.loads[kind] else ()
         return [float(value) for value in found if value is not None]
+
+    def _between_groups(self, metric: str) -> Iterator[float | None]:
+        """For each measurement, what the links carried of their routers' own packets."""
+        to_all = any(send.peer == -2 for run in self.runs for send in run.sends)
+        column = "own_" * (not to_all) + ("packets" if "packets" in metric else "bytes")
+        sums, rounds = defaultdict[tuple[int, int], float](float), {}
+        for row in self.loads["link"]:
+            share = self.carried(row) / max(row.packets, 1)
+            sums[row.batch, row.part] += share * getattr(row, column)
+            rounds[row.batch, row.part] = max(row.rounds, self.kind == "dissemination")
+        if metric.endswith("multicast"):
+            yield from (ratio(sums[each.batch, 0], self._sent_in(each)) for each in self.batches)
+            return
+        factor = 8e-6 / self.runs[0].row.round_s if "mbit" in metric else 1
+        for batch, part in sums:
+            before = max((p for b, p in sums if b == batch and p < part), default=-1)
+            measured = fmean(map(self.is_measured, range(before + 1, part + 1)))
+            yield ratio(factor * sums[batch, part], rounds[batch, part] * measured)
 
     def _sent_in(self, batch: Row) -> int:
         numbers = range(batch.first_run, batch.first_run + batch.runs)

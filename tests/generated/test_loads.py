@@ -30,8 +30,10 @@ pytestmark = pytest.mark.long
 PROTOCOLS = ["push", "push_pull"]
 TOPOLOGIES = ("two_subnets", "star", "hierarchy", "./cities.gml")
 """Each kind of fault gets the first one, and one of the others."""
-LOAD = re.compile(r"\b(?:load|core|busiest)\b|Mbit/s")
-CLAUSE = re.compile(rf"((?:busiest )?\w+'s load)[a-z ]+({NUMBER}(?: [a-z]+ {NUMBER})*) packets?")
+LOAD = re.compile(r"\b(?:load|core|busiest|between groups)\b|Mbit/s")
+CLAUSE = re.compile(
+    rf"((?:busiest )?\w+'s load|load between groups)[a-z ]+({NUMBER}(?: [a-z]+ {NUMBER})*) packets?"
+)
 TRACES_AS_LOAD = re.compile(r"(?:are|is|:) the core's load")
 
 
@@ -78,6 +80,8 @@ def counted_loads(cell: Cell, name: str) -> list[float]:
         metrics = ["core_packets_per_multicast"]
     elif re.search("busiest|load of", name):
         metrics = [f"busiest_{'link' if 'link' in name else 'router'}_packets_per_round"]
+    if "between groups" in name:
+        metrics = [metrics[0].replace("core", "between_groups")]
     return [fmean(values) for metric in metrics if (values := cell.values(metric))]
 
 

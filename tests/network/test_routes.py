@@ -152,5 +152,6 @@ def test_the_kernel_follows_the_simulator_while_links_go_down_and_up(graph):
             for a, b in pairs:
                 paths[graph.sender_group[a] * network.columns + paths.column[b]].carry(a, b, 1, 8)
             counts = [count for router in graph.numbers for count in bench.counters.read(router)]
-            assert (amounts_of(graph, counts, ()) == paths.traffic.amounts(graph, ())).all()
+            simulated = paths.traffic.amounts(graph, (), with_own=True)
+            assert (amounts_of(graph, counts, (), with_own=True) == simulated).all()
         detours.close()

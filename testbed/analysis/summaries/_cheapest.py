@@ -11,11 +11,12 @@ from dataclasses import replace
 
 from testbed.analysis import metrics
 from testbed.analysis.summaries import _equal_terms, _loads, figures
-from testbed.analysis.summaries._measures import CLEAR, COST, LOAD, Measure
+from testbed.analysis.summaries._measures import CLEAR, COST, Measure, of_load
 from testbed.analysis.summaries.figures import Figure, Figures, Row
 from testbed.analysis.verdicts.verdict import REFUTED, SUPPORTED, VERIFIED
 
 MBIT, PEAK_MBIT = "core_mbit_per_second", "core_peak_mbit_per_second"
+_GROUPS_MBIT = "between_groups_mbit_per_second"
 
 
 def keeps_bounds(row: Row) -> bool:
@@ -28,12 +29,12 @@ def _is_open(row: Row) -> bool:
 
 
 def bound_figures(rows: Sequence[Row]) -> list[Figure]:
-    """The columns that the bounds add to a table: their metrics, and the core's load in Mbit/s if
+    """The columns that the bounds add to a table: their metrics, and the load in Mbit/s if
     a bound is in seconds or Mbit/s."""
     hosts = {bound["metric"]: bound["hosts"] for row in rows for bound in row.get("bounds", ())}
     hosts = {metric: share for metric, share in hosts.items() if metric in metrics.names()}
     if any(metrics.load(metric).UNIT in ("seconds", "Mbit per second") for metric in hosts):
-        hosts |= dict.fromkeys((MBIT, PEAK_MBIT))
+        hosts |= dict.fromkeys((MBIT, PEAK_MBIT, _GROUPS_MBIT))
     found = []
     for metric, share in hosts.items():
         figure = figures.figure(metric)
@@ -53,36 +54,54 @@ def describe(rivals: Mapping[str, Row], shown: Figures) -> str:
     if (cost := _choose_cost([*keepers.values()], shown)) is None:
         return ""
     name, *dearer = sorted(keepers, key=lambda name: cost.value(keepers[name]))
+    ties = [other for other in dearer if cost.test(keepers[name], keepers[other]) != CLEAR]
+    measures = [cost]
+    if cost.kind == COST and (load := _choose_load([keepers[n] for n in (name, *ties)], shown)):
+        lightest, *heavier = sorted([name, *ties], key=lambda name: load.value(keepers[name]))
+        alike = [n for n in heavier if load.test(keepers[lightest], keepers[n], len(ties)) != CLEAR]
+        if alike != heavier:
+            name, ties, measures = lightest, alike, [cost, load]
     row = keepers[name]
-    amount = cost.amounts([row]) + " through the core" * (cost.kind == LOAD)
+    amount = " and ".join(each.describe(row) for each in measures)
     if cost.figure.metric == MBIT and PEAK_MBIT in row:
         peak = figures.number(figures.figure(PEAK_MBIT).mean(row).value)
         amount += f" ({peak} sent at the peak)"
-    doubt = ""
-    if ties := [other for other in dearer if cost.test(row, keepers[other]) != CLEAR]:
-        doubt = f"; {ties[0] if len(ties) == 1 else f'{len(ties)} others'} may be as cheap"
+    doubt = "; the load decides where costs do not clearly differ" * (len(measures) > 1)
+    if ties:
+        doubt += f"; {ties[0] if len(ties) == 1 else f'{len(ties)} others'} may be as cheap"
     if any(cost.value(other) < cost.value(row) for other in undecided):
         doubt += "; a cheaper one is still open"
     return f"the cheapest that keeps {bound} is {name}, with {amount}{doubt}"
 
 
+def _choose_load(rows: Sequence[Row], shown: Figures) -> Measure | None:
+    """The load at the core or between the groups, if all rows have it on equal terms."""
+    if (figure := _loads.core(rows) or _loads.between_groups(rows)) is None:
+        return None
+    load = of_load(figure, shown)
+    return load if all(map(load.applies, rows)) and load.is_fair(rows) else None
+
+
 def _choose_cost(rows: Sequence[Row], shown: Figures) -> Measure | None:
-    """The total cost, if the protocols stop. Those that never stop are compared by their rate at
-    the core, because push needs about N ln N messages to reach all hosts with any fan-out."""
+    """The total cost, if the protocols stop. Those that never stop are compared by their load,
+    because push needs about N ln N messages to reach all hosts with any fan-out."""
     candidates = []
     if shown.cost and shown.topic is not figures.MEMBERS:
         candidates.append(Measure(COST, shown.cost, "the cost", shown))
     elif shown.topic is figures.MEMBERS or any(row.get("only_detects") for row in rows):
         candidates.append(Measure(COST, figures.figure("sent_bytes_per_second"), "the cost", shown))
     never_stop = all(_equal_terms.counted_until("traffic", row) for row in rows)
-    load = _loads.core(rows) if shown.topic is figures.SINGLE else None
-    is_single = load and load.metric in (figures.LOAD, _loads.CROSSINGS)
-    if figures.is_saturated(rows) or (is_single and never_stop):
-        rate = replace(figures.figure(figures.LOAD), unit="packet{s} a round")
-        has_mbit = any(figure.metric == MBIT for figure in bound_figures(rows))
+    core = _loads.core(rows)
+    load = core or _loads.between_groups(rows)
+    packets, mbit = (figures.LOAD, MBIT) if core else (_loads.GROUPS_PER_ROUND, _GROUPS_MBIT)
+    is_rate = load and load.metric in (packets, _loads.CROSSINGS)
+    is_single = is_rate and shown.topic is figures.SINGLE
+    if load and (figures.is_saturated(rows) or (is_single and never_stop)):
+        rate = replace(figures.figure(packets), unit="packet{s} a round")
+        has_mbit = any(figure.metric == mbit for figure in bound_figures(rows))
         if has_mbit or len({row.get("given_round_s") for row in rows}) > 1:
-            rate = figures.figure(MBIT)
-        candidates.insert(0, Measure(LOAD, rate, "the core's load", shown))
+            rate = figures.figure(mbit)
+        candidates.insert(0, replace(of_load(load, shown), figure=rate))
     for cost in candidates:
         is_counted = all(0 < cost.value(row) < math.inf for row in rows)
         if cost.is_lower_bound(min(rows, key=cost.value)):  # its whole cost may be the highest

@@ -19,7 +19,9 @@ _NAMED = 2
 """More names would not fit on an axis."""
 _BACKLOG_SHARE = 0.1
 """Costs within this share of each other are called alike."""
-_RATE = re.compile(r"(core|router|sent|busiest_\w+)_(packets|bytes|mbit)_per_(round|second|node)")
+_RATE = re.compile(
+    r"(core|between_groups|router|sent|busiest_\w+)_(packets|bytes|mbit)_per_(round|second|node)"
+)
 _OF_DETECTORS = tuple(
     f"seconds_to_{event}"
     for event in ("conviction", "first_notice", "last_notice", "goodbye", "return")

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from testbed.analysis.queries import _added_load
+from testbed.analysis.queries import _added_load, _between_groups
 from testbed.analysis.queries._costs import UNTIL_LAST
 from testbed.analysis.summaries import _equal_terms, figures, wording
 from testbed.analysis.summaries.cell_summary import in_ms
@@ -17,6 +17,11 @@ from testbed.analysis.summaries.figures import Figure, Row
 
 CROSSINGS = "core_crossings_per_round"
 """From the senders' traces. It ends at the last delivery, also for a protocol that stops later."""
+
+BETWEEN_GROUPS = "between groups"
+"""The place of the load in a network without a core."""
+GROUPS_PER_ROUND = "between_groups_packets_per_round"
+GROUPS_PER_MULTICAST = _between_groups.PER_MULTICAST
 
 _SPARES_CORE = "topology_aware"
 """It stays within the groups below any core, so a busier router is no evidence against that one."""
@@ -27,6 +32,7 @@ _OF_CORE = {
     "core_packets_per_multicast": _PER_MULTICAST,
     _added_load.METRIC: _PER_MULTICAST,
 }
+_OF_GROUPS = {GROUPS_PER_ROUND: _PER_ROUND, GROUPS_PER_MULTICAST: _PER_MULTICAST}
 _OF_BUSIEST = {
     figures.BUSIEST["router"]: _PER_ROUND,
     "busiest_router_packets_per_multicast": _PER_MULTICAST,
@@ -35,9 +41,10 @@ _OF_BUSIEST = {
 
 
 def of(rows: Sequence[Row]) -> list[Figure]:
-    """The loads that describe some rows: the core's, and the busiest router's if a network has no
-    core or a doubtful one."""
-    return [*filter(None, [core(rows), busiest(rows) if needs_busiest(rows) else None])]
+    """The loads that describe some rows: the core's, or without a core the load between the
+    top-level groups; and the busiest router's if a network has no core or a doubtful one."""
+    loads = core(rows), between_groups(rows), busiest(rows) if needs_busiest(rows) else None
+    return [*filter(None, loads)]
 
 
 def needs_busiest(rows: Sequence[Row]) -> bool:
@@ -60,6 +67,14 @@ def core(rows: Sequence[Row]) -> Figure | None:
     if load and _equal_terms.mixes_windows(load.metric, rows) and has_crossings(rows):
         return replace(load, metric=CROSSINGS)
     return load
+
+
+def between_groups(rows: Sequence[Row]) -> Figure | None:
+    """The load between the top-level groups; None if no row has a count of it."""
+    head = f"load {BETWEEN_GROUPS}"
+    if figures.has_detection_only(rows):
+        return _choose({"between_groups_bytes_per_second": "byte{s} a second"}, rows, head)
+    return _choose(_OF_GROUPS, rows, head)
 
 
 def busiest(rows: Sequence[Row]) -> Figure | None:
@@ -118,6 +133,7 @@ def notes(rows: Sequence[Row]) -> list[str]:
         return []
     device = figures.device(rows)
     reason = "there is no core" + " in some cells" * any("core_routers" in row for row in rows)
+    reason += ", so the load is counted between the top-level groups" * bool(between_groups(rows))
     if busier := [*dict.fromkeys(filter(None, map(busier_router, rows)))]:
         cause, own = "the chosen core is in doubt", rows
         if {row["protocol"] for row in rows if busier_router(row)} == {_SPARES_CORE}:

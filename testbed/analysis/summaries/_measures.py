@@ -70,7 +70,16 @@ class Measure:
             return self.noun.removeprefix("the share of ")
         if self.kind == TIME:
             return self.figure.head + f" {self.hosts}" * (self.hosts != "hosts")
+        if self.place == _loads.BETWEEN_GROUPS:
+            return f"{self.figure.plural} {self.place}"
         return f"{self.place.removeprefix('the ')} " * (self.kind == LOAD) + self.figure.plural
+
+    def describe(self, row: Row) -> str:
+        """The mean of a row for a sentence: `17 packets a round through the core`."""
+        words = [self.figure.say(self.amounts([row], unit=False))]
+        if self.kind == LOAD:
+            words.append("through " * (self.place != _loads.BETWEEN_GROUPS) + self.place)
+        return " ".join([*words, self.figure.counted([row])]).rstrip()
 
     def obstacle(self, row: Row) -> str:
         """Why a row has no figure to show; "" if it has one, even one that may not be tested."""
@@ -183,10 +192,12 @@ def of(rows: Sequence[Row], shown: Figures, *, has_misses: bool) -> list[Measure
         found = []
     elif shown.topic.best is None:
         found = _of_loads(rows, shown)
-        if shown.topic.metric == figures.BUSIEST["link"]:
-            link = replace(figures.figure(shown.topic.metric), unit="packet{s} a round")
+        is_between_groups = shown.topic.metric == _loads.GROUPS_PER_ROUND
+        if is_between_groups or shown.topic.metric == figures.BUSIEST["link"]:
+            link = replace(figures.figure(figures.BUSIEST["link"]), unit="packet{s} a round")
             found.insert(
-                0, Measure(LOAD, link, "the busiest link's load", shown, "the busiest link")
+                1 if is_between_groups else 0,
+                Measure(LOAD, link, "the busiest link's load", shown, "the busiest link"),
             )
     else:
         found = _of_multicasts(rows, shown)
@@ -249,10 +260,17 @@ def _of_loads(rows: Sequence[Row], shown: Figures) -> list[Measure]:
     for load in _loads.of(rows):
         if all(row.get("subnets") == 1 and load.mean(row).value == 0 for row in rows):
             continue  # no packet has a reason to leave the only subnet
-        place = load.head.removeprefix("load of ").removesuffix(" load")
-        place = f"the {place}" if place == "core" or place.startswith("busiest ") else place
-        found.append(Measure(LOAD, load, f"{place}'s load", shown, place))
+        found.append(of_load(load, shown))
     return found
+
+
+def of_load(load: Figure, shown: Figures) -> Measure:
+    """The measure for a figure of `_loads`."""
+    if load.metric.startswith("between_groups"):
+        return Measure(LOAD, load, f"the {load.head}", shown, _loads.BETWEEN_GROUPS)
+    place = load.head.removeprefix("load of ").removesuffix(" load")
+    place = f"the {place}" if place == "core" or place.startswith("busiest ") else place
+    return Measure(LOAD, load, f"{place}'s load", shown, place)
 
 
 def test(one: Mean, other: Mean, alpha: float) -> str:

@@ -258,9 +258,7 @@ def _costs(row: Row, measures: Sequence[Measure]) -> str:
     for each in costs:
         is_topic = not each.shown.topic or each.figure.metric == each.shown.topic.metric
         if not (is_topic or each.obstacle(row)):
-            amount = each.figure.say(each.amounts([row], unit=False))
-            place = f" through {each.place}" * (each.kind == LOAD)
-            amounts.append(f"{amount}{place} {each.figure.counted([row])}".rstrip())
+            amounts.append(each.describe(row))
     joint = "and" if figures.is_saturated([row]) else "for"
     return f", {joint} {join_clauses(amounts)}" * bool(amounts)
 

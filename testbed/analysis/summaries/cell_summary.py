@@ -17,6 +17,7 @@ from agents.parts.membership_notes import FAILED
 from testbed.analysis import metrics
 from testbed.analysis.queries import (
     _added_load,
+    _between_groups,
     _core_counts,
     _costs,
     _missed_hosts,
@@ -171,11 +172,17 @@ def _widen_load_interval(tables: RunTables, row: Mapping[str, Any]) -> dict[str,
     The program's idle traffic is measured and subtracted from the load of every batch. The wider
     interval includes the error of that measurement.
     """
-    name, cell = _added_load.METRIC, row["cell"]
-    if cell not in _added_load.at_core(tables) or (load := row.get(name, {})).get("sd") is None:
+    cell = row["cell"]
+    name = (
+        _added_load.METRIC if cell in _added_load.at_core(tables) else _between_groups.PER_MULTICAST
+    )
+    if (
+        not cell_conditions.of(tables)[cell].is_program
+        or (load := row.get(name, {})).get("sd") is None
+    ):
         return {}
     mean = estimates.Estimate(load["mean"], load["sd"] / math.sqrt(load["n"]), load["n"] - 1)
-    low, high = _added_load.with_idle_error(mean, name, tables, cell).interval(LEVEL)
+    low, high = _between_groups.with_idle_error(mean, name, tables, cell).interval(LEVEL)
     return {name: load | {"low": max(0.0, float(low)), "high": float(high)}}
 
 

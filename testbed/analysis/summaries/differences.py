@@ -22,7 +22,7 @@ from typing import Any
 import numpy as np
 
 from testbed.analysis import metrics
-from testbed.analysis.queries import _added_load, cell_conditions
+from testbed.analysis.queries import _between_groups, cell_conditions
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.summaries import (
@@ -272,7 +272,9 @@ def _test_pairs(
             terms[key] = _terms(name, [{**row, "protocol": g.protocol or s} for g, s, row in sides])
             values[key], gaps[key] = (one, other), _difference(one, other, terms[key]["comparable"])
             for group, row in zip(groups, pair.rows, strict=True):
-                gaps[key] = _added_load.with_idle_error(gaps[key], name, group.tables, row["cell"])
+                gaps[key] = _between_groups.with_idle_error(
+                    gaps[key], name, group.tables, row["cell"]
+                )
     p_values = {key: gap.p_outside(0, 0) for key, gap in gaps.items() if not math.isnan(gap.se)}
     steps = {
         key: estimates.Step(alpha, min(1.0, p_values[key] * ALPHA / alpha), differ)
@@ -293,8 +295,8 @@ def _test_pairs(
 
 
 def load_metrics(groups: Sequence[Group], rows: Sequence[figures.Row]) -> list[str]:
-    """A metric for the load of the core and one for the busiest link, as far as the `rows` of these
-    groups have them. The busiest router is added if a core is missing or in doubt."""
+    """A metric each for the load of the core, between top-level groups and of the busiest link, as
+    far as the `rows` have them. The busiest router is added if a core is missing or in doubt."""
     per_round = not any("delivery_ratio" in row or cell_summary.in_ms(row) for row in rows)
     per_round &= not figures.has_programs(rows)  # their periods differ
     units = ["round", "multicast"] if per_round or figures.is_saturated(rows) else ["multicast"]
@@ -315,7 +317,9 @@ def load_metrics(groups: Sequence[Group], rows: Sequence[figures.Row]) -> list[s
         return [max(ranks, key=ranks.__getitem__)] if ranks else []
 
     router, link = ([f"busiest_{kind}_packets_per_{u}" for u in units] for kind in figures.BUSIEST)
-    return [*best(core), *(best(router) if _loads.needs_busiest(rows) else ()), *best(link)]
+    between = [f"between_groups_packets_per_{unit}" for unit in units]
+    places = core, between, router * _loads.needs_busiest(rows), link
+    return [name for names in places for name in best(names)]
 
 
 def _cells(*groups: Group) -> list[dict[int, Cell]]:

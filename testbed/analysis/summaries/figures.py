@@ -267,10 +267,11 @@ def _bytes(rows: Sequence[Row]) -> Figure:
 
 
 def _load(rows: Sequence[Row]) -> Topic | None:
-    """The load of the core, or else of the busiest link or router."""
+    """The load of the core, or else between the groups, or of the busiest link or router."""
     single = all(row.get("core_routers", 1) == 1 for row in rows)
     places = {
         LOAD: "through the core router" if single else "through the core routers together",
+        "between_groups_packets_per_round": "between groups",
         BUSIEST["link"]: "over the busiest link",
         BUSIEST["router"]: f"through the busiest {device(rows)}",
     }

@@ -18,6 +18,7 @@ import pandas as pd
 from testbed.analysis import metrics
 from testbed.analysis.metrics._registry import display
 from testbed.analysis.queries import (
+    _between_groups,
     _costs,
     _host_clock,
     cell_conditions,
@@ -169,8 +170,7 @@ def _deciding_lateness(bound: Bound, rows: pd.DataFrame) -> pd.Series[float]:
 
 
 def _of_mean(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
-    """The mean load of the core or the busiest router or link, with the scatter of its
-    measurements."""
+    """The mean of a load, with the scatter of its measurements."""
     cell = replace(arm, rows=arm.rows[arm.rows["nodes"] == nodes])
     values, place, among = _measured_loads(bound.metric, cell, tables)
     unit = display(bound.metric).axis_unit
@@ -188,6 +188,7 @@ def _of_mean(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
         once = "the load was measured only once; lower run.concurrent, or add repeats or rounds"
         return replace(missing, blocks=(once,)) if values else missing
     mean = estimates.mean(values)
+    mean = _between_groups.with_idle_error(mean, bound.metric, tables, cell.rows["cell"].iloc[0])
     # The highest of many means is high by chance, so "above" needs Bonferroni's correction.
     p_support = max(min(1.0, among * mean.p_above(margin.low)), mean.p_below(margin.high))
     p_refute = min(1.0, 2 * mean.p_below(margin.low), 2 * among * mean.p_above(margin.high))
@@ -206,10 +207,11 @@ def _of_mean(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
 def _measured_loads(metric: str, cell: Arm, tables: RunTables) -> tuple[list[float], str, int]:
     """The measurements of a load, the name of their place, and the number of places among which it
     was the busiest."""
-    if metric.startswith("core"):
+    if not metric.startswith("busiest"):
         batches = metrics.per_batch(tables)
         batches = batches[batches["cell"].isin(cell.rows["cell"]) & ~batches["voided"].astype(bool)]
-        return batches[metric].dropna().tolist(), "the core", 1
+        place = "the core" if metric.startswith("core") else "the links between groups"
+        return batches[metric].dropna().tolist(), place, 1
     busiest = loads.busiest(tables, "link" if "link" in metric else "router")
     busiest = busiest[busiest.index.isin(cell.rows["cell"])]
     values = [rate for rates in busiest["rates"] for rate in rates.values() if not math.isnan(rate)]

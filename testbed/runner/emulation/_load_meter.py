@@ -153,7 +153,7 @@ class LoadMeter:
         """Returns the packets and bytes that were counted between two readings."""
         graph, data_types = self._session.graph, loads.data_types(cell)
         old, new = (
-            loads.amounts_of(graph, reading.counts.get(counter_key, ()), data_types)
+            loads.amounts_of(graph, reading.counts.get(counter_key, ()), data_types, with_own=True)
             for reading in (before, after)
         )
         return new - old

@@ -31,6 +31,7 @@ from testbed.simulator.events.fault_injector import SimulatedFaultInjector
 from testbed.simulator.events.trace_recorder import DUPLICATE, RECEIVE, SEND, Recorder
 from testbed.simulator.events.traffic import Traffic
 from testbed.simulator.events.unicast_paths import Network
+from topologies.graph import Graph
 
 IP_AND_UDP_BYTES = 28
 """Headers that the kernel's counters include."""
@@ -113,7 +114,7 @@ class Workloads(RunTableBuffer):
     ) -> None:
         samples = _at_core([0, max(1, run.stop_ns - run.start_ns)], [warm_up, traffic])
         self.add_batch([run], samples, run.window_ns)
-        self.add_load([run], traffic.amounts(network.graph, loads.data_types(run.cell)))
+        self.add_load([run], _sum_by_place(traffic, network.graph, run.cell))
 
     def _spread(self, network: Network, replicate: Replicate, faults: Batch | None) -> Simulation:
         """Simulates one multicast to its end."""
@@ -201,7 +202,7 @@ class Workloads(RunTableBuffer):
             for first, last in pairwise(map(at_core.index, everywhere)):
                 for traffic in traffics[first + 1 : last]:
                     traffics[last].take(traffic)
-                amounts = traffics[last].amounts(network.graph, loads.data_types(cell))
+                amounts = _sum_by_place(traffics[last], network.graph, cell)
                 self.add_load([replicate], amounts, times_ns[last] - times_ns[first], last - 1)
 
 
@@ -279,3 +280,7 @@ def _at_core(times_ns: Sequence[int], traffics: Sequence[Traffic]) -> list[tuple
         tally.add_traffic(traffic)
         samples.append((time_ns, tally.counts()))
     return samples
+
+
+def _sum_by_place(traffic: Traffic, graph: Graph, cell: Cell) -> loads.Amounts:
+    return traffic.amounts(graph, loads.data_types(cell), with_own=not graph.cores)

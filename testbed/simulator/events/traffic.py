@@ -24,11 +24,15 @@ class Way:
     """Routers that forward a datagram one after the other. `stops` are their names, after the
     subnet or router that the datagram comes from, and before the one that it goes to."""
 
-    __slots__ = ("exits", "places", "stops")
+    __slots__ = ("exits", "first_link", "places", "stops")
 
     def __init__(self, graph: Graph, stops: tuple[str, ...]) -> None:
         self.stops = stops
         self.places = _places(graph, stops)
+        self.first_link = 0
+        """The place of the link by which it leaves its sender's router; 0 if that is not on it."""
+        if len(stops) > 2 and stops[0] not in graph.numbers:
+            self.first_link = graph.places.get((stops[1], stops[2]), 0)
         self.exits: tuple[tuple[str, str, str], ...] = ()
         """(router, input, output) wherever it leaves the core. A static path may do so twice."""
         for at in range(1, len(stops) - 1) if graph.cores else ():
@@ -77,21 +81,27 @@ class Traffic(dict[tuple[Way, int, int], int]):
                 tally[kind, size] = tally.get((kind, size), 0) + datagrams
         return found
 
-    def amounts(self, graph: Graph, data: Container[int]) -> npt.NDArray[np.int64]:
+    def amounts(
+        self, graph: Graph, data: Container[int], *, with_own: bool = False
+    ) -> npt.NDArray[np.int64]:
         """A row for each of `graph.places`: the packets and IP bytes of the message types in
-        `data`, then those of other types."""
+        `data`, then those of other types. `with_own` adds the packets and bytes that a link got
+        from its router's own subnets."""
         import numpy as np  # the simulator also runs in browsers, without numpy
 
         if not self:
-            return np.zeros((len(graph.places), 4), np.int64)
+            return np.zeros((len(graph.places), 6 if with_own else 4), np.int64)
         ways, kinds, sizes = zip(*self, strict=True)
         places = [way.places for way in ways]
         lengths = np.fromiter(map(len, places), np.intp)
         control = np.array([kind not in data for kind in kinds]).repeat(lengths)
         slots = 2 * np.frombuffer(b"".join(places), np.intc) + control
         packets = np.fromiter(self.values(), float)
-        sums = [
-            np.bincount(slots, each.repeat(lengths), 2 * len(graph.places))
-            for each in (packets, packets * (np.array(sizes) + HEADERS_BYTES))
-        ]
-        return np.stack(sums, axis=1).astype(np.int64).reshape(-1, 4)
+        weights = packets, packets * (np.array(sizes) + HEADERS_BYTES)
+        sums = [np.bincount(slots, each.repeat(lengths), 2 * len(graph.places)) for each in weights]
+        amounts = np.stack(sums, axis=1).reshape(-1, 4)
+        if with_own:
+            links = np.array([way.first_link for way in ways])
+            own = [np.bincount(links, each * (links > 0), len(graph.places)) for each in weights]
+            amounts = np.column_stack([amounts, *own])
+        return amounts.astype(np.int64)

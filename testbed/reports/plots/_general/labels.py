@@ -115,7 +115,7 @@ def describe_period(name: str, cells: Sequence[Cell]) -> str:
     rows = [cell.row for cell in cells if name in cell.row]
     if _equal_terms.mixes_windows(name, rows):
         return "over unequal times: only some protocols stop"
-    if not re.fullmatch(r"(core|busiest|router)_\w+_per_round", name):
+    if not re.fullmatch(r"(core|between_groups|busiest|router)_\w+_per_round", name):
         return ""
     kinds = {cell.conditions.run.kind for cell in cells if name in cell.row}
     covers_whole_run = name != _loads.CROSSINGS and not any(row.get("cost_until") for row in rows)

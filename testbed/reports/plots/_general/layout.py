@@ -46,6 +46,7 @@ ALWAYS_NAMED = ("evidence", "protocol", "topology", "nodes", "loss_ratio")
 cells apart."""
 _LOAD_METRICS = (
     *(figures.LOAD, "added_core_packets", _loads.CROSSINGS),
+    *(_loads.GROUPS_PER_ROUND, _loads.GROUPS_PER_MULTICAST),
     *(figures.BUSIEST["link"], "busiest_link_packets_per_multicast"),
 )
 """The metrics that the panel for load can show, in order of preference. The core comes before
@@ -402,9 +403,9 @@ def resolve_metric(cells: Sequence[Cell], name: str, role: str = "y") -> str:
         raise UsageError("all runs are void, so there is nothing to draw; run the experiment again")
     rows = [cell.row for cell in cells]
     has_core = any("core_routers" in row for row in rows)
-    if name.startswith("core_") and not has_core and (busiest := _loads.busiest(rows)):
+    if name.startswith("core_") and not has_core and (loads := _loads.of(rows)):
         raise UsageError(
-            f"{option(role, name)}: the network has no core; try {option(role, busiest.metric)}"
+            f"{option(role, name)}: the network has no core; try {option(role, loads[0].metric)}"
         )
     raise UsageError(
         f"{option(role, name)}: these runs have no such metric;"

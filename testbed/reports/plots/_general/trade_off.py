@@ -251,7 +251,10 @@ class TradeOffPlot(drawing.Plot):
             for name in self.layout.y
         ):
             yield "Loads and costs that were counted over unequal times are ranked apart."
-        if any(name.startswith(("core_", "busiest_router_")) for name in self.layout.y):
+        if any(
+            name.startswith(("core_", "between_groups_", "busiest_router_"))
+            for name in self.layout.y
+        ):
             yield from (f"{capitalize(note)}." for note in _loads.notes(rows))
         unplaced = {
             cell

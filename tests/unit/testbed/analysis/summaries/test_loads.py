@@ -88,12 +88,15 @@ def test_a_protocol_that_spares_the_core_does_not_put_it_in_doubt(tmp_path: Path
     assert len(_loads.of(rows)) == 2
 
 
-def test_without_a_core_the_busiest_router_has_the_load(tmp_path: Path) -> None:
+def test_without_a_core_the_load_is_between_the_groups(tmp_path: Path) -> None:
     regions = tmp_path / "regions.csv"
     regions.write_text("rtt_ms,r1,r2,r3\nr1,2,20,40\nr2,20,2,30\nr3,40,30,4\n")
     rows = simulate(tmp_path, protocol="push", topology=str(regions), nodes=12, repeats=3).summary
-    assert [load.metric for load in _loads.of(rows)] == ["busiest_router_packets_per_round"]
-    assert _loads.notes(rows)[0].startswith("there is no core; the busiest router is r")
+    assert [load.metric for load in _loads.of(rows)] == [
+        "between_groups_packets_per_round",
+        "busiest_router_packets_per_round",
+    ]
+    assert "between the top-level groups; the busiest router is r" in _loads.notes(rows)[0]
 
 
 def test_a_router_that_forwards_nothing_is_not_the_busiest(tmp_path: Path) -> None:

@@ -116,14 +116,14 @@ def test_the_trials_of_a_sweep_are_rivals_in_the_choice(runs):
     assert "of 3?" in choice.draw(trials).get_suptitle()
 
 
-def test_a_network_without_a_core_proposes_the_busiest_router(runs, tmp_path):
+def test_a_network_without_a_core_proposes_the_load_between_groups(runs, tmp_path):
     grid = [f"r{a},r{b}" for a in range(9) for b in [a + 1] * (a % 3 < 2) + [a + 3] * (a < 6)]
     (tmp_path / "grid.csv").write_text("\n".join(["source,target", *grid]))
     tables = runs("latency", f"topology={tmp_path}/grid.csv", "nodes=9", "repeats=2")
-    with pytest.raises(UsageError, match=r"no core; try .*busiest_router_packets_per_round"):
+    with pytest.raises(UsageError, match=r"no core; try .*between_groups_packets_per_round"):
         overview.draw([tables], View(x=LOAD))
     figure = overview.draw([tables], View(x="busiest_router_packets_per_round"))
-    assert "There is no core; the busiest router is" in text_of(figure)
+    assert "There is no core, so the load is counted between" in text_of(figure)
 
 
 def test_the_footnote_says_that_loads_over_unequal_times_are_ranked_apart(runs):
