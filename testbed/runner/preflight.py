@@ -39,8 +39,9 @@ def preflight_check(cells: Iterable[Cell]) -> None:
             ]
         if failures and cell.run.messages:  # the probe multicasts
             warnings.warn(
-                f"{cell.protocol} fails: {failures[0]}; `testbed check` shows the shortest "
-                "way to it",
+                f"{cell.protocol} fails: {failures[0]}. That was in a trial with all hosts in one "
+                "subnet, on which no result or verdict rests; `testbed check` shows the shortest "
+                "way to the error",
                 Notice,
                 stacklevel=2,
             )

@@ -48,10 +48,14 @@ def failures(tables: Sequence[RunTables], protocol: str) -> tuple[str, ...]:
     """A reason against support, if errors of the protocol void one of these experiments. Other
     experiments may hide its error: in a saturated run, no node has to deliver."""
     for each in tables:
-        causes = each.runs[each.runs["protocol"] == protocol].get("causes", ())
-        failed = sum(FAILED in cause for cause in causes)
-        if failed > MAX_VOIDED_SHARE * len(causes):
-            where = f"{failed} of {len(causes)} runs of {each.manifest['experiment']['name']}"
+        runs = each.runs[each.runs["protocol"] == protocol]
+        has_failed = [FAILED in cause for cause in runs.get("causes", ())]
+        if sum(has_failed) > MAX_VOIDED_SHARE * len(runs):
+            first = runs[has_failed].iloc[0]
+            where = (
+                f"{sum(has_failed)} of {len(runs)} runs of {each.manifest['experiment']['name']}"
+            )
+            where += f", first on {first['topology']} with {first['nodes']:,} hosts"
             return (f"{protocol} fails in {where}; `testbed check` looks for its error",)
     return ()
 

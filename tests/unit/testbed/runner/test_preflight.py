@@ -45,7 +45,7 @@ def test_a_loop_that_begins_later_ends_a_simulation(
 
 
 def test_an_exception_is_told_at_once(tmp_path: Path) -> None:
-    with pytest.warns(Notice, match="mine fails: NameError: name 'sent'"):
+    with pytest.warns(Notice, match="mine fails: NameError: name 'sent'.* one subnet.* no result"):
         preflight_check(latency(tmp_path, "return sends", "return sent").cells)
 
 
