@@ -12,7 +12,7 @@ from types import ModuleType
 
 import numpy as np
 
-from testbed.analysis.queries import _host_clock, program_runs
+from testbed.analysis.queries import _host_clock, _missed_hosts, program_runs
 from testbed.analysis.verdicts import _larger_sizes, _one_size, target_check, verdict
 from testbed.analysis.verdicts._standing import Standing, decide_standing
 from testbed.analysis.verdicts.claim import ALL, Claim
@@ -139,7 +139,7 @@ def on_runs(
             findings: list[verdict.Finding] = module.judge(own, stand_in or {})
     except Exception as error:
         return _failed(module, error)
-    findings = _with_assumptions_once(findings)
+    findings = [_with_missed_pattern(each, own) for each in _with_assumptions_once(findings)]
     if target_check.CHECK in claim.parts and any(each.runs for each in findings):
         if claim.parts[target_check.CHECK].choices:
             checked = target_check.target_findings(claim, own, stand_in or {}, checks)
@@ -172,6 +172,27 @@ def on_runs(
             for f in findings
         ]
     return _about_replacement(findings, stand_in or {})
+
+
+def _with_missed_pattern(finding: verdict.Finding, tables: Sequence[RunTables]) -> verdict.Finding:
+    """Adds what the missed hosts have in common, at the two smallest sizes that show a pattern.
+    Two sizes tell "h8" from "the last host"."""
+    by_size = {}
+    for each in tables if finding.unfinished_runs else ():
+        runs = each.runs[each.runs["protocol"] == finding.conditions.get("protocol")]
+        sizes = {
+            cell: nodes
+            for cell, seed, nodes in zip(runs["cell"], runs["seed"], runs["nodes"], strict=True)
+            if (cell, seed) in finding.unfinished_runs
+        }
+        if sizes and each.evidence == finding.evidence:
+            patterns = _missed_hosts.describe_by_cell(each)
+            by_size |= {sizes[cell]: patterns[cell] for cell in sizes if cell in patterns}
+    sentences = (
+        _missed_hosts.as_sentence(by_size[nodes], f" with {nodes:,} hosts")
+        for nodes in sorted(by_size)[:2]
+    )
+    return replace(finding, missed_pattern="; ".join(sentences))
 
 
 def _about_replacement(
@@ -257,7 +278,8 @@ def _judge_programs(
 ) -> list[verdict.Finding]:
     from testbed.analysis.claims import _programs  # which imports claims
 
-    return [replace(each, own=program) for each in _programs.findings(tables, program, claim)]
+    findings = _programs.findings(tables, program, claim)
+    return [replace(_with_missed_pattern(each, tables), own=program) for each in findings]
 
 
 def on_samples(

@@ -8,8 +8,9 @@ uniformly random set of its receivers, of the size that it did miss. That is tru
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
+from typing import Any
 
 import numpy as np
 import scipy
@@ -55,6 +56,14 @@ def describe_by_cell(tables: RunTables) -> dict[int, dict[str, int | str]]:
         if is_known and (words := misses.describe(ALPHA / runs["cell"].nunique())):
             found[int(str(cell))] = {"runs": len(failed), "words": words}
     return found
+
+
+def as_sentence(pattern: Mapping[str, Any], which: str) -> str:
+    """`each of the 9 failed runs of push missed only h8`, if `which` is " of push"."""
+    count, words = pattern["runs"], pattern["words"]
+    if count == 1:
+        return f"the failed run{which} {words.replace('their misses', 'its misses')}"
+    return f"{'each of ' * ('their misses' not in words)}the {count:,} failed runs{which} {words}"
 
 
 def _find_misses(tables: RunTables, graph: Graph, faulty: dict[int, list[int]]) -> Misses:

@@ -11,6 +11,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from testbed.analysis.queries import _missed_hosts
 from testbed.analysis.stats import estimates
 from testbed.analysis.summaries import (
     _cheapest,
@@ -248,14 +249,8 @@ class _Writer:
 
     def _missed_pattern(self, cell: Cell) -> str:
         """What the hosts have in common that the runs of a cell missed."""
-        count, words = (cell.row["missed_pattern"][key] for key in ("runs", "words"))
-        runs = f"the {count:,} failed runs" if count > 1 else "the failed run"
-        if count == 1:
-            words = words.replace("their misses", "its misses")
-        elif "their misses" not in words:
-            runs = f"each of {runs}"
         name = f" of {self.grid.names([cell])[0]}" * (len(self.rows) > 1)
-        return self._about([cell], f"{runs}{name} {words}")
+        return self._about([cell], _missed_hosts.as_sentence(cell.row["missed_pattern"], name))
 
     # Bounds
 

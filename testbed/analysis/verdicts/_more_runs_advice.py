@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from testbed.analysis.stats.estimates import Interval
 
 MAX_FACTOR = 20
-"""An estimate of more than so many times the runs says little: the value is near a bound."""
+"""An estimate of more than so many times the runs may come from a value near a bound."""
 UNKNOWN_FACTOR = 3
 """The advice if the runs that would decide cannot be estimated."""
 RESERVE = 2
@@ -20,18 +20,20 @@ def choose_factor(
 ) -> float:
     """How many times the `runs` are likely to decide, if `more` is the estimate or 0.
 
-    For a value near a bound, it is the factor that makes the interval half as wide as the margin.
-    A one-sided margin counts as 10% to each side of its bound. If the interval is narrower already,
-    the true value is at the edge of the margin, and the factor is below 1.
+    For a value near a bound, it is the factor that makes the interval half as wide as the margin,
+    if that is less than the estimate. A one-sided margin counts as 10% to each side of its bound.
+    If the interval is narrower already, the true value is at the edge of the margin, and the factor
+    is below 1.
     """
     if not more or interval is None or margin is None:
         return UNKNOWN_FACTOR
+    estimate = RESERVE * (1 + more / runs)
     if more <= MAX_FACTOR * runs:
-        return RESERVE * (1 + more / runs)
+        return estimate
     width = margin.high - margin.low
     if math.isinf(width):
         width = 0.2 * min(map(abs, margin))
-    return (2 * (interval.high - interval.low) / width) ** 2 if width else 0.0
+    return min(estimate, (2 * (interval.high - interval.low) / width) ** 2) if width else 0.0
 
 
 def scale(settings: Mapping[str, int], factor: float) -> dict[str, int]:

@@ -14,7 +14,7 @@ from testbed.analysis.verdicts import _each_size
 from testbed.analysis.verdicts.assumptions import DATAGRAMS, LONG_HORIZON, Assumption
 from testbed.analysis.verdicts.rules import LEAST_SIZES, LEAST_SPAN, geometric_mean, pooled_ratio
 from testbed.analysis.verdicts.selection import Arm
-from testbed.analysis.verdicts.verdict import SUPPORTED, Curve, Finding
+from testbed.analysis.verdicts.verdict import ALPHA, SUPPORTED, Curve, Finding
 
 ALL = "all"
 """Stands for the name of a part in a finding on the whole claim."""
@@ -219,6 +219,9 @@ class Claim:
             frame = _stated(arm) | frame
             if registered.needs_sizes and frame.get("blocks"):
                 frame["remedy"] = _more_sizes_by_parameters(arm)
+            if frame.get("p_refute", 1) <= ALPHA and {"cell", "seed"} <= {*arm.rows}:
+                runs = arm.unfinished
+                frame["unfinished_runs"] = frozenset(zip(runs["cell"], runs["seed"], strict=True))
             timed = LONG_HORIZON in (*self.requires, *registered.requires)
             if timed and "measured" in frame and (missed := len(arm.unfinished)):
                 left_out = f"{missed} of {len(arm.healthy)} runs missed a node, and have no time"

@@ -116,6 +116,10 @@ class Finding:
     further_test: str = ""
     """What else `p_support` tests. It continues "not shown to be", if the part is open although its
     interval lies within the margin."""
+    unfinished_runs: frozenset[tuple[int, int]] = frozenset()
+    """The cell and the seed of each run that missed a host."""
+    missed_pattern: str = ""
+    """What the missed hosts have in common. It follows the reason of a refutation."""
 
 
 @dataclass(frozen=True)
@@ -341,7 +345,10 @@ def _needed_length(finding: Finding, more: int, level: float) -> dict[str, int]:
     if finding.blocks or finding.skipped or finding.remedy:
         return {}
     interval = finding.measured.interval(level) if finding.measured else None
-    factor = _more_runs_advice.choose_factor(finding.runs, more, interval, finding.margin)
+    margin = finding.margin
+    if margin and isinstance(finding.measured, estimates.Proportion):
+        margin = estimates.Interval(max(0.0, margin.low), min(1.0, margin.high))
+    factor = _more_runs_advice.choose_factor(finding.runs, more, interval, margin)
     return _more_runs_advice.scale(finding.length, factor)
 
 
@@ -364,7 +371,8 @@ def _word(
     if finding.blocks:
         return INCONCLUSIVE, finding.blocks
     if refute.rejected and not finding.check:
-        return REFUTED, (finding.refutation or f"not {_bounds(finding.margin)}",)
+        reason = finding.refutation or f"not {_bounds(finding.margin)}"
+        return REFUTED, (reason, finding.missed_pattern) if finding.missed_pattern else (reason,)
     if refute.rejected:
         what = finding.refutation or f"not {_bounds(finding.margin)}"
         if finding.own:

@@ -6,7 +6,9 @@ import numpy as np
 import pytest
 
 import testbed
+from testbed.analysis import claims
 from testbed.analysis.queries._missed_hosts import ALPHA, Misses
+from testbed.analysis.verdicts.verdict import decide
 from testbed.reports.html import epidemics
 from topologies import catalog
 
@@ -84,3 +86,15 @@ def test_the_headline_names_the_missed_subnet_and_the_page_plays_such_a_run(tmp_
     assert "failed runs began in s2 and missed all of s1." in result.headline
     played = epidemics.of(result.tables, with_failed=True)
     assert [each.times[:8] for each in played].count([None] * 8) == 1
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("nodes", [16, [12, 16]])
+def test_a_refutation_says_what_the_missed_hosts_have_in_common(tmp_path, nodes) -> None:
+    (file := tmp_path / "one_way.py").write_text(ONE_WAY)
+    quiet = {"seed": 1, "plots": False, "progress": False, "results": tmp_path}
+    given = {"protocols": str(file), "nodes": nodes, "repeats": 12, "horizon_rounds": 16}
+    tables = testbed.simulate("latency", **given, **quiet).tables
+    verdicts = decide(claims.on_runs("push_latency", [tables], {"push": "one_way"}), {})
+    reasons = [row.reasons[-1] for row in verdicts if row.verdict == "refuted"]
+    assert any("with 16 hosts began in s2 and missed all of s1" in each for each in reasons)

@@ -8,7 +8,7 @@ import pytest
 
 from testbed.analysis import claims
 from testbed.analysis.claims._registry import standing, standings
-from testbed.analysis.stats.estimates import Estimate, Interval
+from testbed.analysis.stats.estimates import Estimate, Interval, Proportion
 from testbed.analysis.summaries import _claim_lines, wording
 from testbed.analysis.verdicts._standing import exit_statuses, worst
 from testbed.analysis.verdicts.verdict import (
@@ -202,6 +202,16 @@ def test_the_remedy_is_the_setting_that_narrows_the_interval_enough(setting: str
     # 1.645 standard errors fit into 0.05 with 2.7 times the runs, and the advice is twice that.
     assert _claim_lines.remedy(standing(rows)) == f"take more runs: --set {setting}=110"
     assert "p =" not in _claim_lines.reasons(standing(rows))[0]
+
+
+@pytest.mark.parametrize("runs", [10, 20, 30, 100, 400])
+@pytest.mark.parametrize("share", [0, 1])
+def test_the_advice_for_a_share_is_twice_the_runs_that_decide(runs: int, share: int) -> None:
+    """598 runs without an exception show that fewer than 0.5% have one: 0.995^598 = 0.05."""
+    margin = Interval(0.995, float("inf")) if share else Interval(-float("inf"), 0.005)
+    finding = Finding("C7", "", "", "", SUPPORTED, runs=runs, length={"repeats": runs})
+    finding = replace(finding, measured=Proportion(share * runs, runs), margin=margin)
+    assert decide([finding], {"C7": 1})[0].needs == {"repeats": 1200}
 
 
 @pytest.mark.parametrize(
