@@ -17,6 +17,7 @@ from typing import Any
 from testbed._spelling import join_words as join_words
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.queries.networks import UNIMPAIRED
+from testbed.analysis.summaries import _long_values
 from testbed.analysis.verdicts.selection import Arm
 from testbed.experiment.settings import RunSettings
 from testbed.records.tables import CELL
@@ -45,7 +46,7 @@ _NUMERIC_FIELD = re.compile(r"(\w+)=(\d+(?:\.\d+)?)(?=[ ,;]|$)")
 def of(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[dict[str, Any]]:
     """For each row, its protocol, size and loss, and the other settings that were varied. Rows of a
     sweep also have the `swept` keys."""
-    settings = all_differences(rows, swept)
+    settings = _readable_differences(rows, swept)
     fixed = _find_fixed(rows, settings, swept)
     return [{name: own[name] for name in own if name not in fixed} for own in settings]
 
@@ -53,7 +54,7 @@ def of(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[dict[str, Any]]:
 def fixed(rows: Sequence[Row], swept: Sequence[str] = ()) -> dict[str, str]:
     """The settings in which protocols or topologies differ, although nobody varied them. Each name
     has its words: `fan_out = 2 for push, 1 for pull and push_pull`."""
-    settings = all_differences(rows, swept)
+    settings = _readable_differences(rows, swept)
     owner_of = _find_fixed(rows, settings, swept)
     if "retention" not in differing(settings):
         for row, own in zip(rows, settings, strict=True):
@@ -73,6 +74,11 @@ def fixed_line(rows: Sequence[Row], swept: Sequence[str] = ()) -> str:
     """The `fixed` settings as the line below an answer; "" if there are none."""
     stated = fixed(rows, swept).values()
     return f"settings: {'; '.join(stated)}" if stated else ""
+
+
+def _readable_differences(rows: Sequence[Row], swept: Sequence[str]) -> list[dict[str, Any]]:
+    parameters = [row.get("parameters", {}) for row in rows]
+    return _long_values.without_digests(all_differences(rows, swept), parameters)
 
 
 def _find_fixed(
@@ -214,7 +220,8 @@ def words(name: str, value: Any, *, bare: bool = False) -> str:
         text = text[text.rindex("#") :]
     if bare or name in _SELF_EXPLAINING:
         return text
-    return f"{name} {text}" if "=" in text or text.startswith("#") else f"{name} = {text}"
+    is_label = text.startswith(("#", _long_values.NUMBERED))
+    return f"{name} {text}" if "=" in text or is_label else f"{name} = {text}"
 
 
 def value_words(value: Any) -> str:

@@ -16,7 +16,7 @@ import pandas as pd
 
 from testbed.analysis.queries import cell_conditions
 from testbed.analysis.queries.cell_conditions import Conditions
-from testbed.analysis.summaries import _settings
+from testbed.analysis.summaries import _long_values, _settings
 from testbed.experiment.settings import RunSettings
 from testbed.records.tables import RunTables
 
@@ -126,7 +126,9 @@ def _find_differences(cells: Sequence[_Cell], beside: Collection[str]) -> dict[s
         elif setting.removeprefix("topology.") not in parameters or len({*values} - {None}) > 1:
             # If a topology lacks a parameter, the topologies' names differ already.
             differing[setting] = values
-    return differing
+    by_cell = [{name: differing[name][at] for name in differing} for at in range(len(cells))]
+    by_cell = _long_values.without_digests(by_cell, [each.parameters for each in conditions])
+    return {name: [own[name] for own in by_cell] for name in differing}
 
 
 def _are_one_list(setting: str, one: Mapping[Any, Any], other: Mapping[Any, Any]) -> bool:

@@ -9,7 +9,7 @@ import numpy as np
 from matplotlib.figure import Figure
 
 from testbed.analysis.queries.cell_conditions import UNRECORDED, Conditions, loss_in_words
-from testbed.analysis.summaries import _settings
+from testbed.analysis.summaries import _long_values, _settings
 from testbed.analysis.summaries._equal_terms import round_words
 from testbed.analysis.verdicts.selection import Arm
 from testbed.experiment.faults import Fault
@@ -100,6 +100,7 @@ def find_fixed_settings(cells: Iterable[Conditions]) -> dict[str, str]:
 def _describe_paired_settings(cells: Sequence[Conditions], but: Collection[str]) -> Iterator[str]:
     """`With N, payload_bytes changes too: 100 at N = 8, 20000 at N = 16`."""
     settings = [cell.effective_settings for cell in sorted(cells, key=lambda cell: cell.nodes)]
+    settings = _long_values.without_digests(settings, [{}] * len(cells))
     for name in _settings.paired(settings):
         if name not in but and hasattr(cells[0].run, name):
             values = dict.fromkeys(

@@ -8,7 +8,7 @@ import pandas as pd
 
 from testbed.analysis.queries import _costs, cell_conditions, notes
 from testbed.analysis.queries.cell_conditions import Conditions
-from testbed.analysis.summaries import figures
+from testbed.analysis.summaries import _long_values, figures
 from testbed.analysis.verdicts.selection import Arm
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _general, _style
@@ -80,8 +80,10 @@ def left_out(tables: Sequence[RunTables], drawn: Iterable[Conditions]) -> str:
     """A sentence that names the cells which are not `drawn`; "" if there are none."""
     shown = {*drawn}
     every = dict.fromkeys(cell for each in tables for cell in cell_conditions.of(each).values())
-    omitted = [cell.settings for cell in every if cell not in shown]
-    which = labels.describe_subset(omitted, [cell.settings for cell in shown])
+    cells = [*every, *shown]
+    settings = dict(zip(cells, _long_values.of_cells(cells), strict=True))
+    omitted = [settings[cell] for cell in every if cell not in shown]
+    which = labels.describe_subset(omitted, [settings[cell] for cell in shown])
     return f" Not drawn: the runs with {which}." if which else _style.left_out(len(omitted))
 
 

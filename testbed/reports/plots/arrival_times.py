@@ -16,7 +16,7 @@ from numpy.typing import NDArray
 
 from testbed.analysis.queries import _arrivals, cell_conditions
 from testbed.analysis.queries.cell_conditions import Conditions
-from testbed.analysis.summaries import cell_summary, figures
+from testbed.analysis.summaries import _long_values, cell_summary, figures
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _general, _partitions, _selection, _style
 from topologies.parts import _effects
@@ -136,7 +136,8 @@ def _named_curves(tables: Sequence[RunTables]) -> tuple[list[Curve], list[Condit
     curves = []
     for curve, cell in pairs:
         alike = [each for other, each in pairs if other.name == curve.name]
-        more = [f"{key} = {cell.settings.get(key)}" for key in cell_conditions.differences(alike)]
+        settings = _long_values.of_cells(alike)[alike.index(cell)]
+        more = [f"{key} = {settings.get(key)}" for key in cell_conditions.differences(alike)]
         curves.append(curve._replace(name=", ".join([curve.name, *more])))
     return curves, [cell for _, cell in pairs]
 

@@ -14,6 +14,7 @@ from matplotlib.figure import Figure
 
 from testbed.analysis.claims import die_out
 from testbed.analysis.queries import cell_conditions, outcomes
+from testbed.analysis.summaries import _long_values
 from testbed.analysis.theory.branching import infect_and_die_extinction
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts.assumptions import LOSS_RATIO_ONLY
@@ -91,11 +92,10 @@ def _words(arm: Arm) -> str:
 def _title(arm: Arm, arms: Sequence[Arm]) -> str:
     """The name of the panel. If other arms have the same name, it also says how this one
     differs."""
-    alike = [each for each in arms if _words(each) == _words(arm)]
-    differing = cell_conditions.differences([each.cells[0] for each in alike])
-    settings = [
-        _style.wrap(f"{name} = {arm.cells[0].settings.get(name)}", 30) for name in differing
-    ]
+    alike = [each.cells[0] for each in arms if _words(each) == _words(arm)]
+    differing = cell_conditions.differences(alike)
+    values = _long_values.of_cells(alike)[alike.index(arm.cells[0])]
+    settings = [_style.wrap(f"{name} = {values.get(name)}", 30) for name in differing]
     return "\n".join([_words(arm), *settings])
 
 

@@ -12,7 +12,7 @@ from weakref import WeakKeyDictionary
 from testbed.analysis import metrics
 from testbed.analysis.queries import cell_conditions
 from testbed.analysis.queries.cell_conditions import Conditions
-from testbed.analysis.summaries import cell_summary
+from testbed.analysis.summaries import _long_values, cell_summary
 from testbed.analysis.summaries.figures import Row
 from testbed.analysis.verdicts import user_protocols
 from testbed.records.tables import RunTables
@@ -23,6 +23,8 @@ from topologies.parts.impairments import parse
 _IMPAIRMENTS = ("access", "access_up", "core", "core_up")
 """The topology parameters that impair links. Each is a text with fields, such as
 `loss_ratio=0.3,delay_ms=5`, and one of the fields may vary between cells."""
+_WITH_PLACES = ("links", "host_classes", "impaired_links")
+"""The parameters that impair some links only, such as `r0-r1 delay_ms=5; r0-r2 delay_ms=5`."""
 REPETITION = "repetition"
 """An extra setting that numbers cells whose other settings are equal, as when one command was run
 twice."""
@@ -101,7 +103,8 @@ def make_comparable(cells: Sequence[Cell]) -> list[Cell]:
     that varies within an impairment becomes a setting of its own, such as `core.delay_ms`. Cells
     whose settings are all equal are numbered in an extra setting.
     """
-    settings = [dict(cell.settings) for cell in cells]
+    parameters = [cell.conditions.parameters for cell in cells]
+    settings = _long_values.without_digests([cell.settings for cell in cells], parameters)
     prefixed_names = {
         name for cell_settings in settings for name in cell_settings if name.startswith("topology.")
     }
@@ -114,6 +117,12 @@ def make_comparable(cells: Sequence[Cell]) -> list[Cell]:
             for cell_settings, number in zip(settings, numbers, strict=True):
                 cell_settings.pop(name, None)
                 cell_settings[f"{name}.{field}"] = number
+    for name in _WITH_PLACES:
+        if varied := _long_values.find_varied_number([own.get(name) for own in parameters]):
+            field, numbers = varied
+            for cell_settings, number in zip(settings, numbers, strict=True):
+                cell_settings.pop(name, None)
+                cell_settings[".".join([name, *field.rsplit(" ", 1)])] = number
     for name in {
         name for cell_settings in settings for name in cell_settings if name.endswith(".nodes")
     }:

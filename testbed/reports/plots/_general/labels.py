@@ -63,6 +63,8 @@ _PERIOD_PHRASES = {
     "saturated": "while all hosts gossip",
 }
 """By kind of run, the phrase that says when a load was measured."""
+_NAME_DOT = re.compile(r"(?<!\d)\.|\.(?!\d)")
+"""A dot between the parts of a setting's name, and not in a number."""
 _MAX_LISTED_VALUES = 6
 """The maximum number of values that a footnote lists."""
 _SELF_EXPLAINING = ("protocol", "evidence", "router")
@@ -85,7 +87,8 @@ def describe_setting(name: str, cells: Sequence[Cell] = ()) -> tuple[str, str]:
         return label.format(fault_match[1].replace(".", " ")), unit_text
     stem, _, suffix = name.rpartition("_")
     unit_text = _UNITS.get(suffix, "") if stem and not stem.endswith("_per") else ""
-    label = (stem if unit_text else name).replace(".", ": ", 1).replace(".", " ").replace("_", " ")
+    label = (stem if unit_text else name).replace(".", ": ", 1)
+    label = _NAME_DOT.sub(" ", label).replace("_", " ")
     return _SETTING_LABELS.get(name, label), unit_text
 
 
@@ -175,7 +178,7 @@ def format_setting(name: str, value: Any) -> str:
     if name in _SELF_EXPLAINING:
         return format_value(name, value)
     if not name.startswith(("topology.", "protocol.")):
-        name = name.removesuffix(".ratio").replace(".", " ")
+        name = _NAME_DOT.sub(" ", name.removesuffix(".ratio"))
     return _settings.phrases({name: value})
 
 

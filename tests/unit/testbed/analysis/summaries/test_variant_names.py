@@ -104,14 +104,13 @@ def test_what_a_plot_shows_in_another_way_names_no_variant() -> None:
     assert names_of({}, {"nodes": 16}, beside=("nodes",)) == ["", ""]
 
 
-def test_a_value_too_long_for_a_name_stands_as_a_digest_of_its_own() -> None:
+def test_a_value_too_long_for_a_name_gets_a_number() -> None:
     days = [
         [{"time_s": 0.0, "link": "access", "fields": [["delay_ms", delay]]}] for delay in (10, 20)
     ]
     faults = [[{"kind": "weather", "at_s": 0.0, "profile": day}] for day in days]
     first, second = names_of(*({"faults": each} for each in faults))
-    assert first.startswith("weather profile #") and len(first) < 25
-    assert first != second
+    assert (first, second) == ("weather profile no. 1", "weather profile no. 2")
 
 
 SITUATIONS: list[dict[str, Any]] = [

@@ -1,0 +1,89 @@
+"""Words for the values of settings that are too long to print, and so end with a digest.
+
+Such a value is named by the fields in which it differs from the others: `r0-r1 loss_ratio=0.3`.
+If that is too long as well, or the value is a whole file, it gets a number: `no. 2`.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from testbed.analysis.queries.cell_conditions import Conditions
+
+NUMBERED = "no. "
+
+_DIGEST = re.compile(r"(^|\.\.\. )#[0-9a-f]{6}")
+_FIELD = re.compile(r"([^\s,=]+)=([^\s,]+)")
+_MAX_CHARS = 40
+"""A longer name would not fit below a tick, or above a panel."""
+
+
+def of_cells(cells: Sequence[Conditions]) -> list[dict[str, Any]]:
+    """The settings of each cell, `without_digests`."""
+    return without_digests([cell.settings for cell in cells], [cell.parameters for cell in cells])
+
+
+def without_digests(
+    settings: Sequence[Mapping[str, Any]], parameters: Sequence[Mapping[str, Any]]
+) -> list[dict[str, Any]]:
+    """Copies of the settings of some cells, with words for their long values. Equal values get
+    equal words. `parameters` are those of each cell's topology, with their whole texts."""
+    copies = [{**own} for own in settings]
+    for name in {name for own in settings for name in own if _has_digest(own[name])}:
+        texts = {
+            own[name]: whole.get(name.removeprefix("topology."))
+            for own, whole in zip(settings, parameters, strict=True)
+            if own.get(name)
+        }
+        words = dict(zip(texts, _name_texts([*texts.values()]), strict=True))
+        for own in copies:
+            if _has_digest(own.get(name)):
+                own[name] = words[own[name]]
+    return copies
+
+
+def find_varied_number(texts: Sequence[Any]) -> tuple[str, list[float]] | None:
+    """If texts differ in one number only, its name, such as `r0-r1,r0-r2 loss_ratio`, and its value
+    in each. The number may stand at several places."""
+    fields = [each.partition("=") for each in _describe_differences(texts)]
+    names, numbers = {name for name, _, _ in fields}, [number for *_, number in fields]
+    if len(names) != 1 or not all(re.fullmatch(r"\d*\.?\d+", number) for number in numbers):
+        return None
+    values = [*map(float, numbers)]
+    return (names.pop(), values) if len({*values}) == len({*texts}) else None
+
+
+def _has_digest(value: Any) -> bool:
+    return isinstance(value, str) and bool(_DIGEST.search(value))
+
+
+def _name_texts(texts: Sequence[Any]) -> list[str]:
+    names = _describe_differences(texts)
+    if len({*names}) == len(names) and all(0 < len(name) <= _MAX_CHARS for name in names):
+        return names
+    return [f"{NUMBERED}{number}" for number in range(1, len(texts) + 1)]
+
+
+def _describe_differences(texts: Sequence[Any]) -> list[str]:
+    """For each text, the fields that not all texts have, each after its places."""
+    fields = [_split_fields(text) if isinstance(text, str) else [] for text in texts]
+    shared = set.intersection(*map(set, fields or [[]]))
+    descriptions = []
+    for own in fields:
+        places: dict[str, list[str]] = {}
+        for place, field in own:
+            if (place, field) not in shared:
+                places.setdefault(field, []).append(place)
+        descriptions.append("; ".join(f"{','.join(places[f])} {f}".strip() for f in places))
+    return descriptions
+
+
+def _split_fields(text: str) -> list[tuple[str, str]]:
+    """Each field with its place: `a-b x=1,y=2` has ("a-b", "x=1") and ("a-b", "y=2")."""
+    return [
+        (_FIELD.sub("", part).strip(" ,"), field[0])
+        for part in text.split(";")
+        for field in _FIELD.finditer(part)
+    ]

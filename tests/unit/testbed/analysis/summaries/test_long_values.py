@@ -1,0 +1,41 @@
+"""A long value is named by what tells it from the others, and never by its digest."""
+
+import pytest
+from matplotlib.text import Text
+
+import testbed
+from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.summaries import _long_values
+from testbed.reports.plots import network_map, overview
+
+LINKS = "r0-r1 loss_ratio={},delay_ms=5; r0-r2 loss_ratio={}"
+
+
+@pytest.mark.parametrize(
+    ("other", "name", "axis"),
+    [
+        (LINKS.format(0.3, 0.3), "r0-r1,r0-r2 loss_ratio=0.3", "r0-r1,r0-r2 loss_ratio"),
+        (LINKS.format(0.1, 0.3), "r0-r2 loss_ratio=0.3", "r0-r2 loss_ratio"),
+        (LINKS.format(0.3, 0.5), "no. 2", None),
+        (LINKS.format(0.1, 0.1).replace("r2", "r3"), "r0-r3 loss_ratio=0.1", None),
+        ([*range(30)], "no. 2", None),
+        ("h1 delay_ms=1", "h1 delay_ms=1", None),
+    ],
+)
+def test_the_name_and_the_axis_are_what_differs(other, name, axis):
+    texts = [LINKS.format(0.1, 0.1), other]
+    cells = [Conditions(parameters={"links": text}) for text in texts]
+    assert _long_values.of_cells(cells)[1]["links"] == name
+    assert _long_values.find_varied_number(texts) == (axis and (axis, [0.1, 0.3]))
+
+
+@pytest.mark.long
+def test_no_figure_has_a_digest(tmp_path):
+    links = [LINKS.format(loss, loss) for loss in (0.1, 0.3, 0.5)]
+    given = {"protocols": "push", "topology": "hierarchy", "nodes": 8, "repeats": 2, "links": links}
+    result = testbed.simulate("latency", **given, plots=False, progress=False, results=tmp_path)
+    maps = network_map.draw([result.tables])
+    figures = [overview.draw([result.tables]), *maps.values()]
+    texts = [text.get_text() for figure in figures for text in figure.findobj(Text)]
+    assert "links: r0-r1,r0-r2 loss (%)" in texts
+    assert "#" not in "".join(texts)
