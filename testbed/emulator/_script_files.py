@@ -9,8 +9,10 @@ import sys
 import traceback
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from functools import wraps
 from importlib.machinery import ModuleSpec, PathFinder
 from pathlib import Path
+from traceback import FrameSummary
 from types import ModuleType, SimpleNamespace
 from typing import Any
 
@@ -28,6 +30,12 @@ _PACKAGES = {
 """Our packages, each with the module by which a file shows that it means ours."""
 
 _OUR_FOLDERS = (Path(__file__).parents[1], Path(topologies.__file__).parent)
+
+_NODES_IN_MININET = {
+    "Mininet.configHosts": ("host",),
+    "Mininet.buildFromTopo": ("srcName", "dstName"),
+}
+"""The variables of Mininet's loops over hosts and links."""
 
 _PYTHON_2 = re.compile(
     r"Missing parentheses in call to|multiple exception types must be|leading zeros in decimal"
@@ -108,9 +116,39 @@ def own_modules(path: Path) -> Iterator[None]:
         sys.modules.update(hidden)
 
 
+_declarations: dict[frozenset[str], list[FrameSummary]] = {}
+"""The calls that added each node and link, by the name of the node or of the link's ends."""
+
+
+def record_declarations(kind: type, method: str, *names: str) -> None:
+    """Records who calls a method whose first parameters, `names`, are nodes. Mininet applies the
+    options of such a call later, when its line is in no traceback."""
+    add = getattr(kind, method)
+
+    @wraps(add)
+    def recorded(self: Any, *args: Any, **params: Any) -> Any:
+        nodes = (*args[: len(names)], *map(params.get, names[len(args) :]))
+        frames = reversed([*traceback.walk_stack(sys._getframe())])
+        calls = [FrameSummary(f.f_code.co_filename, n, "", lookup_line=False) for f, n in frames]
+        _declarations.setdefault(frozenset(map(str, nodes)), calls)
+        return add(self, *args, **params)
+
+    setattr(kind, method, recorded)
+
+
+def _frames_of(error: BaseException) -> list[FrameSummary]:
+    """The traceback, with the calls that added the node or link at which Mininet has failed."""
+    frames = []
+    for frame, line in traceback.walk_tb(error.__traceback__):
+        frames.append(FrameSummary(frame.f_code.co_filename, line, "", lookup_line=False))
+        names = _NODES_IN_MININET.get(frame.f_code.co_qualname, ())
+        frames += _declarations.get(frozenset(str(frame.f_locals.get(n)) for n in names), ())
+    return frames
+
+
 def describe(error: BaseException, path: Path) -> str:
     """One line, such as `star.py: line 9: NameError: name 'router' is not defined`."""
-    where, words = place(traceback.extract_tb(error.__traceback__), path), str(error)
+    where, words = place(_frames_of(error), path), str(error)
     if isinstance(error, SyntaxError) and error.filename and error.lineno:
         where, words = f"{Path(error.filename).name}: line {error.lineno}", error.msg
     words = " ".join(words.split())
@@ -120,7 +158,7 @@ def describe(error: BaseException, path: Path) -> str:
     return ": ".join(filter(None, (where, kind, words)))
 
 
-def place(frames: Sequence[traceback.FrameSummary], path: Path) -> str:
+def place(frames: Sequence[FrameSummary], path: Path) -> str:
     """The innermost line in the file or in its own modules: `star.py: line 9`."""
     libraries = (*_OUR_FOLDERS, Path(sys.prefix, "bin"), Path(traceback.__file__).parent)
     for frame in reversed(frames):

@@ -7,11 +7,13 @@ What the classes of its nodes and links do is left out. Experiments build the ne
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from typing import Any
 
+from topologies.formats import _spellings
 from topologies.formats.wiring import End, Kind, Wire, Wiring
 from topologies.formats.wiring_graph import convert
-from topologies.graph import Graph
+from topologies.graph import Graph, GraphError
 from topologies.parts.impairments import of_tclink
 
 MININETS_LENGTH = 8
@@ -39,4 +41,11 @@ def _end(topo: Any, info: Mapping[str, Any], side: int) -> End:
     address = own.get("ip") or options.get("ip") or ""
     if address and "/" not in address:
         address += f"/{MININETS_LENGTH}"
-    return End(node, of_tclink(options), address, own.get("mac") or "")
+    mac = own.get("mac") or ""
+    with suppress(GraphError):  # `convert` names addresses that do not fit as left out
+        address = address and str(_spellings.parse_interface(address, node))
+        mac = mac and _spellings.parse_mac(mac, node)
+    try:
+        return End(node, of_tclink(options), address, mac)
+    except GraphError as error:
+        raise GraphError(f"link {info['node1']}-{info['node2']}: {error}") from None

@@ -187,6 +187,11 @@ def _number(name: str, value: str) -> float | int | None:
 _MS = {"s": 1e3, "ms": 1.0, "us": 1e-3, "": 1e-3}
 """The units of a time, as `tc` reads them, in milliseconds."""
 _AMOUNT = re.compile(r"\+?((?:\d+\.?\d*|\.\d+)(?:e[-+]?\d+)?) *([mu]?s|%|)(?:ecs?)?")
+_DELAY_WITH_JITTER = re.compile(
+    r"(?P<delay>\S+) +(?P<jitter>\d\S*)( +\d[\d.]*%?)?( +dist[a-z]* +(?P<distribution>\w+))? *"
+)
+"""Mininet pastes `delay` and `jitter` into a command, so "5ms 1ms 25% distribution normal" works.
+The kernel ignores the correlation."""
 
 
 def of_tclink(options: Mapping[str, Any]) -> Impairment:
@@ -199,7 +204,13 @@ def of_tclink(options: Mapping[str, Any]) -> Impairment:
     if percent > 100:
         raise GraphError(f"loss = {options['loss']}: give a percentage from 0 to 100")
     unlimited = options.get("max_queue_size") is None
+    distribution: Any = PERFECT.jitter_distribution
+    times = f"{options.get('delay') or 0} {options.get('jitter') or ''}"
+    if words := _DELAY_WITH_JITTER.fullmatch(times.strip()):
+        options = {**options, "delay": words["delay"], "jitter": words["jitter"]}
+        distribution = words["distribution"] or distribution
     return Impairment(
+        jitter_distribution=distribution,
         loss_ratio=percent / 100,
         delay_ms=_amount("delay", options, _MS),
         jitter_ms=_amount("jitter", options, _MS),

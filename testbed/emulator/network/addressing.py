@@ -21,6 +21,7 @@ from testbed.emulator.kernel import rtnetlink
 from testbed.emulator.network.links import channel_of
 from testbed.emulator.network.ospf import OSPFRouter
 from testbed.errors import UsageError
+from topologies.formats._spellings import parse_interface
 
 _LENGTH = 24
 
@@ -182,7 +183,7 @@ def _own(end: Any, addressed: Collection[str]) -> IPv4Interface | None:
     text = end.node.params["ip"]
     if "/" not in text:
         raise UsageError(f"{end.node}: ip = {text}: has no prefix length; write {text}/{_LENGTH}")
-    return IPv4Interface(text)
+    return parse_interface(text, end.node)
 
 
 def _add(end: Any, its_routes: Sequence[Route]) -> None:

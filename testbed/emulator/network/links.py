@@ -7,7 +7,6 @@ found through the pid of its shell.
 from __future__ import annotations
 
 import errno
-import ipaddress
 import os
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -19,9 +18,10 @@ from mininet.log import warn
 
 from testbed.emulator.kernel import namespaces, rtnetlink
 from testbed.emulator.kernel.netlink import NetlinkError, NetlinkSocket, Request
-from testbed.emulator.network import _dropped_entries, cleanup
+from testbed.emulator.network import _dropped_entries, _refused_values, cleanup
 from testbed.emulator.network.nodes import Node, netns_of
 from testbed.errors import TestbedError, UsageError
+from topologies.formats import _spellings
 from topologies.parts.checks import NAME_LENGTH
 
 _SETTLED_S = 10.0
@@ -112,15 +112,16 @@ class Intf(mininet.link.Intf):
         """Gives the interface this address (`10.0.0.1/8`, or the length as a second argument) and
         removes all others. If it is the first address already, addresses and routes stay, as with
         ifconfig."""
-        if "/" in ipstr:
-            self.ip, _, self.prefixLen = ipstr.partition("/")
-        elif prefixLen is None:
+        if not ipstr:  # scripts write ip="" for no address
+            return ""
+        if "/" not in ipstr and prefixLen is None:
             raise ValueError(f"{self.name}: {ipstr} has no prefix length; write {ipstr}/24")
-        else:
-            self.ip, self.prefixLen = ipstr, str(prefixLen)
+        text = ipstr if "/" in ipstr else f"{ipstr}/{prefixLen}"
+        parsed = _spellings.parse_interface(text, self.node)
+        own, length = parsed.ip, parsed.network.prefixlen
+        self.ip, self.prefixLen = str(own), str(length)
         with channel_of(self.node) as channel:
             device = rtnetlink.link(channel, self.name)
-            own, length = ipaddress.IPv4Address(self.ip), int(self.prefixLen)
             old = rtnetlink.addresses(channel).get(device.index)
             same = old and str(old[0]) == f"{own}/{length}"
             if old and not same:
@@ -137,10 +138,14 @@ class Intf(mininet.link.Intf):
 
     def setMAC(self, macstr: str) -> str:
         """Gives the interface another hardware address."""
+        mac = _spellings.parse_mac(macstr, self.node)
+        if not _spellings.is_unicast(mac):
+            _refused_values.report(self.node, f"mac = {macstr!r}", "it is no unicast address")
+            return ""
         self.mac = macstr
         with channel_of(self.node) as channel:
             index = rtnetlink.link(channel, self.name).index
-            channel.ask([rtnetlink.set_mac(index, macstr, self.name)])
+            channel.ask([rtnetlink.set_mac(index, mac, self.name)])
         return ""
 
     def isUp(self, setUp: bool = False) -> bool:
@@ -243,6 +248,7 @@ class Link(mininet.link.Link):
         if node1 is None or node2 is None:
             super().makeIntfPair(intfname1, intfname2, addr1, addr2, node1, node2, deleteIntfs)
             return
+        addr1, addr2 = map(_spellings.parse_link_mac, (addr1, addr2), (node1, node2))
         far = netns_of(node2)
         try:
             with channel_of(node1) as channel:

@@ -25,9 +25,10 @@ from mininet.log import warn
 
 from testbed.emulator.kernel import namespaces, rtnetlink, sysctls
 from testbed.emulator.kernel.netlink import NetlinkError, NetlinkSocket
-from testbed.emulator.network import _dropped_entries
+from testbed.emulator.network import _dropped_entries, _refused_values
 from testbed.emulator.network.bulk_build import namespace_problem
 from testbed.errors import TestbedError, UsageError
+from topologies.formats import _spellings
 
 # Like `mnexec -n`, but without a new network namespace: it makes private mounts (for privateDirs)
 # and a /sys with the node's interfaces. The exec keeps the pid.
@@ -231,7 +232,7 @@ class Node(mininet.node.Node):
     def setARP(self, ip: str, mac: str) -> str:
         """Adds a permanent neighbour, on the interface that leads to it."""
         self._as_built = False
-        address = ipaddress.IPv4Address(ip)
+        address, mac = _spellings.parse_address(ip, self), _spellings.parse_mac(mac, self)
         with self.channel() as channel:
             index = rtnetlink.device_to(channel, address)
             channel.ask([rtnetlink.neighbour(index, address, mac, f"interface {index}")])
@@ -249,7 +250,11 @@ class Node(mininet.node.Node):
         if len(words) % 2 or not fields.keys() <= {"dev", "via"} or ":" in fields.get("via", ""):
             super().setDefaultRoute(intf)
             return
-        via = ipaddress.IPv4Address(fields["via"]) if "via" in fields else None
+        try:
+            via = _spellings.parse_gateway(fields["via"], self) if "via" in fields else None
+        except ValueError:
+            _refused_values.report(self, f"defaultRoute = {intf!r}", "write it as 'via 10.0.0.1'")
+            return
         with self.channel() as channel:
             try:
                 if "dev" in fields:
@@ -276,9 +281,11 @@ class Node(mininet.node.Node):
     def setHostRoute(self, ip: str, intf: Any) -> str:
         """Adds a route to one host straight out of an interface."""
         self._as_built = False
+        address, _, length = str(ip).partition("/")
+        target = ipaddress.IPv4Network((_spellings.parse_address(address, self), length or 32))
         with self.channel() as channel:
             index = rtnetlink.link(channel, str(intf)).index
-            channel.ask([rtnetlink.route(ipaddress.IPv4Network(ip), None, index, str(intf))])
+            channel.ask([rtnetlink.route(target, None, index, str(intf))])
         return ""
 
 

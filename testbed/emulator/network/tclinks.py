@@ -20,6 +20,7 @@ from testbed.emulator.network.impaired_links import Cable, Plug
 from testbed.emulator.network.links import Intf, Link, check_name
 from testbed.emulator.network.nodes import netns_of
 from testbed.errors import ShapingError, UsageError
+from topologies.formats._spellings import parse_link_mac
 from topologies.parts.elements import GraphError
 from topologies.parts.impairments import PERFECT, Impairment, of_tclink
 
@@ -124,6 +125,8 @@ def _as_netem(parent: str, what: Impairment, delayed: bool, queue: int | None) -
     """The netem queue that Mininet's `delayCmds` would make; empty if it would make none."""
     words = [f"delay {what.delay_ms:.12g}ms"] if delayed or what.jitter_ms else []
     words += [f"{what.jitter_ms:.12g}ms"] if what.jitter_ms else []
+    if what.jitter_distribution != PERFECT.jitter_distribution:
+        words.append(f"distribution {what.jitter_distribution}")
     words += [f"loss {what.loss_ratio * 100:.12g}%"] if what.loss_ratio else []
     words += [f"limit {queue}"] if queue else []
     return " ".join([parent, "handle 10: netem", *words]).split() if words else []
@@ -155,7 +158,10 @@ class CabledLink(Link):
         node1, node2 = nodes or (None, None)
         check_name(name1, node1)
         check_name(name2, node2)
-        self.cable = Cable([Plug(name1, mac1, node1), Plug(name2, mac2, node2)])
+        ends = (name1, mac1, node1), (name2, mac2, node2)
+        self.cable = Cable(
+            [Plug(name, parse_link_mac(mac, node or name), node) for name, mac, node in ends]
+        )
 
     def settle(self) -> None:
         if self.cable:

@@ -17,7 +17,9 @@ _NAMES = (
     *("distribution", "rate"),
 )
 """`tc` takes the first name that begins with the word."""
-_RATE = re.compile(r"([\d.]+(?:e[-+]?\d+)?)(?:([kmgt]?)(i?)(bit|bps))?")
+_NUMBER = r"\+?((?:\d+\.?\d*|\.\d+)(?:e[-+]?\d+)?)"
+_RATE = re.compile(rf"{_NUMBER}(?:([kmgt]?)(i?)(bit|bps))?")
+_SIZE = re.compile(rf"{_NUMBER}([kmg]?)b?")
 
 
 def parse(words: Sequence[str], before: Impairment = PERFECT) -> Impairment:
@@ -41,8 +43,8 @@ def parse(words: Sequence[str], before: Impairment = PERFECT) -> Impairment:
 
 def _fields(option: list[str]) -> dict[str, Any]:
     match option:
-        case ["limit", packets] if packets.isdecimal():
-            return {"queue_packets": int(packets)}
+        case ["limit", text] if size := _SIZE.fullmatch(text):
+            return {"queue_packets": int(float(size[1]) * 1024 ** " kmg".index(size[2] or " "))}
         # The kernel ignores a correlation of the jitter, see testbed.emulator.shaping.netem.
         case ["delay" | "latency", *times] if 1 <= len(times) <= 3:
             timed = of_tclink(dict(zip(("delay", "jitter"), times, strict=False)))

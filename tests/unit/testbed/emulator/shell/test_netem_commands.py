@@ -11,6 +11,8 @@ from topologies.graph import GraphError, Impairment
     [
         ("", {}),
         ("loss random 2.5% 0%", {"loss_ratio": 0.025}),
+        ("limit 83.3", {"queue_packets": 83}),
+        ("limit 1k", {"queue_packets": 1024}),
         ("delay 10MS 2ms 25% loss 1", {"delay_ms": 10, "jitter_ms": 2, "loss_ratio": 0.01}),
         (
             "lat 1s 1ms dist normal",

@@ -1,0 +1,22 @@
+"""Values that `ifconfig` or `ip` would refuse, and without which a network still works.
+
+Mininet goes on without a word, so working scripts have such values.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from mininet.log import error
+
+
+def _print(remark: str) -> None:
+    error(f"left out: {remark}\n")
+
+
+on_refusal: Callable[[str], None] = _print
+"""The reader of scripts replaces it, because it hides their output."""
+
+
+def report(node: object, setting: str, reason: str) -> None:
+    on_refusal(f"{setting} of {node} ({reason})")
