@@ -17,6 +17,23 @@ reading = 0
 
 keeps_readings = False
 
+seed: int | None = None
+"""The seed of the experiment that is being loaded. Users' files draw from it."""
+
+OTHER_DRAWS = "other random draws (the network is one draw, and the intervals hold only for it)"
+"""Stands in `left_out` of a network whose file has drawn random numbers."""
+
+
+@contextmanager
+def drawing_from(new_seed: int | None) -> Iterator[None]:
+    """Users' topologies draw their random numbers from this seed in this block."""
+    global seed
+    before, seed = seed, new_seed
+    try:
+        yield
+    finally:
+        seed = before
+
 
 @contextmanager
 def reading_files_once() -> Iterator[None]:

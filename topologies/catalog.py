@@ -77,7 +77,7 @@ def forget_files() -> None:
 
 def reading(name: str) -> int:
     """A number that changes when the topology must be built again, see `forget_files`."""
-    return _hooks.reading if is_file(name) else 0
+    return hash((_hooks.reading, str(_hooks.seed))) if is_file(name) else 0
 
 
 def own_size(name: str, parameters: Mapping[str, Any]) -> int | None:

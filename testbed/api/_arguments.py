@@ -8,8 +8,10 @@ its request, and in which a sweep reads ranges.
 from __future__ import annotations
 
 import copy
+import importlib
 import json
 import os
+import random
 import re
 import warnings
 from collections.abc import Iterable, Iterator, Mapping
@@ -27,7 +29,9 @@ from testbed.experiment import experiment_file, loader, plugin_index
 from testbed.experiment.files import text
 from testbed.records import run_directory
 from testbed.runner import _plugin_exit
+from testbed.runner._seeded_loading import choose_seed
 from topologies import catalog
+from topologies._hooks import drawing_from
 from topologies.graph import GraphError
 
 _PHRASES = {
@@ -75,6 +79,16 @@ def _class_for_file(found: re.Match[str]) -> str:
         if os.path.isfile(words[slash.start() :]):
             return words[: slash.start()] + found[1]
     return words
+
+
+def _import_rich() -> None:
+    """Its import draws from `random`, which would change the caller's next draws."""
+    state = random.getstate()
+    importlib.import_module("rich.style")
+    random.setstate(state)
+
+
+_import_rich()
 
 
 @contextmanager
@@ -185,8 +199,10 @@ _MOST_VALUES = 100_000
 class Arguments:
     """Converts the protocols, topologies and settings of one call."""
 
-    def __init__(self, results: Any) -> None:
+    def __init__(self, results: Any, seed: int | None = None, *, continues: bool = False) -> None:
         self.results = path("results", results)
+        self.seed = choose_seed(seed, continues=continues)
+        """It is chosen here, because the class of a Topo may draw from it."""
         self._classes: dict[str, str] = {}
         """The file of each class, by its name."""
         self._graphs: dict[str, bytes] = {}
@@ -299,7 +315,9 @@ class Arguments:
         if not isinstance(value, str | os.PathLike):
             from testbed.emulator import topology_files
 
-            if topo := topology_files.source_of(value):
+            with drawing_from(self.seed):
+                topo = topology_files.source_of(value)
+            if topo:
                 run_directory.check_writable(self.results)
                 name, content = topo[0], topo[1].encode()
                 while self._graphs.setdefault(name, content) != content:  # Star(4), Star(8)

@@ -58,11 +58,13 @@ def run(
     from testbed.runner import tasks
 
     with worded():
-        given = Arguments(results)
+        given = Arguments(
+            results, whole("seed", seed), continues=flag("resume", resume) or extend is not None
+        )
         shown = flag("progress", progress)
         task = tasks.run(
             results=given.results,
-            seed=whole("seed", seed),
+            seed=given.seed,
             resume=flag("resume", resume),
             extend=given.stored_run("extend", extend),
             pcap=flag("pcap", pcap),
@@ -98,11 +100,13 @@ def simulate(
     from testbed.runner import simulation, tasks
 
     with worded():
-        given = Arguments(results)
+        given = Arguments(
+            results, whole("seed", seed), continues=flag("resume", resume) or extend is not None
+        )
         shown = flag("progress", progress)
         task = tasks.simulate(
             results=given.results,
-            seed=whole("seed", seed),
+            seed=given.seed,
             resume=flag("resume", resume),
             extend=given.stored_run("extend", extend),
             engine=choice("engine", engine, simulation.ENGINES),
@@ -150,10 +154,10 @@ def validate(
     )
     from testbed.experiment.experiment_file import VARIANTS
     from testbed.runner import tasks
-    from topologies._hooks import reading_files_once
+    from topologies._hooks import drawing_from, reading_files_once
 
     with worded(), reading_files_once():
-        given = Arguments(results)
+        given = Arguments(results, whole("seed", seed, 0), continues=flag("resume", resume))
         shown = flag("progress", progress)
         if "protocols" in keywords:
             raise wrong("protocols", keywords["protocols"], 'write replace={"push": Mine}')
@@ -168,12 +172,13 @@ def validate(
             "settings": given.settings(settings, keywords),
         }
         if asked["settings"]:
-            _arguments.check_for_claims(named, **asked)
+            with drawing_from(given.seed):
+                _arguments.check_for_claims(named, **asked)
         with tasks.validate(
             named,
             **asked,
             results=given.results,
-            seed=whole("seed", seed, 0),
+            seed=given.seed,
             resume=flag("resume", resume),
             hosts=None if simulate is None else not flag("simulate", simulate),
             **machines(cluster, remote),
@@ -220,7 +225,7 @@ def sweep(
     from testbed.runner import tasks
 
     with worded():
-        given = Arguments(results)
+        given = Arguments(results, whole("seed", seed, 0))
         shown = flag("progress", progress)
         if seed is None:
             raise wrong("seed", seed, "give a whole number; the same call must find its sweep")
@@ -231,7 +236,7 @@ def sweep(
             number=whole("random", random, 1),
             simulated=flag("simulate", simulate),
             workers=whole("workers", workers, 1),
-            seed=whole("seed", seed, 0),
+            seed=given.seed,
             results=given.results,
             resume=flag("resume", resume),
             **machines(cluster, remote),

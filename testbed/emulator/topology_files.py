@@ -17,7 +17,7 @@ from types import ModuleType
 from typing import Any
 
 from agents import _opened_files
-from testbed.emulator import _script_files, _without_lab
+from testbed.emulator import _script_draws, _script_files, _without_lab
 from testbed.experiment.files import text
 from topologies import catalog
 from topologies.graph import Graph
@@ -102,7 +102,7 @@ def _parameters(path: Path) -> tuple[Parameter, ...]:
 def _grow(path: Path, values: Mapping[str, Any]) -> Graph:
     build = _builder(path)
     try:
-        return build(**fill(build, values))
+        return _script_draws.mark_if_drawn(build(**fill(build, values)))
     except GraphError:
         raise
     except (Exception, SystemExit) as error:
@@ -112,6 +112,7 @@ def _grow(path: Path, values: Mapping[str, Any]) -> Graph:
 def _builder(path: Path) -> Callable[..., Graph]:
     """The `build` of a file. Call this only in a process of its own."""
     os.dup2(sys.stderr.fileno(), 1)  # standard output may be a JSON document
+    _script_draws.seed_generators()
     try:
         build = _script_files.execute(path, ModuleType(f"topology_file.{path.stem}")).get("build")
     except (Exception, SystemExit) as error:

@@ -245,7 +245,7 @@ def _length_setting(cell: Cell) -> str:
 
 def _key(cell: StoredCell) -> str:
     """Equal for cells with the same conditions, wherever their files lie."""
-    unlike = ("index", "protocol_source", "checked", "first_repeat", "fixed_autos")
+    unlike = ("index", "protocol_source", "checked", "left_out", "first_repeat", "fixed_autos")
     length = "rounds" if cell["run"]["kind"] == "saturated" else "repeats"
     run = {**cell["run"], length: 0, "overlay": ""}
     conditions = {name: cell[name] for name in cell if name not in unlike} | {"run": run}

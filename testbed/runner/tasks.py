@@ -23,6 +23,8 @@ from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.runner import _repetition, _stored_result, fast_imports
 from testbed.runner._repetition import Arguments
+from testbed.runner._seeded_loading import load_with_seed
+from topologies._hooks import drawing_from
 
 if TYPE_CHECKING:
     from testbed.analysis.summaries.differences import Comparison
@@ -62,7 +64,7 @@ def run(
     `testbed.experiment.load`.
     """
     loaded_experiment, seed, folder = _load_experiment(
-        load_arguments, seed, extend, results, evidence="emulated"
+        load_arguments, seed, extend, results, resume=resume, evidence="emulated"
     )
     results = results.absolute() if folder else results
     if not (load_arguments["protocols"] or extend):
@@ -101,7 +103,7 @@ def simulate(
     """Loads and checks an experiment, and returns the task that simulates it with `engine`. The
     other arguments are those of `run`."""
     loaded_experiment, seed, folder = _load_experiment(
-        load_arguments, seed, extend, results, evidence="simulated", engine=engine
+        load_arguments, seed, extend, results, resume=resume, evidence="simulated", engine=engine
     )
     results = results.absolute() if folder else results
     run_directory.check_writable(results)
@@ -130,6 +132,7 @@ def _load_experiment(
     extend: str | None,
     results: Path,
     *,
+    resume: bool,
     evidence: str,
     engine: str = "",
 ) -> tuple[experiment.Experiment, int | None, str]:
@@ -150,10 +153,15 @@ def _load_experiment(
 
         extension = Extension(extend, results, evidence=evidence, engine=engine)
         folder = extension.stored.working_directory if uses_only_copies else ""
-        return _in_folder(folder, extension.missing_runs)(arguments), extension.seed(seed), folder
+        with drawing_from(seed := extension.seed(seed)):
+            return _in_folder(folder, extension.missing_runs)(arguments), seed, folder
     folder = stored.working_directory if stored and (repeated or uses_only_copies) else ""
-    loaded = _in_folder(folder, experiment.load)(**arguments, network=engine in ("", "event"))
-    loaded = _repetition.with_arguments(loaded, arguments)
+
+    def load() -> experiment.Experiment:
+        loaded = _in_folder(folder, experiment.load)(**arguments, network=engine in ("", "event"))
+        return _repetition.with_arguments(loaded, arguments)
+
+    loaded, seed = load_with_seed(load, seed, results, resume=resume)
     return repeated.as_repeat(loaded, evidence) if repeated else loaded, seed, folder
 
 

@@ -137,10 +137,13 @@ def run(
     Ctrl-C ends the run, and keeps its finished cells on that machine for --resume.
     """
     from testbed import experiment, progress
+    from testbed.runner._seeded_loading import choose_seed
     from testbed.runner.remote import dispatch, machines
+    from topologies._hooks import drawing_from
 
     target = machines.find(machine)
-    loaded = experiment.load(**asked)
+    with drawing_from(seed := choose_seed(seed, continues=resume)):
+        loaded = experiment.load(**asked)
     check_results(results)
     with progress.progress_bar() as bar:
         run_dir = dispatch.run(

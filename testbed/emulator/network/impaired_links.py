@@ -184,6 +184,11 @@ class Cable:
             return replace(what, queue_packets=self._limits[side])
         return what
 
+    @staticmethod
+    def draw_seed() -> int:
+        """The seed of a cable's losses. `random.seed` in a script repeats them."""
+        return random.getrandbits(32)
+
     def _apply(self) -> None:
         ports = [
             Port(self.name, _ENDS[1 - sender], self._plugs[1 - sender].name, True, each)
@@ -199,7 +204,7 @@ class Cable:
             return
         for side, shaped in enumerate(self.count_sides()):
             self._earlier_drops[side] += shaped.dropped + shaped.full
-        self._shaping = Shaper(self, backend, ports, random.getrandbits(32))
+        self._shaping = Shaper(self, backend, ports, self.draw_seed())
         self._shaping.apply()
         if old.backend != self._shaping.backend:
             old.remove()

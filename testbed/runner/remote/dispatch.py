@@ -25,6 +25,7 @@ from testbed.experiment import Experiment
 from testbed.progress import Progress, relay_progress
 from testbed.records import provenance
 from testbed.records.atomic_files import ResultsError
+from testbed.runner._seeded_loading import has_random_network
 from testbed.runner.remote import job_archive, source_archive, ssh_endpoint
 from testbed.runner.remote.connection import Connection, connect
 from testbed.runner.remote.errors import LostError, RemoteError, UnreachableError
@@ -70,7 +71,7 @@ def run(
     try:
         # These requests are repeated if the connection breaks. The job still starts only once.
         if resume:
-            name = _resumable(line, data, any_seed=seed is None)
+            name = _resumable(line, data, seed is None, has_random_network(experiment))
             line.ask("start", name, provenance.code_hash(), "again")
         else:
             line.ask("start", name, provenance.code_hash(), data=data)
@@ -82,23 +83,26 @@ def run(
         line.close()
 
 
-def _resumable(line: _Line, data: bytes, any_seed: bool) -> str:
+def _resumable(line: _Line, data: bytes, any_seed: bool, is_random: bool) -> str:
     """The name of the newest job there that equals the job in an archive. Raises `UsageError`."""
     with tarfile.open(fileobj=io.BytesIO(data)) as archive:
         about = archive.extractfile(job_archive.ABOUT)
         assert about is not None
         wanted = json.load(about)
     same = [key for key in _SAME if not (any_seed and key == "seed")]
-    there, others = line.ask("look"), []
+    there, others, seeds = line.ask("look"), [], []
     jobs = {job["id"]: job for job in (*there["jobs"], *there["interrupted"])}
     for name, job in sorted(jobs.items(), reverse=True):
         if job.get("experiment") == wanted["experiment"]:
             others.append(", ".join(_SAME[key] for key in same if job.get(key) != wanted[key]))
+            seeds.append(job.get("seed"))
             if not others[-1]:
                 return str(name)
     run = f"run of {wanted['experiment']} on {line.machine.name}"
     if others:
         remedy = "use the same, or start without --resume"
+        if any_seed and is_random:
+            remedy = f"your network is random, so add its --seed {seeds[0]}"
         raise UsageError(f"--resume: the {run} was started with another {others[0]}; {remedy}")
     raise UsageError(f"--resume: no {run} is unfinished; start without --resume")
 

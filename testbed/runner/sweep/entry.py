@@ -44,6 +44,7 @@ from testbed.runner.remote.job import Job
 from testbed.runner.sweep import plan as plans
 from testbed.runner.sweep import space
 from testbed.runner.sweep.plan import EMULATED, SIMULATED, Plan, Trial
+from topologies._hooks import drawing_from
 
 if TYPE_CHECKING:
     from testbed.reports.sweep_plot import SweepPlot
@@ -121,29 +122,30 @@ def prepare(
     points are drawn.
     """
     forget_files()  # once for all trials
-    tables = experiment_file.read(name, variant, protocols, settings)
-    if protocols:
-        tables.grid["protocol"] = list(protocols)
-    for key, _, value in (setting.partition("=") for setting in settings):
-        # These keys decide which others exist.
-        if (kind := key.strip().removeprefix("grid.")) in ("protocol", "topology"):
-            tables.grid[kind] = experiment_file.from_text(value.strip())
-    axes = space.axes(over, tables)
-    points = space.points(axes, number, derive_seed(seed, "points"))
-    loaded = [
-        (
-            point,
-            experiment.load(
-                name,
-                variant=variant,
-                settings=[*settings, *space.settings(point)],
-                protocols=protocols,
-                repeats=repeats,
-                reread=False,
-            ),
-        )
-        for point in points
-    ]
+    with drawing_from(seed):  # all trials get the same random network
+        tables = experiment_file.read(name, variant, protocols, settings)
+        if protocols:
+            tables.grid["protocol"] = list(protocols)
+        for key, _, value in (setting.partition("=") for setting in settings):
+            # These keys decide which others exist.
+            if (kind := key.strip().removeprefix("grid.")) in ("protocol", "topology"):
+                tables.grid[kind] = experiment_file.from_text(value.strip())
+        axes = space.axes(over, tables)
+        points = space.points(axes, number, derive_seed(seed, "points"))
+        loaded = [
+            (
+                point,
+                experiment.load(
+                    name,
+                    variant=variant,
+                    settings=[*settings, *space.settings(point)],
+                    protocols=protocols,
+                    repeats=repeats,
+                    reread=False,
+                ),
+            )
+            for point in points
+        ]
     if not simulated:
         _skipping.check(cell for _, each in loaded for cell in each.cells)
     evidence = SIMULATED if simulated else EMULATED

@@ -31,6 +31,7 @@ from testbed.experiment.programs import catalog as programs
 from testbed.experiment.settings import Grid
 from testbed.runner import emulation, simulation
 from testbed.runner.validation import _clocks, _extension, _missing_sizes, _resumption
+from topologies._hooks import OTHER_DRAWS
 
 ONCE = (1.0,)
 TWICE = (0.5, 1.0)
@@ -219,7 +220,9 @@ def make(
             name, variant=variant, settings=[*settings, *more], stand_ins=stand_ins, reread=False
         )
         of_user = ((cell.topology, cell.graph()) for cell in loaded.cells if cell.network)
-        for line in hierarchy_lines(of_user):
+        drawn = sorted({cell.topology for cell in loaded.cells if OTHER_DRAWS in cell.left_out})
+        remarks = (f"left out of {topology}: {OTHER_DRAWS}" for topology in drawn)
+        for line in (*hierarchy_lines(of_user), *remarks):
             warnings.warn(line, Notice, stacklevel=1)
         used, spare = (
             {programs.load(stand_ins.get(old, old)).name for old in names}

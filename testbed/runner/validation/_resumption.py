@@ -106,6 +106,15 @@ def begin(folder: Path, request: Mapping[str, Any], seed: int) -> ResumeLog:
     return ResumeLog(seed, path, new)
 
 
+def find_newest_seed(folder: Path) -> int | None:
+    """The seed of the newest ledger of any request; None if there is none."""
+    try:
+        newest = max((folder / NAME).glob(PATTERN), key=os.path.getmtime)
+        return int(newest.name.split("-")[1])
+    except (OSError, ValueError):
+        return None
+
+
 def resume(folder: Path, request: Mapping[str, Any], seed: int | None) -> ResumeLog:
     """The newest ledger of the same request. Raises `UsageError` if there is none."""
     place = folder / NAME

@@ -3,7 +3,6 @@ plots."""
 
 from __future__ import annotations
 
-import secrets
 import sys
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -28,6 +27,7 @@ from testbed.reports.outcome import Outcome
 from testbed.runner import _work_queue, emulation, simulation
 from testbed.runner._process_pool import Workers, run_parallel
 from testbed.runner._repetition import describe_copies, keep_for_command
+from testbed.runner._seeded_loading import choose_seed, has_random_network
 from testbed.runner._work_queue import Task, WorkQueue
 from testbed.runner.emulation.load_control import LoadController
 from testbed.runner.preflight import preflight_check
@@ -39,6 +39,7 @@ from testbed.runner.validation._idle_work import IdleWork
 from testbed.runner.validation._judging import Family, Sampled
 from testbed.runner.validation._plans import Plan, Step
 from testbed.runner.validation._resumption import NAME, ResumeLog
+from topologies._hooks import drawing_from
 
 LIGHT_PER_CORE = 2
 """Light experiments that run at once for each processor. More would leave it idle as well, but
@@ -75,19 +76,28 @@ def validate(
     All names and settings are checked before anything starts; raises `UsageError`. A
     `KeyboardInterrupt` names the experiments that were finished, so there is something to resume.
     """
-    plan = _plans.make(claims, variant, settings, stand_ins or {}, hosts)
+
+    def make_plan(network_seed: int | None) -> Plan:
+        with drawing_from(network_seed):
+            return _plans.make(claims, variant, settings, stand_ins or {}, hosts)
+
+    seed = choose_seed(seed, continues=resume)
+    likely_seed = _resumption.find_newest_seed(folder) if seed is None else seed
+    plan = make_plan(likely_seed)
     preflight_check(cell for step in plan.steps for cell in step.experiment.cells)
     if crew is not None:
         crew = crew.apart()
         facts = {name: crew.facts()[name] for name in ("kernel", "python")}
         plan = replace(plan, request={**plan.request, **facts})
     with ExitStack() as stack:
-        if resume:
+        if resume or seed is None:
             ledger = _resumption.resume(folder, plan.request, seed)
         else:
-            seed = secrets.randbits(32) if seed is None else seed
             ledger = _resumption.begin(folder, plan.request, seed)
         stack.enter_context(ledger)
+        is_random = any(has_random_network(step.experiment) for step in plan.steps)
+        if is_random and ledger.seed != likely_seed:
+            plan = replace(make_plan(ledger.seed), request=plan.request)
         try:
             outcome = _validate(plan, ledger, folder, progress, crew)
         except ResultsError as error:

@@ -1,0 +1,53 @@
+"""Chooses the seed before an experiment is loaded, because a topology file may draw from it."""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import closing, suppress
+from pathlib import Path
+from typing import Any
+
+from testbed.experiment import Experiment
+from testbed.records import schema_checks, unfinished
+from testbed.records.checkpoints import Checkpoints
+from testbed.records.schema_checks import RunError
+from testbed.records.tables import FORMAT
+from topologies._hooks import OTHER_DRAWS, drawing_from
+
+
+def choose_seed(seed: int | None, *, continues: bool) -> int | None:
+    """The given seed or a new one. None if the stored run that a command `continues` decides."""
+    return secrets.randbits(32) if seed is None and not continues else seed
+
+
+def has_random_network(experiment: Experiment) -> bool:
+    return any(OTHER_DRAWS in cell.left_out for cell in experiment.cells)
+
+
+def load_with_seed(
+    load: Callable[[], Experiment], seed: int | None, results: Path, *, resume: bool
+) -> tuple[Experiment, int | None]:
+    """Returns the experiment and the result of `choose_seed`. To `resume` without a seed, it draws
+    from that of the newest unfinished run with the same arguments, or else of the newest of all."""
+    seed = choose_seed(seed, continues=resume)
+    plans = [*_list_unfinished_draws(results)] if seed is None else []
+    with drawing_from(plans[0]["seed"] if plans else seed):
+        loaded = load()
+    same = [plan for plan in plans if plan.get("arguments") == loaded.origin["arguments"]]
+    if same and same[0] is not plans[0]:
+        with drawing_from(same[0]["seed"]):
+            loaded = load()
+    return loaded, seed
+
+
+def _list_unfinished_draws(results: Path) -> Iterator[Mapping[str, Any]]:
+    """The plans of the unfinished runs on random networks, newest first."""
+    paths = (path for place in results.glob("*/") for path in unfinished.newest_first(place))
+    for path in sorted(paths, key=lambda path: path.name, reverse=True):
+        # A damaged run of the user's experiment is reported when it is resumed.
+        with suppress(OSError, RunError), closing(Checkpoints(path, reads=True)) as run:
+            schema_checks.manifest(run.header, path, FORMAT)
+            cells = run.header["experiment"]["cells"]
+            if any(OTHER_DRAWS in cell.get("left_out", ()) for cell in cells):
+                yield run.header
