@@ -39,7 +39,7 @@ def builder(name: str) -> Callable[..., Graph]:
     if name not in names():
         hint = suggest_names(name, names())
         with suppress(OSError, ValueError):  # no file can have an empty or overlong name
-            if (beside := Path(name).with_suffix(".py")).is_file():
+            for beside in filter(Path.is_file, (Path(name), Path(name).with_suffix(".py"))):
                 hint = f"for the file, write ./{beside}"
         raise GraphError(f"unknown topology {name!r}; {hint}")
     build = getattr(importlib.import_module(f"topologies.{name}"), "build", None)

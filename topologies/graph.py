@@ -19,6 +19,7 @@ from typing import Any, get_type_hints
 from topologies.parts import _link_settings, _rule_version, _script_hint
 from topologies.parts._core import Grouping, split_core, with_core
 from topologies.parts._link_settings import UNSET
+from topologies.parts._lists import as_declared
 from topologies.parts._mesh import (
     MOST_ROUTERS,
     Mesh,
@@ -66,6 +67,7 @@ from topologies.parts.parameters import (
     Sizes,
     WhereLost,
     checked,
+    describe,
     fill,
     sizes,
 )
@@ -282,7 +284,8 @@ def topology(shape: Callable[..., Shape | RadioShape | Mesh]) -> Callable[..., G
     @wraps(shape)
     def build(*args: Any, **kwargs: Any) -> Graph:
         values = fill(build, signature.bind(*args, **kwargs).arguments)
-        made = shape(**{name: values.pop(name) for name in own})
+        declared = (each for each in describe(build) if each.name in own)
+        made = shape(**{each.name: as_declared(each, values.pop(each.name)) for each in declared})
         stem = shape.__module__.rpartition(".")[2]
         if isinstance(made, Mesh):
             return _build_graph(made.name or stem, made, **values)

@@ -94,7 +94,7 @@ def _ignore_draws_of_links(generator: _Generator) -> None:
     Cable.draw_seed = staticmethod(draw_seed)  # type: ignore[method-assign]
 
 
-def _after_import(name: str, callback: Callable[[Any], None]) -> None:
+def _after_import(name: str, callback: Callable[[Any], object]) -> None:
     def find_spec(wanted: str, folders: Any = None, _target: Any = None) -> Any:
         spec: Any = PathFinder.find_spec(name, folders) if wanted == name else None
         if spec:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import ast
 import os
+import re
 import sys
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
@@ -20,9 +21,13 @@ from agents import _opened_files
 from testbed.emulator import _script_draws, _script_files, _without_lab
 from testbed.experiment.files import text
 from topologies import catalog
+from topologies.formats._limits import UNKNOWN_FORMAT
 from topologies.graph import Graph
 from topologies.parts.elements import GraphError
 from topologies.parts.parameters import Parameter, describe, fill
+
+_IMPORT = re.compile(rb"^[^#\n]*\bimport[ \t]+[\w(*]", re.MULTILINE)
+"""A script may have any suffix, but it cannot make a network without an import."""
 
 
 @dataclass(frozen=True)
@@ -67,8 +72,11 @@ def _path(name: str) -> Path:
 def script(name: str) -> Path | None:
     """The path of a file that was written for Mininet; None if it uses `@topology`."""
     path = _path(name)
+    source = path.read_bytes()
+    if path.suffix != ".py" and not _IMPORT.search(source):
+        raise GraphError(f"{path.name}: {UNKNOWN_FORMAT}")
     try:
-        tree = ast.parse(path.read_bytes())
+        tree = ast.parse(source)
     except (SyntaxError, ValueError):  # running it says where
         return path
     except (RecursionError, MemoryError):

@@ -33,6 +33,12 @@ def check_graph(nodes: int, edges: int) -> None:
         raise GraphError(f"has more than {MOST_EDGES:,} edges; leave some out")
 
 
+UNKNOWN_FORMAT = (
+    "this format is not read; save it as GraphML, GML, networkx's node-link JSON, a Python file "
+    "for Mininet, or a .csv of links with the header source,target,delay_ms,loss_ratio,rate_mbit"
+)
+
+
 def check_text(kind: str, text: str) -> None:
     """Counts the elements of GML or GraphML. networkx would take a second for each megabyte."""
     comment, *patterns = _ELEMENTS[kind]

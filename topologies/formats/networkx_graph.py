@@ -44,6 +44,9 @@ def parse_graphml(text: str) -> nx.Graph:
     _limits.check_text("GraphML", text)
     with _parsing("GraphML"):
         root = ElementTree.fromstring(text.strip())
+    if (tag := root.tag.rpartition("}")[2]) != "graphml" and root.find("{*}graph/{*}node") is None:
+        raise GraphError(f"is XML of the kind <{tag}>: {_limits.UNKNOWN_FORMAT}")
+    with _parsing("GraphML"):
         # networkx would let parallel edges with the same id replace each other.
         for at, edge in enumerate(root.iterfind(".//{*}edge"), 1):
             edge.set("id", f"e{at}")

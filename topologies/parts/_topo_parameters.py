@@ -8,6 +8,7 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from topologies.parts._lists import nested
 from topologies.parts.errors import GraphError
 from topologies.parts.parameters import Parameter
 
@@ -26,8 +27,11 @@ _MOST_READINGS = 4
 class UntypedParameter(Parameter):
     """A parameter whose default does not tell which values it takes."""
 
+    wants_list: bool = False
+
     def check(self, value: Any) -> Any:
-        return tuple(value) if isinstance(value, list) else value
+        is_single = self.kind is tuple and not isinstance(value, list | tuple | None)
+        return nested(tuple, [value] if is_single else value)
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,9 +53,12 @@ def describe_topo(
         name, kind = PREFIX * (each.name in taken) + each.name, type(each.default)
         if kind in (int, float, str, tuple):
             default = each.default if has_defaults and name == each.name else None
-            parameters.append((NumberParameter if kind is int else Parameter)(name, kind, default))
+            make = {int: NumberParameter, tuple: UntypedParameter}.get(kind, Parameter)
+            parameters.append(make(name, kind, nested(tuple, default)))
+        elif kind is list:
+            parameters.append(UntypedParameter(name, tuple, None, wants_list=True))
         else:
-            parameters.append(UntypedParameter(name, tuple if kind is list else float, None))
+            parameters.append(UntypedParameter(name, float, None))
     return parameters
 
 

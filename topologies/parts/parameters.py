@@ -9,13 +9,26 @@ from __future__ import annotations
 
 import functools
 import inspect
+import json
 import re
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
-from typing import Annotated, Any, Literal, ParamSpec, TypeVar, get_args, get_origin, get_type_hints
+from types import UnionType
+from typing import (
+    Annotated,
+    Any,
+    Literal,
+    ParamSpec,
+    TypeVar,
+    Union,
+    get_args,
+    get_origin,
+    get_type_hints,
+)
 
 from agents.options import OptionInfo
+from topologies.parts._lists import nested
 from topologies.parts.elements import GraphError, suggest_names
 from topologies.parts.impairments import LossKind
 
@@ -146,6 +159,48 @@ class Parameter(OptionInfo):
         return self.check(numbers if len(numbers) > 1 else numbers[0])
 
 
+@dataclass(frozen=True, slots=True)
+class _ListParameter(Parameter):
+    """A list, such as the loss at each level. Its values are tuples."""
+
+    item: Parameter | None = None
+    """None: the items may be anything."""
+    takes_single: bool = False
+    """Whether `build` also takes one item without a list. Otherwise it gets a list of one."""
+    wants_list: bool = False
+    """Whether `build` expects a `list`, and not a tuple."""
+
+    @property
+    def domain_words(self) -> str:
+        return f"a list, each item {self.item.domain_words}" if self.item else "a list"
+
+    @property
+    def default_words(self) -> str:
+        return str(nested(list, self.default))
+
+    def accepts(self, value: Any) -> bool:
+        items = value if isinstance(value, list | tuple) else [value]
+        return self.item is None or all(map(self.item.accepts, items))
+
+    def check(self, value: Any) -> Any:
+        if value is None and self.default is None:
+            return None
+        if not self.accepts(value):
+            raise GraphError(self.refusal(value))
+        is_complete = self.takes_single or isinstance(value, list | tuple)
+        return nested(tuple, value if is_complete else [value])
+
+    def parse(self, text: str) -> Any:
+        try:
+            if self.item is None or text.startswith("["):
+                items = json.loads(text if text.startswith("[") else f"[{text}]")
+            else:
+                items = [*map(self.item.parse, re.split("[,+]", text))]
+        except ValueError:
+            raise GraphError(self.refusal(text)) from None
+        return self.check(items[0] if len(items) == 1 and self.takes_single else items)
+
+
 @functools.cache
 def describe(build: Callable[..., Any]) -> tuple[Parameter, ...]:
     """The parameters of a `build`, in the order of its signature."""
@@ -153,18 +208,49 @@ def describe(build: Callable[..., Any]) -> tuple[Parameter, ...]:
         return known
     hints = get_type_hints(build, include_extras=True)
     signature = inspect.signature(build).parameters.values()
-    return tuple(_parameter(each.name, hints[each.name], each.default) for each in signature)
+    return tuple(
+        _parameter(each.name, hints.get(each.name, type(each.default)), each.default)
+        for each in signature
+    )
 
 
 def _parameter(name: str, hint: Any, default: Any) -> Parameter:
     about = Domain()
     if get_origin(hint) is Annotated:
         hint, about = get_args(hint)
+    is_sizes = hint in (Sizes, Sizes | None) and not isinstance(default, list)
+    if not is_sizes and (parameter := _list_parameter(name, hint, default, about)):
+        return parameter
     options = [kind for kind in get_args(hint) or (hint,) if kind is not type(None)]
     choices = tuple(options) if get_origin(hint) is Literal else ()
     kinds = {get_origin(kind) or kind for kind in options}
     kind = str if choices else tuple if Sequence in kinds else kinds.pop()
     return Parameter(name, kind, default, about.unit, about.low, about.high, choices, about.help)
+
+
+def _list_parameter(name: str, hint: Any, default: Any, about: Domain) -> Parameter | None:
+    """None unless the hint allows a list: `list[int]`, `float | Sequence[float]`, `tuple`."""
+    options = get_args(hint) if get_origin(hint) in (Union, UnionType) else (hint,)
+    by_kind = {get_origin(each) or each: each for each in options if each is not type(None)}
+    kind = next((each for each in by_kind if each in (list, tuple, Sequence)), None)
+    if kind is None:
+        return None
+    item = None
+    match [*{*get_args(by_kind[kind])} - {...}]:
+        case [only] if get_origin(only) is Annotated:
+            item = _parameter(name, only, None)
+        case [only] if only in (int, float, str) or get_origin(only) is Literal:
+            item = _parameter(name, Annotated[only, about], None)
+    return _ListParameter(
+        name,
+        tuple,
+        nested(tuple, default),
+        about.unit,
+        help=about.help,
+        item=item,
+        takes_single=len(by_kind) > 1,
+        wants_list=kind is list,
+    )
 
 
 def fill(build: Callable[..., Any], values: Mapping[str, Any]) -> dict[str, Any]:

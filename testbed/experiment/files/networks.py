@@ -19,7 +19,7 @@ from typing import Annotated, Any
 from testbed.errors import Notice, suggest_names
 from testbed.experiment.files import spreadsheet, text
 from topologies import catalog
-from topologies.formats import _node_link, _pair_lists, networkx_graph, round_trips
+from topologies.formats import _limits, _node_link, _pair_lists, networkx_graph, round_trips
 from topologies.graph import (
     Domain,
     Graph,
@@ -60,10 +60,8 @@ def _read(path: Path, _changed_ns: int, _reading: int) -> Callable[..., Graph]:
                 mesh = networkx_graph.read(networkx_graph.parse_graphml(text.read(path)), notes)
             case ".json":
                 mesh = networkx_graph.read(_node_link.parse(text.read(path)), notes)
-            case other:
-                raise GraphError(
-                    f"{other or path.name} is not read; save it as .graphml, .gml, .json or .csv"
-                )
+            case _:
+                raise GraphError(_limits.UNKNOWN_FORMAT)
     except OSError as error:
         raise GraphError(f"{path.name}: {error.strerror}; make the file readable") from None
     except (ValueError, csv.Error) as error:

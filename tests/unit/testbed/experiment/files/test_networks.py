@@ -179,6 +179,9 @@ def test_the_defaults_of_graphml_hold(read):
         ("json", "[" * 100_000, "not valid JSON"),
         ("gml.gz", gzip.compress(ZOO.encode(), mtime=0)[:-9], "cannot be unpacked"),
         ("xlsx", "", "save it as"),
+        ("dot", "graph campus {\n  core -- east;\n}", "GraphML.* source,target,delay_ms"),
+        ("yml", "nodes: [a, b]", "save it as"),
+        ("xml", '<network xmlns="http://sndlib.zib.de/network"/>', "<network>.*save it as"),
     ],
     ids=lambda value: str(value)[:20],
 )
