@@ -81,8 +81,7 @@ def warn_of_unused_run_settings(
     """Warns of the user's settings in `[run]` that no cell uses.
 
     Settings of multicasts are unused if there are no multicasts. A horizon is unused if
-    `duration_s` sets the length. Saturated runs do not use `repeats`, and other runs do not use
-    `rounds`.
+    `duration_s` sets the length. Only saturated runs use `rounds`.
     """
     for key in ("payload_bytes", "payloads", "interval_s", "sources"):
         if key in user_settings and not any(cell.run.messages for cell in cells):
@@ -90,16 +89,16 @@ def warn_of_unused_run_settings(
     for key in ("horizon_rounds", "max_horizon_rounds", "linger_rounds"):
         if key in user_settings and all(cell.run.duration_s for cell in cells):
             _warn(f"{key} is left out of {name}, because duration_s sets the length")
-    saturation_flags = {cell.run.kind == "saturated" for cell in cells}
-    if saturation_flags == {True}:
-        option = _spelling.either("--set run.rounds=N", "rounds=N")
-        key, reason = "repeats", f"saturated runs are measured in rounds; give {option}"
-    else:
+    saturated = [cell.run for cell in cells if cell.run.kind == "saturated"]
+    if not saturated and isinstance(rounds := user_settings.get("rounds"), int | list):
         option = _spelling.either("--repeats N", "repeats=N")
-        key, reason = "rounds", f"its runs are not saturated; give {option} or set horizon_rounds"
-    # A table of repeats has an effect: a 0 in it leaves cells out.
-    if len(saturation_flags) == 1 and isinstance(user_settings.get(key), int | list):
-        _warn(f"{key} = {user_settings[key]} is left out of {name}, because {reason}")
+        reason = f"its runs are not saturated; give {option} or set horizon_rounds"
+        _warn(f"rounds = {rounds} is left out of {name}, because {reason}")
+    short = next((run for run in saturated if run.rounds < run.repeats), None)
+    if short and "rounds" in user_settings:
+        _warn(
+            f"rounds is raised from {short.rounds} to {short.repeats}, because each run needs one"
+        )
 
 
 _IMPAIRMENT_PARAMETERS = (

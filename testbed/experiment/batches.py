@@ -2,7 +2,7 @@
 
 Several multicasts of a cell spread at the same time, and a killed agent is dead for all of them. So
 the faults are drawn once for a batch, while each multicast draws its own source and targets.
-`testbed.experiment.faults.sampling` says why the runs are still independent. If no fault happens
+`testbed.experiment.faults.sampling` says when the runs are still independent. If no fault happens
 after the start, the runs of a batch may also take place one after another.
 """
 
@@ -80,7 +80,7 @@ def of_saturation(cell: Cell, mine: list[Replicate]) -> Batch:
 SETTLED = 2
 """The number of batches into which a cell is divided if all its faults begin before the runs start.
 Each batch draws a new set of failed nodes. The number is small because each batch lasts as long as
-its slowest run, and the statistics need only one."""
+its slowest run. With `concurrent = 1`, each run draws its own."""
 
 
 def batches(
@@ -91,8 +91,11 @@ def batches(
     horizon_rounds = cell.run.sending_s() / round_s + cell.run.horizon_rounds
     sampler = FaultSampler(cell.faults, cell.graph(), round_s, horizon_rounds)
     batch_size = concurrency(cell, round_s)
-    is_source_independent = not any(fault.follows_source for fault in cell.faults)
-    if cell.run.kind != "stream" and is_source_independent and sampler.draw(0).settled:
+    needs_own_faults = any(
+        fault.follows_source or (fault.is_random and cell.run.concurrent == 1)
+        for fault in cell.faults
+    )
+    if cell.run.kind != "stream" and not needs_own_faults and sampler.draw(0).settled:
         batch_size = max(batch_size, -(-cell.run.repeats // (SETTLED if cell.faults else 1)))
     for index, first_repeat in enumerate(range(0, cell.run.repeats, batch_size)):
         batch_seed = derive_seed(seed, "faults", cell.index, cell.first_repeat + index)

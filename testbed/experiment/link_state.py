@@ -72,7 +72,7 @@ def announce(cells: Sequence[Cell]) -> None:
 def warn(cells: Sequence[Cell]) -> None:
     """Warns once if a chosen `concurrent` lets runs change each other's result."""
     for cell in filterfalse(skips, reversed(cells)):
-        several = cell.run.repeats > 1 or cell.run.kind == "saturated"
+        several = cell.run.repeats != 1
         if several and (cell.run.concurrent or 1) > 1 and (shared := states(cell)):
             warnings.warn(
                 f"warning: concurrent = {cell.run.concurrent}: runs at the same time share the "

@@ -23,6 +23,7 @@ from testbed.experiment import (
     _defaults,
     _engines,
     _program_settings,
+    _saturation,
     _warnings,
     experiment_file,
     faults,
@@ -103,6 +104,8 @@ def load(
         cells = _program_settings.with_their_period([*_make_cells(document, network)])
         if not cells:
             raise UsageError(f"{name}: [run] repeats: 0 for every protocol and size; raise one")
+        if network and "warmup_rounds" not in document.run:
+            cells = _saturation.extend_warm_up(cells)
         _check_protocol_names(cells)
         _check_topology_names(document.names("topology"))
         _warnings.warn_of_unused_run_settings(document.name, cells, user_settings)
@@ -465,6 +468,8 @@ def _make_cell(
         if not experiment_file.has_default_horizon(document, key, plugin.name, program=is_program)
     }
     settings = make_settings(RunSettings, run_values)
+    if settings.kind == "saturated" and "repeats" not in run_values:
+        settings = replace(settings, repeats=_saturation.AUTO_REPEATS)
     has_too_many_sources = settings.sources.isdecimal() and int(settings.sources) > grid.nodes
     if has_too_many_sources and document.is_default("sources"):
         _defaults.warn_of_lowering("sources", int(settings.sources), grid.nodes, grid)

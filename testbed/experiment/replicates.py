@@ -17,7 +17,7 @@ from agents.options import make
 from agents.parts.retention import round_limit
 from agents.seeds import derive_seed as derive_seed
 from testbed.errors import UsageError
-from testbed.experiment import faults, link_state, void_reasons
+from testbed.experiment import _saturation, faults, link_state, void_reasons
 from testbed.experiment._protocol_traits import runs_until_quiet
 from testbed.experiment.cells import Cell
 from testbed.experiment.orders import Order
@@ -138,14 +138,15 @@ def concurrency(cell: Cell, round_s: float) -> int:
         1, int(cell.run.datagrams_per_s * round_s / (datagrams_per_round * active_share))
     )
     if cell.run.kind == "saturated" and cell.run.clock == "skip":
-        return min(max_runs, ceil(cell.run.rounds / _ROUNDS_PER_RUN_WHEN_SKIPPING))
+        wanted_runs = ceil(cell.run.rounds / _ROUNDS_PER_RUN_WHEN_SKIPPING)
+        return min(max_runs, _saturation.count_runs(cell.run, wanted_runs))
     return max_runs
 
 
 _ROUNDS_PER_RUN_WHEN_SKIPPING = 30
 """With `clock = "skip"`, the rounds of a saturated cell are divided among simultaneous runs so that
-each run measures about this many. More and shorter runs would save no time, and each needs its own
-warm-up."""
+each run measures at most this many. More and shorter runs would save no time, and each needs its
+own warm-up."""
 
 
 SPARE = 4 / 3

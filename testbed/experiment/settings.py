@@ -125,7 +125,7 @@ class RunSettings:
         100,
         unit="multicasts x periods",
         low=1,
-        help="saturated: rounds measured, of all multicasts together",
+        help="saturated: rounds measured, of all runs together",
         honoured_by=_AGENTS,
     )
     horizon_rounds: int = option(
@@ -146,7 +146,7 @@ class RunSettings:
         20,
         unit="runs",
         low=1,
-        help="runs of each cell that is a dissemination or stream",
+        help="runs of each cell; saturated: they divide the rounds, and are 10 or more by default",
         honoured_by=_ALL,
     )
     concurrent: int | None = option(

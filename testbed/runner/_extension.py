@@ -8,13 +8,14 @@ new runs are judged together. `testbed.records._merging` joins their tables.
 from __future__ import annotations
 
 import json
+import math
 import platform
 import warnings
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import chdir
 from dataclasses import asdict, replace
 from pathlib import Path
-from typing import Any, NoReturn
+from typing import Any, NamedTuple, NoReturn
 
 from testbed import _spelling
 from testbed.analysis.queries.cell_conditions import from_cell
@@ -34,6 +35,17 @@ StoredCell = Mapping[str, Any]
 _REPEATS_PER_NUMBERING = 10**7
 """A run's seed comes from the numbers of its cell and repeat, and a new size renumbers the cells.
 Each numbering therefore has a range of repeats of its own, so that no two runs share a seed."""
+
+
+class _Addition(NamedTuple):
+    """The runs that one cell lacks."""
+
+    first_repeat: int
+    """A number above the repeats of all stored runs."""
+    more: dict[str, Any]
+    """The `repeats` or `rounds` of the new runs; empty if none are needed."""
+    total: dict[str, int]
+    """The same settings for the stored and the new runs together, if they change."""
 
 
 class Extension:
@@ -77,15 +89,15 @@ class Extension:
         renumberings += len(grid) > len(self._cells)
         missing, whole, indices = [], [], []
         for index, cell in enumerate(grid):
-            stored, length = self._cells.get(_key(asdict(cell))), _length_setting(cell)
-            done, asked = stored["run"][length] if stored else 0, getattr(cell.run, length)
+            stored = self._cells.get(_key(asdict(cell)))
+            plan = self._plan_saturated_runs if cell.run.kind == "saturated" else _plan_runs
+            done, more, total = plan(cell, stored)
             entry = stored or _as_json(asdict(cell))
-            run = {**entry["run"], length: max(done, asked)}
-            whole.append({**entry, "index": index, "run": run})
+            whole.append({**entry, "index": index, "run": {**entry["run"], **total}})
             indices += [[stored["index"], index]] if stored else []
-            if asked > done:
+            if more:
                 first = done + renumberings * _REPEATS_PER_NUMBERING
-                rest = replace(cell.run, **{length: asked - done})
+                rest = replace(cell.run, **more)
                 new = replace(cell, index=index, run=rest, first_repeat=first)
                 missing.append(self.stored.with_choices(new, stored["index"]) if stored else new)
         added = replace(wanted, name=self._manifest["experiment"]["name"], cells=tuple(missing))
@@ -94,6 +106,23 @@ class Extension:
         extends = {"run": str(self._run_dir), "renumberings": renumberings}
         extends |= {"cells": whole, "indices": indices}
         return with_arguments(added, typed, self._manifest["arguments"], extends=extends)
+
+    def _plan_saturated_runs(self, cell: Cell, stored: StoredCell | None) -> _Addition:
+        """If only the repeats or only the rounds rise, new runs are as long as the stored ones."""
+        if stored is None:
+            return _Addition(0, {"rounds": cell.run.rounds}, {})
+        cells = schema_checks.table(self._run_dir / "runs.parquet", "runs")["cell"]
+        runs = max(1, int((cells == stored["index"]).sum()))
+        rounds = max(stored["run"]["rounds"], runs)
+        more_runs, more_rounds = cell.run.repeats - runs, cell.run.rounds - rounds
+        if max(more_runs, more_rounds) <= 0:
+            return _Addition(rounds, {}, {})
+        if more_runs <= 0:
+            more_runs = math.ceil(more_rounds * runs / rounds)
+        if more_rounds < more_runs:
+            more_rounds = more_runs * math.ceil(rounds / runs)
+        total = {"repeats": runs + more_runs, "rounds": rounds + more_rounds}
+        return _Addition(rounds, {"repeats": more_runs, "rounds": more_rounds}, total)
 
     def _check_addition(self, added: Experiment, whole: Experiment) -> None:
         if not added.cells:
@@ -174,6 +203,13 @@ class Extension:
             added.sources.rename_experiment(f"extension-{step}-{Path(name).name}")
 
 
+def _plan_runs(cell: Cell, stored: StoredCell | None) -> _Addition:
+    done, asked = stored["run"]["repeats"] if stored else 0, cell.run.repeats
+    if asked <= done:
+        return _Addition(done, {}, {})
+    return _Addition(done, {"repeats": asked - done}, {"repeats": asked})
+
+
 def _load_again(steps: Sequence[Arguments], typed: Arguments) -> list[Experiment]:
     """Loads the experiment of each stored command, with the typed number of repeats or rounds if
     it is only one."""
@@ -213,7 +249,7 @@ def _changes(old: Cell, new: Cell, by_size: Collection[str]) -> list[str]:
     was, now = (
         {**asdict(cell.run), **from_cell(_as_json(asdict(cell))).settings} for cell in (old, new)
     )
-    free = {_length_setting(new), *(by_size if old.nodes != new.nodes else ())}
+    free = {*_length_settings(new.run.kind), *(by_size if old.nodes != new.nodes else ())}
     changed = [name for name in was | now if name not in free and was.get(name) != now.get(name)]
     # Another protocol has other options, and any change of the links gives another network.
     causes = [name for name in changed if name in ("protocol", "topology")]
@@ -239,15 +275,15 @@ def _sets(setting: str, *names: str) -> bool:
     return key.removeprefix("run.").removeprefix("grid.") in names
 
 
-def _length_setting(cell: Cell) -> str:
-    return "rounds" if cell.run.kind == "saturated" else "repeats"
+def _length_settings(kind: str) -> tuple[str, ...]:
+    return ("repeats", "rounds") if kind == "saturated" else ("repeats",)
 
 
 def _key(cell: StoredCell) -> str:
     """Equal for cells with the same conditions, wherever their files lie."""
     unlike = ("index", "protocol_source", "checked", "left_out", "first_repeat", "fixed_autos")
-    length = "rounds" if cell["run"]["kind"] == "saturated" else "repeats"
-    run = {**cell["run"], length: 0, "overlay": ""}
+    lengths = dict.fromkeys(_length_settings(cell["run"]["kind"]), 0)
+    run = {**cell["run"], **lengths, "overlay": ""}
     conditions = {name: cell[name] for name in cell if name not in unlike} | {"run": run}
     return json.dumps(conditions, sort_keys=True, default=str)
 

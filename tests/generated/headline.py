@@ -706,6 +706,22 @@ class Headline:
         for kind, label in (("router", router), ("link", link)):
             require(not label or label in cell.busiest(kind), f"it was {cell.busiest(kind)}")
 
+    def _lone_run(self) -> None:
+        lone = (cell.kind == "saturated" and len(cell.runs) == 1 for cell in self.cells)
+        require(any(lone), "all cells have several runs")
+
+    def _changing_load(self) -> None:
+        loads = ({row.core_packets for row in c.batches} for c in self.cells if c.periods > 1)
+        require(any(len(each) > 1 for each in loads), "all rounds had the same load")
+
+    def _shared_faults(self) -> None:
+        require(any(cell.faults and len(cell.runs) > 1 for cell in self.cells), "none did")
+        require(any(cell.run["concurrent"] != 1 for cell in self.cells), "it is 1 already")
+
+    def _shared_field(self) -> None:
+        topologies = {cell.stated["topology"] for cell in self.cells}
+        require("random_geometric" in topologies, "no network is random")
+
     FORMS: ClassVar[dict[str, Callable[..., None]]] = {
         rf"({NAME}) ({DID})(?: ({TIME}))?(?: \(95% interval ({RANGE})\))?"
         rf"(?:, (?:for|and) ({COST}(?:, (?:and )?{COST})*))?"
@@ -718,7 +734,7 @@ class Headline:
         r"with ([^;]+)(.*)": _cheapest,
         comparisons.SENTENCE: _comparison,
         rf"the report page has ({NUMBER}) more comparisons?": _more_lines,
-        r"(?:(\d) runs a cell|so few rounds) can leave even a large difference unclear"
+        r"(?:(\d) runs a cell|so few runs) can leave even a large difference unclear"
         "(?:; raise repeats)?"
         rf"|about {NUMBER} more runs of each would decide on (?:{comparisons.NOUN})": _few_runs,
         "(?:there is no core|the chosen core is in doubt|topology_aware spares the chosen"
@@ -740,6 +756,10 @@ class Headline:
         "but before (.+) had": _unequal_counts,
         "not comparable: figures that depend on rounds of different lengths": _unequal_rounds,
         "these runs test the load, not delivery: all hosts began with the multicast": _only_load,
+        "a load was counted in a single run.*; raise repeats": _lone_run,
+        "the load changed during the runs.*; raise warmup_rounds or rounds": _changing_load,
+        "runs shared their random faults.*; set concurrent = 1": _shared_faults,
+        "runs shared one random field.*": _shared_field,
         "no multicast was sent": _none_sent,
         "faults came too late or struck unequally, so (?:the|some) cells are "
         "not comparable": _not_comparable,

@@ -641,7 +641,7 @@ class Cell:
         return [pair for table in (*tables, *self.faults) for pair in table.items()]
 
     def values(self, metric: str, label: str = "") -> list[float]:
-        """The values of a metric that are not missing: for each run, or for each measurement.
+        """The values of a metric that are not missing: for each run, or each round of a lone one.
         `label` chooses among routers or links that are equally busy."""
         found: Iterable[float | None]
         if metric in OF_RUN:
@@ -678,7 +678,11 @@ class Cell:
         else:
             kind = metric.removeprefix("busiest_").removesuffix("_packets_per_round")
             found = self._rates(kind, label or self.busiest(kind)[0]) if self.loads[kind] else ()
-        return [float(value) for value in found if value is not None]
+        values = [float(value) for value in found if value is not None]
+        if self.kind == "saturated" and metric not in OF_RUN and len(values) > len(self.runs) > 1:
+            each = len(values) // len(self.runs)
+            return [fmean(values[first : first + each]) for first in range(0, len(values), each)]
+        return values
 
     def _between_groups(self, metric: str) -> Iterator[float | None]:
         """For each measurement, what the links carried of their routers' own packets."""

@@ -14,6 +14,8 @@ from tests.mutants.checks import CHECKS
 
 PAGE = Path(__file__).parents[2] / "docs" / "internals" / "mutants.md"
 
+KEPT = "\n<!-- `python -m tests.mutants.page` keeps the rest of this page. Edit it here. -->\n"
+
 HEAD = """# Mutants
 
 A *mutant* is a copy of the code with a deliberate error. `make test-long` makes each mutant of the
@@ -112,7 +114,8 @@ def text() -> str:
         f"| {CHECKS[mutant.check].kind} |\n"
         for mutant in MUTANTS
     ]
-    return HEAD + "".join(rows) + judged()
+    _, _, rest = PAGE.read_text(encoding="utf-8").partition(KEPT)
+    return HEAD + "".join(rows) + judged() + KEPT + rest
 
 
 if __name__ == "__main__":

@@ -8,7 +8,6 @@ b N^2 / (4 (N - 1)) packets a round with uniform choice, and 1.8 b with topology
 
 from __future__ import annotations
 
-import math
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
@@ -20,7 +19,7 @@ from testbed.analysis.queries import cell_conditions, loads
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.theory._network_load import network_load
-from testbed.analysis.verdicts import _predicted_load, rules, target_check
+from testbed.analysis.verdicts import _load_samples, _predicted_load, rules, target_check
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts._size_series import too_few_sizes
 from testbed.analysis.verdicts.claim import Claim, Part
@@ -133,6 +132,9 @@ def _counts(arm: Arm, choice: str, tables: Sequence[RunTables]) -> pd.DataFrame:
                 graph = cell_conditions.of(tables[directory])[load.cell].graph
                 known = expected_load(graph, choice, int(arm.conditions["fan_out"] or 1))
                 rows = load.table.iloc[load.rows.ravel()]
+                samples = _load_samples.batches(tables[directory])[_load_samples.COLUMNS]
+                samples = samples.iloc[load.batches.repeat(load.rows.shape[1])]
+                rows = rows.join(samples.set_axis(rows.index))
                 ends = zip(rows["source"], rows["target"], strict=True)
                 rates = np.array([known.get(each, 0.0) for each in ends])
                 frames.append(rows.assign(directory=directory, nodes=graph.nodes, rate=rates))
@@ -172,10 +174,12 @@ def _every_link(arm: Arm, counts: pd.DataFrame) -> Finding:
 def _ratio(rows: pd.DataFrame) -> Estimate:
     """Packets over their prediction. The error is that within each size, or a load that is wrong
     by another factor at each size would pass for scatter."""
-    sizes = [(each["packets"], each["rate"] * each["rounds"]) for _, each in rows.groupby("nodes")]
-    errors = [estimates.rate(packets, expected).se * expected.sum() for packets, expected in sizes]
+    sizes = [(each, each["rate"] * each["rounds"]) for _, each in rows.groupby("nodes")]
     total = sum(expected.sum() for _, expected in sizes)
-    return Estimate(float(rows["packets"].sum() / total), float(math.hypot(*errors) / total))
+    return estimates.combine(
+        [float(expected.sum() / total) for _, expected in sizes],
+        [_load_samples.rate(each, each["packets"], expected) for each, expected in sizes],
+    )
 
 
 def _growth(arm: Arm, choice: str, counts: pd.DataFrame) -> Finding:
@@ -186,7 +190,9 @@ def _growth(arm: Arm, choice: str, counts: pd.DataFrame) -> Finding:
         rows = counts[counts["nodes"] == nodes]
         rows = rows[rows["link"] == rows.groupby("link")["rate"].sum().idxmax()]
         both = rows.groupby(["directory", "batch", "part"])
-        measured[nodes] = estimates.rate(both["packets"].sum(), both["rounds"].mean())
+        measured[nodes] = _load_samples.rate(
+            both.first().reset_index(), both["packets"].sum(), both["rounds"].mean()
+        )
         predicted.append(Estimate(both["rate"].sum().mean(), 0.0))
     exponent = round(estimates.exponent(arm.sizes, predicted).value, 3) + 0.0  # never -0
     margin = CLAIM.parts[choice].margin

@@ -19,8 +19,8 @@ import numpy.typing as npt
 import pandas as pd
 
 from agents.wire import MAX_DATAGRAM
-from testbed.analysis.queries._path_ranges import DELAY_MS, over_paths
 from testbed.analysis.queries.by_run import by_row, events_of, of_run
+from testbed.experiment._path_ranges import DELAY_MS, over_paths
 from testbed.records.tables import RunTables
 from topologies.graph import Graph, Impairment
 from topologies.parts import _effects

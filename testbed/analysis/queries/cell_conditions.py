@@ -76,6 +76,8 @@ class Conditions:
     period."""
     link_use: LinkUse | None = None
     """How close the runs came to the links' rate and queue limits; None if that is not known."""
+    protocol_source: str = ""
+    """The name of a shipped protocol, or the path of a file; empty if that is not known."""
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, Conditions) and not differences([self, other])

@@ -8,7 +8,7 @@ from math import prod
 from statistics import fmean
 from typing import Any
 
-from testbed.analysis.queries._path_ranges import DELAY_MS, LOSS_RATIO, over_paths
+from testbed.experiment._path_ranges import DELAY_MS, LOSS_RATIO, over_paths
 from topologies import catalog
 from topologies.formats import manifest_json
 from topologies.graph import Graph, Impairment

@@ -384,9 +384,9 @@ def _describe_doubt(unclear: Sequence[Effect], *, is_single: bool) -> str:
     """Says that there are too few runs to show much, or how many more would decide a single
     comparison; otherwise ""."""
     measure, rows = unclear[0].measure, [cell.row for effect in unclear for cell in effect.cells]
-    if figures.is_saturated(rows):  # their samples are batches of rounds
-        batches = max(measure.figure.mean(row).runs for row in rows)
-        return "so few rounds can leave even a large difference unclear" * (batches < _FEW_RUNS)
+    if figures.is_saturated(rows):  # more runs would only divide the same rounds
+        samples = max(measure.figure.mean(row).runs for row in rows)
+        return "so few runs can leave even a large difference unclear" * (samples < _FEW_RUNS)
     if (runs := max(map(healthy, rows))) < _FEW_RUNS:
         return f"{runs} runs a cell can leave even a large difference unclear; raise repeats"
     if not is_single or unclear[0].part or measure.alpha != _measures.FIRST_ALPHA:

@@ -111,14 +111,22 @@ def mixes_rounds(metric: str, rows: Sequence[Row]) -> bool:
 
 
 def has_crossings(rows: Sequence[Row]) -> bool:
-    """Whether all rows have `CROSSINGS`, and the core's counts confirm them."""
-    return all(CROSSINGS in row and row.get("crossings_are_core_load") for row in rows)
+    """Whether all rows have `CROSSINGS`, and the core's counts confirm them. A run that missed
+    a host has none, and the mean of the other runs is not the cell's load."""
+    return all(_has_all_crossings(row) and row.get("crossings_are_core_load") for row in rows)
+
+
+def _has_all_crossings(row: Row) -> bool:
+    runs = figures.healthy(row) - row.get("runs_without_multicast", 0)
+    return CROSSINGS in row and row[CROSSINGS].get("n", runs) >= runs
 
 
 def describe_crossings(rows: Sequence[Row]) -> str:
     """What `CROSSINGS` are in these rows, for a note."""
     if has_crossings(rows):
         return f"the core's load {UNTIL_LAST}, as its counts confirm"
+    if not all(map(_has_all_crossings, rows)):
+        return f"what hosts sent {UNTIL_LAST}, only in the runs that reached all hosts"
     return f"what hosts sent {UNTIL_LAST}; the core's counts do not confirm it"
 
 

@@ -33,6 +33,18 @@ _ENDINGS = {
     "runs_partly_sent": "only a part of the stream was sent in {runs}",
 }
 """The sentence for each other count of runs in a row."""
+_OMISSIONS = {
+    "other_runs": "a load was counted in a single run{cells}, so its interval describes that run "
+    "alone; {more_runs}",
+    "later_rounds": "the load changed during the runs{cells}, so it depends on their length; raise "
+    "warmup_rounds or rounds",
+    "faults": "runs shared their random faults{cells}, so intervals and tests leave out how other "
+    "draws would differ; set concurrent = 1",
+    "field": "runs shared one random field{cells}, so the intervals leave out how fields differ",
+    "links": "runs shared the bursts of their links{cells}, so the intervals are too narrow; set "
+    "concurrent = 1",
+}
+"""The sentence for each entry of a row's `interval_omits`."""
 
 
 def of_faults(rows: Sequence[Row], shown: Figures, swept: Sequence[str]) -> list[str]:
@@ -74,6 +86,17 @@ def of_runs(rows: Sequence[Row], shown: Figures) -> Iterator[str]:
     is_described = len(rows) == 1 and _results.has_figures(rows[0], shown)
     if is_described and (shown.is_whole(rows[0]) or figures.is_saturated(rows)):
         yield from _busiest(rows[0])
+    yield from of_intervals(rows)
+
+
+def of_intervals(rows: Sequence[Row], *, with_remedy: bool = True) -> Iterator[str]:
+    """What the intervals of some rows leave out."""
+    for key, sentence in _OMISSIONS.items():
+        if own := [row for row in rows if key in row.get("interval_omits", ())]:
+            cells = f" in {len(own)} of {len(rows)} cells" * (len(own) < len(rows))
+            more_runs = "count the load of more rumors" if own[0].get("live") else "raise repeats"
+            text = sentence.format(cells=cells, more_runs=more_runs)
+            yield text if with_remedy else text.partition(";")[0]
 
 
 def of_causes(rows: Sequence[Row], swept: Sequence[str]) -> Iterator[str]:

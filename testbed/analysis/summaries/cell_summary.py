@@ -20,6 +20,7 @@ from testbed.analysis.queries import (
     _between_groups,
     _core_counts,
     _costs,
+    _independent_runs,
     _missed_hosts,
     cell_conditions,
     loads,
@@ -120,6 +121,8 @@ def _compute_rows(tables: RunTables) -> list[dict[str, Any]]:
                 metric_names, table[metric_names].to_numpy(float).T, strict=True
             ):
                 if len(values := column[~np.isnan(column)]):
+                    if level == "batch":
+                        values = _independent_runs.samples(tables, table.index, column)
                     counts = {"n": len(values), "infinite": int(np.isinf(values).sum())}
                     row[name] = describe(values) | counts
         if "core_crossings_per_round" in row and _core_counts.confirms_crossings(
@@ -127,6 +130,8 @@ def _compute_rows(tables: RunTables) -> list[dict[str, Any]]:
         ):
             row["crossings_are_core_load"] = True
         row |= _widen_load_interval(tables, row)
+        if omissions := _independent_runs.omissions(tables, row["cell"], batches):
+            row["interval_omits"] = omissions
         row["about_load"] = _added_load.is_asked(tables)
         row["load_not_measurable"] = _added_load.reason(tables, row["cell"])
         row["only_detects"] = bool(streams.is_detection_only(tables)[runs["run"]].any())

@@ -22,7 +22,7 @@ from typing import Any
 import numpy as np
 
 from testbed.analysis import metrics
-from testbed.analysis.queries import _between_groups, cell_conditions
+from testbed.analysis.queries import _between_groups, _independent_runs, cell_conditions
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.summaries import (
@@ -392,6 +392,8 @@ def _samples(group: Group, wanted: Sequence[str]) -> dict[tuple[int, str], estim
         for cell, rows in frame[~frame["voided"].astype(bool)].groupby("cell"):
             for name in names:
                 values = rows[name].dropna().to_numpy(float)
+                if of == "batch":
+                    values = _independent_runs.samples(group.tables, rows.index, rows[name])
                 runs = rows.loc[rows[name].notna(), "runs"].sum() if of == "batch" else len(values)
                 if max(runs, len(values)) >= FEWEST and np.isfinite(values).all():
                     samples[int(str(cell)), name] = values

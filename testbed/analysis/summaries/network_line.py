@@ -10,15 +10,15 @@ from typing import Any
 from numpy import format_float_positional
 
 from testbed.analysis.queries import networks
-from testbed.analysis.queries._path_ranges import (
+from testbed.analysis.queries.cell_conditions import ENGINES_WITHOUT_NETWORK, from_cell
+from testbed.analysis.summaries._hierarchy_line import hierarchy_lines
+from testbed.experiment._path_ranges import (
     DELAY_MS,
     LOSS_RATIO,
     RATE_MBIT,
     Quantity,
     over_paths,
 )
-from testbed.analysis.queries.cell_conditions import ENGINES_WITHOUT_NETWORK, from_cell
-from testbed.analysis.summaries._hierarchy_line import hierarchy_lines
 from testbed.experiment.cells import build_graph
 from testbed.records.tables import RunTables
 from topologies.graph import Graph, GraphError

@@ -17,6 +17,7 @@ from testbed.analysis.queries import cell_conditions
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate
+from testbed.analysis.verdicts import _load_samples
 from testbed.records.fidelity.health import MAX_LATE_SHARE, MAX_VOIDED_SHARE
 from testbed.records.tables import RunTables
 
@@ -112,8 +113,9 @@ def _loads(
     """The same as `_rounds`. Equal seeds only make the true error smaller than the stated one."""
     rates = []
     for tables, cell in (skipped, original), (real, copy):
-        rows = tables.batches[(tables.batches["cell"] == cell) & ~tables.batches["voided"]]
+        rows = _load_samples.batches(tables)
+        rows = rows[(rows["cell"] == cell) & ~rows["voided"]]
         if rows.empty or rows["core_packets"].isna().any():  # a network without a core
             return None
-        rates.append(estimates.rate(rows["core_packets"], rows["rounds"] * rows["runs"]))
+        rates.append(_load_samples.core_rate(rows))
     return rates[0].value, estimates.combine([-1.0, 1.0], rates)

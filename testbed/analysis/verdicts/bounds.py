@@ -21,6 +21,7 @@ from testbed.analysis.queries import (
     _between_groups,
     _costs,
     _host_clock,
+    _independent_runs,
     cell_conditions,
     loads,
     outcomes,
@@ -28,7 +29,7 @@ from testbed.analysis.queries import (
 )
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Interval, Proportion
-from testbed.analysis.verdicts import _censoring
+from testbed.analysis.verdicts import _censoring, _load_samples
 from testbed.analysis.verdicts.selection import Arm, arm_rows, arms
 from testbed.analysis.verdicts.user_protocols import unchecked
 from testbed.analysis.verdicts.verdict import ALPHA, BOUND, Finding, Verdict, decide
@@ -170,7 +171,7 @@ def _deciding_lateness(bound: Bound, rows: pd.DataFrame) -> pd.Series[float]:
 
 
 def _of_mean(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
-    """The mean of a load, with the scatter of its measurements."""
+    """The mean of a load, with the scatter of its runs."""
     cell = replace(arm, rows=arm.rows[arm.rows["nodes"] == nodes])
     values, place, among = _measured_loads(bound.metric, cell, tables)
     unit = display(bound.metric).axis_unit
@@ -194,12 +195,15 @@ def _of_mean(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
     p_refute = min(1.0, 2 * mean.p_below(margin.low), 2 * among * mean.p_above(margin.high))
     if mean.se == 0 and bound.keeps(mean.value):  # also a load that is exactly the bound
         p_support = 0.0
+    run = cell_conditions.of(tables)[cell.rows["cell"].iloc[0]].run
     return replace(
         missing,
         measured=mean,
+        length={"rounds": run.rounds, "repeats": cell.runs} if run.kind == "saturated" else {},
         p_support=p_support,
         p_refute=p_refute,
         blocks=cell.blocks(least=1),
+        notes=(*missing.notes, *[_load_samples.SINGLE_RUN] * (len(values) > len(cell.healthy))),
         refutation=f"{place} carried {mean.value:.4g} {unit}",
     )
 
@@ -211,10 +215,11 @@ def _measured_loads(metric: str, cell: Arm, tables: RunTables) -> tuple[list[flo
         batches = metrics.per_batch(tables)
         batches = batches[batches["cell"].isin(cell.rows["cell"]) & ~batches["voided"].astype(bool)]
         place = "the core" if metric.startswith("core") else "the links between groups"
-        return batches[metric].dropna().tolist(), place, 1
+        return [*_independent_runs.samples(tables, batches.index, batches[metric])], place, 1
     busiest = loads.busiest(tables, "link" if "link" in metric else "router")
     busiest = busiest[busiest.index.isin(cell.rows["cell"])]
-    values = [rate for rates in busiest["rates"] for rate in rates.values() if not math.isnan(rate)]
+    rates = {row: rate for by_row in busiest["rates"] for row, rate in by_row.items()}
+    values = [*_independent_runs.samples(tables, [*rates], [*rates.values()])]
     return values, next(iter(busiest["label"]), ""), max(busiest["among"], default=1)
 
 

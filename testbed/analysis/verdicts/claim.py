@@ -10,7 +10,7 @@ from typing import Any
 from testbed.analysis.queries import _host_clock
 from testbed.analysis.stats._growth import SURE_ALPHA
 from testbed.analysis.stats.estimates import Estimate, Interval, Proportion, margin_p_values
-from testbed.analysis.verdicts import _each_size
+from testbed.analysis.verdicts import _each_size, _load_samples
 from testbed.analysis.verdicts.assumptions import DATAGRAMS, LONG_HORIZON, Assumption
 from testbed.analysis.verdicts.rules import LEAST_SIZES, LEAST_SPAN, geometric_mean, pooled_ratio
 from testbed.analysis.verdicts.selection import Arm
@@ -222,6 +222,8 @@ class Claim:
             if frame.get("p_refute", 1) <= ALPHA and {"cell", "seed"} <= {*arm.rows}:
                 runs = arm.unfinished
                 frame["unfinished_runs"] = frozenset(zip(runs["cell"], runs["seed"], strict=True))
+            if any(arm.rows.get("has_memory", ())) and _load_samples.has_single_run(arm.healthy):
+                frame["notes"] = (*frame.get("notes", ()), _load_samples.SINGLE_RUN)
             timed = LONG_HORIZON in (*self.requires, *registered.requires)
             if timed and "measured" in frame and (missed := len(arm.unfinished)):
                 left_out = f"{missed} of {len(arm.healthy)} runs missed a node, and have no time"
@@ -367,5 +369,8 @@ def _length(arm: Arm) -> dict[str, int]:
     rows = arm.rows
     if arm.cells[0].run.kind == "saturated" and {"rounds", "runs"} <= {*rows}:
         watched = (rows["rounds"] * rows["runs"]).groupby(rows["nodes"]).sum()
-        return {"rounds": math.ceil(watched.max())}
+        length = {"rounds": math.ceil(watched.max())}
+        if any(rows.get("has_memory", ())):  # longer runs alone may not narrow the interval
+            length["repeats"] = int(_load_samples.count_runs(rows).max())
+        return length
     return {"repeats": int(rows["nodes"].value_counts().max())}

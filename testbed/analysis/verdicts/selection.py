@@ -24,7 +24,7 @@ from testbed.analysis.queries import cell_conditions, faults, networks
 from testbed.analysis.queries.cell_conditions import Conditions, differences
 from testbed.analysis.queries.spread import curves
 from testbed.analysis.stats import estimates
-from testbed.analysis.verdicts import conditions
+from testbed.analysis.verdicts import _load_samples, conditions
 from testbed.analysis.verdicts.assumptions import (
     INSTANT,
     KEEP_GOSSIPING,
@@ -153,7 +153,7 @@ class Arm:
     def core_load(self, nodes: int | None = None) -> estimates.Estimate:
         """Packets through the core router in a round of one multicast: of a size, or of all."""
         rows = self.healthy if nodes is None else self.healthy[self.healthy["nodes"] == nodes]
-        return estimates.rate(rows["core_packets"], rows["rounds"] * rows["runs"])
+        return _load_samples.core_rate(rows)
 
     def matches(self, other: Arm, but: Collection[str] = ()) -> bool:
         """Whether the two arms differ only in the protocol, its own options, and the sizes. `but`
@@ -296,7 +296,7 @@ def spreading(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
 def _batches(tables: Sequence[RunTables], protocol: str) -> Iterator[pd.DataFrame]:
     for place, one in tables_with_protocol(tables, protocol):
         if len(one.batches):
-            rows = arm_rows(metrics.per_batch(one), one, place)
+            rows = arm_rows(_load_samples.batches(one), one, place)
             yield rows[rows["kind"] != "stream"]
 
 

@@ -92,6 +92,14 @@ class Fault:
         return self._default if self.source is None else self.source
 
     @property
+    def is_random(self) -> bool:
+        """Whether the seed decides which nodes it hits, or when."""
+        has_drawn_nodes = any(
+            isinstance(each, int | float) for each in (self.nodes, *(self.sets or ()))
+        )
+        return has_drawn_nodes or bool(self.between_rounds or self.each_round or self.away_rounds)
+
+    @property
     def follows_source(self) -> bool:
         """Whether its nodes depend on who multicasts, which differs from run to run."""
         return any(after_source(each) is not None for each in (self.nodes, *(self.sets or ())))

@@ -6,8 +6,8 @@ hosts and a simulated run with the same seed lose the same nodes at the same tim
 Several multicasts that start together may share one timeline. Each draws its own source among
 `sources` and its own targets, so apart from the timeline they are independent. If targets are
 uniform, it does not matter which nodes are hit, but only how many, and when. So if the experiment
-fixes both, the multicasts are fully independent. If the times are random, an experiment needs
-several timelines.
+fixes both, their times in rounds are independent. Their loads are not, because these depend on the
+subnets of the nodes. So a remark says if runs have shared random faults.
 """
 
 from __future__ import annotations

@@ -20,7 +20,7 @@ from testbed.analysis.queries import _added_load, program_runs
 from testbed.analysis.stats import estimates
 from testbed.analysis.summaries import _settings
 from testbed.analysis.summaries.figures import LOAD
-from testbed.analysis.verdicts import _predicted_load
+from testbed.analysis.verdicts import _load_samples, _predicted_load
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts.selection import Arm, saturated
 from testbed.records.tables import RunTables
@@ -88,11 +88,14 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     )
     counts = ", ".join(f"{name} {_rounds(arm):,.0f}" for name, arm in zip(names, arms, strict=True))
     unmet = next(filter(None, map(_unmet, arms)), "")
+    has_single_run = any(_load_samples.has_single_run(arm.healthy) for arm in arms)
+    single_run = f"{_load_samples.SINGLE_RUN.capitalize()}. " * has_single_run
     _style.footnote(
         figure,
         "Every host spreads; the load is of one multicast, in both directions. "
         f"n = rounds of a multicast, all sizes together: {counts}. "
-        f"Bars and brackets: {LEVEL:.0%} intervals, the bars often inside the marker. "
+        f"Bars and brackets: {LEVEL:.0%} intervals over runs, the bars often inside the marker. "
+        f"{single_run}"
         f"{unmet and f'Theory {unmet}. '}"
         f"{_captions.conditions(arms)}",
     )
@@ -125,7 +128,8 @@ def _draw_arm(
     axes: Axes, arm: Arm, name: str, series_style: _style.SeriesStyle, fits: bool
 ) -> list[tuple[Any, str]]:
     """Draws an arm's counts, and the prediction if it `fits`. Returns the legend's entries."""
-    loads = {n: arm.core_load(n) for n in arm.sizes if (arm.healthy["nodes"] == n).any()}
+    by_size = arm.healthy.assign(has_memory=True).groupby("nodes")  # the table's intervals
+    loads = {int(str(nodes)): _load_samples.core_rate(rows) for nodes, rows in by_size}
     style = {"ls": "none", "zorder": 3}
     counted = _style.intervals(axes, [*loads], loads.values(), series_style, **style)
     entries: list[tuple[Any, str]] = [(counted, _label(name, loads))]

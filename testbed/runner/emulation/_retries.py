@@ -16,7 +16,7 @@ import pandas as pd
 
 from testbed.emulator.hosts._skipping_fleet import OVERTAKEN
 from testbed.emulator.hosts.session import Session
-from testbed.experiment import Cell, Experiment, _skipping
+from testbed.experiment import Cell, Experiment, _saturation, _skipping
 from testbed.experiment.link_state import fixed_concurrency
 from testbed.experiment.replicates import Replicate, concurrency
 from testbed.progress import Progress
@@ -110,25 +110,27 @@ class Retries:
         self._workloads.measure_idle_traffic(cell, idle_s)
 
     def _split_saturated_cell(self, cell: Cell) -> Iterator[Cell]:
-        """Yields a saturated cell in parts with fewer rounds, so that lateness spoils only one
+        """Yields a saturated cell in parts with fewer runs, so that lateness spoils only one
         part. Each part is sized just before it runs, from the load controller's current rate and
         round length. Other cells are yielded whole."""
         if cell.run.kind != "saturated":
             yield cell
             return
-        rounds_left = cell.run.rounds
+        min_runs = _saturation.count_runs(cell.run)
+        max_periods = ceil(cell.run.rounds / min_runs)
+        rounds_left = min_runs * max_periods
         while rounds_left > 0:
             limited_cell = self._load_controller.set(cell)
             round_s = self._load_controller.round_of(limited_cell)
-            rounds_per_part = max(PART_S / round_s, PART_ROUNDS)
-            parts_left = ceil(
-                rounds_left / min(concurrency(limited_cell, round_s), rounds_left) / rounds_per_part
-            )
-            rounds = ceil(rounds_left / parts_left)
-            if rounds_left < cell.run.rounds:
-                self._progress.expect(cell.run.warmup_rounds * cell.run.planned_round_s)
-            yield replace(cell, run=replace(cell.run, rounds=rounds))
-            rounds_left -= rounds
+            concurrent_runs = concurrency(limited_cell, round_s)
+            runs, periods = min(concurrent_runs, ceil(rounds_left / max_periods)), max_periods
+            if cell.run.repeats == _saturation.AUTO_REPEATS:  # more and shorter runs are allowed
+                if concurrent_runs > min_runs:
+                    runs = min(concurrent_runs, rounds_left)
+                parts_left = ceil(rounds_left / runs / max(PART_S / round_s, PART_ROUNDS))
+                periods = min(max_periods, ceil(rounds_left / runs / parts_left))
+            yield replace(cell, run=replace(cell.run, repeats=runs, rounds=runs * periods))
+            rounds_left -= runs * periods
 
     def _run_until_on_time(self, cell: Cell) -> None:
         """Runs a whole cell until its runs are on time, at most `ATTEMPTS` times. An external

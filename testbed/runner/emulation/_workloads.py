@@ -20,7 +20,7 @@ from itertools import pairwise
 from testbed.emulator.hosts.fault_injector import FaultInjector
 from testbed.emulator.hosts.session import Session
 from testbed.emulator.shaping.backend import has_rates
-from testbed.experiment import Cell, Experiment
+from testbed.experiment import Cell, Experiment, _saturation
 from testbed.experiment._skipping import skips
 from testbed.experiment.batches import Batch, batches, of_saturation
 from testbed.experiment.horizon import Horizon
@@ -252,13 +252,23 @@ class Workloads:
         return self._meter.read()
 
     def _run_saturated(self, cell: Cell) -> None:
-        """Runs a saturated cell: every node gossips the multicasts of several concurrent runs in
-        each round, and the routers count the packets."""
+        """Runs a saturated cell, in groups of as many runs as can take place at once."""
         round_s = cell.run.planned_round_s if skips(cell) else self._load_controller.round_of(cell)
-        concurrent_runs = min(concurrency(cell, round_s), cell.run.rounds)
+        concurrent_runs = concurrency(cell, round_s)
+        total_runs = _saturation.count_runs(cell.run, concurrent_runs)
+        for first in range(0, total_runs, concurrent_runs):
+            group = self._make_replicates(cell, min(concurrent_runs, total_runs - first), round_s)
+            self._run_saturated_group([*group], total_runs)
+
+    def _run_saturated_group(self, replicates: list[Replicate], total_runs: int) -> None:
+        """Lets every node gossip the multicasts of these runs in each round, while the routers
+        count the packets. Their cell divides its rounds among `total_runs`."""
+        cell, round_s = replicates[0].cell, replicates[0].order.round_s
         # Each period is one round, in which all concurrent runs are measured.
-        periods = -(-cell.run.rounds // concurrent_runs)
-        replicates = list(self._make_replicates(cell, concurrent_runs, round_s))
+        periods = math.ceil(cell.run.rounds / total_runs)
+        planned_group_s = planned_s(self._experiment, cell) * len(replicates) / total_runs
+        self._session.wait_until_idle()  # earlier runs must leave no queue or burst behind
+        self._session.shaping.redraw_states()
         batch = of_saturation(cell, replicates)
         fault_injector = FaultInjector(self._session, cell.faults, batch.timeline, round_s)
         fault_injector.begin()
@@ -270,7 +280,7 @@ class Workloads:
             if skips(cell)
             else math.ceil(READ_INTERVAL_PER_LINK_S * len(self._session.graph.links) / round_s)
         )
-        separately_counted_runs = concurrent_runs if self._session.run_counters else 1
+        separately_counted_runs = total_runs if self._session.run_counters else 1
         all_router_periods = loads.boundaries(
             periods, max(1, min_periods_apart), separately_counted_runs
         )
@@ -282,7 +292,7 @@ class Workloads:
                 snapshots.append(self._meter.read(all_routers=period in all_router_periods))
             self._show_core_load()
             if period:
-                self._progress.advance(planned_s(self._experiment, cell) / periods)
+                self._progress.advance(planned_group_s / periods)
         deaths = self._session.deaths()
         self._session.stop([replicate.order.run for replicate in replicates])
         for replicate in replicates:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from math import inf, log, log1p
 
-from testbed.experiment import Cell, Experiment
+from testbed.experiment import Cell, Experiment, _saturation
 from testbed.experiment.link_state import fixed_concurrency
 from testbed.experiment.replicates import concurrency, spacing_s, warm_up_s
 
@@ -34,7 +34,8 @@ def playing_s(cell: Cell) -> float:
         return _estimate_datagrams(cell) / _SKIPPING_DATAGRAMS_PER_S
     concurrent_runs = concurrency(cell, round_s)
     if run.kind == "saturated":
-        return (run.rounds / concurrent_runs + run.warmup_rounds) * round_s
+        runs = _saturation.count_runs(run, concurrent_runs)
+        return -(-runs // concurrent_runs) * (run.rounds / runs + run.warmup_rounds) * round_s
     if run.kind == "stream":
         rounds: float = EXPECTED_ROUNDS + run.linger_rounds
         if run.duration_s or not run.messages:

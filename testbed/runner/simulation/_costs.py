@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from agents import _large_messages
-from testbed.experiment import Cell
+from testbed.experiment import Cell, _saturation
 from testbed.experiment.replicates import concurrency, warm_up_s
 from testbed.simulator.events.queues import TRAINS, _keeps_trains
 from testbed.simulator.memory_limit import check_memory, free_bytes
@@ -36,8 +36,10 @@ PART_EVENTS = 500_000
 """So many events are written to the disk at a time. With their tables they take 100 MB."""
 
 
-def saturated_runs(cell: Cell) -> int:
-    return min(concurrency(cell, cell.run.planned_round_s), cell.run.rounds)
+def count_runs(cell: Cell) -> int:
+    if cell.run.kind != "saturated":
+        return cell.run.repeats
+    return _saturation.count_runs(cell.run, concurrency(cell, cell.run.planned_round_s))
 
 
 def expected_events(cell: Cell) -> float:
@@ -45,7 +47,7 @@ def expected_events(cell: Cell) -> float:
     datagram."""
     a_round = cell.nodes * (1 + 2 * int(cell.options.get("fan_out", 1)))
     if cell.run.kind == "saturated":
-        return a_round * (cell.run.rounds + saturated_runs(cell) * cell.run.warmup_rounds)
+        return a_round * (cell.run.rounds + count_runs(cell) * cell.run.warmup_rounds)
     if cell.run.kind == "stream":
         run, round_s = cell.run, cell.run.planned_round_s
         rounds = (warm_up_s(cell) + run.sending_s()) / round_s
@@ -68,7 +70,7 @@ def _queued_per_node(cell: Cell) -> int:
 
 def expected_s(cell: Cell) -> float:
     """Roughly how long a cell takes, for the progress bar."""
-    multicasts = cell.run.repeats * cell.run.messages
+    multicasts = count_runs(cell) * cell.run.messages
     steps_each = 10 if cell.run.transport == "tcp" else 3  # a segment has an ACK, too
     steps = steps_each * multicasts * cell.nodes * _queued_per_node(cell)
     return (expected_events(cell) + steps) * EVENT_S
@@ -78,7 +80,7 @@ def fitting_processes(cells: Sequence[Cell]) -> int:
     """How many processes fit into half of the free memory. The other half is for protocols that
     need more than push, and for finished parts that wait for earlier ones."""
     nodes = max(cell.nodes * (HOST_BYTES + _STEP_BYTES * _queued_per_node(cell)) for cell in cells)
-    events = PART_EVENTS + max(expected_events(cell) / cell.run.repeats for cell in cells)
+    events = PART_EVENTS + max(expected_events(cell) / count_runs(cell) for cell in cells)
     return free_bytes() // 2 // int(nodes + events * EVENT_BYTES)
 
 
@@ -87,7 +89,7 @@ def check_size(cells: Sequence[Cell], *, thin: bool = False) -> None:
     fits."""
     events = sum(map(expected_events, cells))
     if thin:
-        events = max(PART_EVENTS, *(expected_events(cell) / cell.run.repeats for cell in cells))
+        events = max(PART_EVENTS, *(expected_events(cell) / count_runs(cell) for cell in cells))
     nodes = max(cell.nodes for cell in cells)
     queued_bytes = _STEP_BYTES * max(map(_queued_per_node, cells))
     check_memory(nodes, HOST_BYTES + queued_bytes + int(events * EVENT_BYTES / nodes))

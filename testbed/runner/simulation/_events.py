@@ -33,10 +33,10 @@ from testbed.runner import _finish, _message_types
 from testbed.runner.simulation import _shared_state
 from testbed.runner.simulation._costs import (
     PART_EVENTS,
+    count_runs,
     expected_events,
     expected_s,
     fitting_processes,
-    saturated_runs,
 )
 from testbed.runner.simulation._parallel import OrderedWork
 from testbed.runner.simulation._workloads import PlannedBatch, Workloads
@@ -138,7 +138,7 @@ class EventSimulation(Workloads):
         for cell in self.experiment.cells:
             known = len(self._networks)
             boot, _ = self._network(cell)
-            total = saturated_runs(cell) if cell.run.kind == "saturated" else cell.run.repeats
+            total = count_runs(cell)
             run_s, left, chunk = expected_s(cell) / total, total, []
             for runs in self._batches(boot, cell):
                 number = runs[0][0].order.run - 1
@@ -157,7 +157,7 @@ class EventSimulation(Workloads):
         at the same time on hosts."""
         known, round_s = (self.seed, self._runs, boot, cell), cell.run.planned_round_s
         if cell.run.kind == "saturated":
-            batch = of_saturation(cell, [*replicates(*known, saturated_runs(cell), round_s)])
+            batch = of_saturation(cell, [*replicates(*known, count_runs(cell), round_s)])
             yield [(run, batch) for run in batch.replicates]
         elif cell.run.kind == "stream":
             for batch in batches(*known, round_s):

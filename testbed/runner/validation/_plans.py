@@ -386,7 +386,8 @@ def _part(loaded: Experiment, looks: Sequence[float], place: int) -> Experiment:
     for cell in loaded.cells:
         run = cell.run
         if run.kind == "saturated":
-            run = replace(run, rounds=portion(run.rounds, looks, place))
+            runs = run.repeats and max(1, portion(run.repeats, looks, place))
+            run = replace(run, repeats=runs, rounds=portion(run.rounds, looks, place))
         elif repeats := until(run.repeats, place) - until(run.repeats, place - 1):
             run = replace(run, repeats=repeats)
         else:

@@ -6,10 +6,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-import numpy as np
-
 from testbed._spelling import option
-from testbed.analysis.queries import _router_groups, loads
+from testbed.analysis.queries import _independent_runs, _router_groups, loads
 from testbed.analysis.summaries import cell_summary, figures
 from testbed.errors import UsageError
 from testbed.records.tables import RunTables
@@ -121,7 +119,8 @@ def _make_router_cells(
             row = dict(cell.row)
             for metric in (name for name in metric_names if name in row):
                 values = _router_groups.measurements(metric, router_group, *cell_loads)
-                row[metric] = row[metric] | cell_summary.describe(values[~np.isnan(values)])
+                values = _independent_runs.samples(tables, cell_loads[0].batches, values)
+                row[metric] = row[metric] | cell_summary.describe(values)
             cell_settings = {
                 **cell.settings,
                 **{name: group_labels[name] for name in split_settings},

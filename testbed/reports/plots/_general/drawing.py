@@ -15,7 +15,7 @@ from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 
 from testbed.analysis import metrics
-from testbed.analysis.summaries import _loads, figures
+from testbed.analysis.summaries import _loads, _remarks, figures
 from testbed.analysis.summaries._settings import join_words
 from testbed.reports.plots import _frame, _numbers, _style
 from testbed.reports.plots._general import labels, layout, marks, points, predictions, scales
@@ -382,10 +382,13 @@ class Plot:
         intervals_phrase = f", with {_style.LEVEL:.0%} intervals" * has_bars
         sample = "Single runs" if max(run_counts) == 1 else f"Means of {run_range} runs"
         if figures.is_saturated([cell.row for cell in self.cells]):
-            sample = "Means over rounds in which every host spreads a multicast"
+            sample += " in which every host spreads a multicast"
         sentences = [f"{sample}{intervals_phrase}."]
         if len({figures.is_saturated([cell.row]) for cell in self.cells if cell.metrics}) > 1:
             sentences.append("The load is a mean over the counted rounds.")
+        if has_bars:
+            remarks = _remarks.of_intervals([*cell_rows], with_remedy=False)
+            sentences += [f"{remark.capitalize()}." for remark in remarks]
         if any(point.is_rough for point in all_points):
             sentences.append("Pale bars: the runs are too few for a useful interval.")
         if any(point.is_binomial for point in all_points):

@@ -122,7 +122,7 @@ def test_hyphenated_labels_stay_apart_and_no_idle_link_is_the_busiest(simulate, 
 @pytest.mark.parametrize(
     ("name", "given", "said"),
     [
-        ("core_load", {"repeats": 3}, "repeats = 3 is left out.*run.rounds=N"),
+        ("core_load", {"repeats": 5, "settings": ["rounds=3"]}, "rounds is raised from 3 to 5"),
         ("latency", {"settings": ["nodes=8", "run.rounds=3"]}, "rounds = 3 is left out.*--repeats"),
     ],
 )

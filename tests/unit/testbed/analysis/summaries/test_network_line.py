@@ -8,8 +8,8 @@ from itertools import pairwise, permutations
 import pytest
 
 import testbed
-from testbed.analysis.queries._path_ranges import DELAY_MS, LOSS_RATIO, RATE_MBIT, over_paths
 from testbed.analysis.summaries import network_line
+from testbed.experiment._path_ranges import DELAY_MS, LOSS_RATIO, RATE_MBIT, over_paths
 from tests import meshes
 from topologies import catalog, fat_tree, hierarchy, ring
 from topologies.formats import manifest_json

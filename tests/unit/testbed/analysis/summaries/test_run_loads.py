@@ -71,7 +71,7 @@ def test_runs_that_were_counted_together_have_only_the_load_of_their_cell(
 
 @pytest.mark.long
 def test_each_saturated_run_has_the_mean_of_its_rounds(tmp_path: Path) -> None:
-    settings = "nodes=8", "concurrent=3", "run.rounds=12"
+    settings = "nodes=8", "repeats=3", "run.rounds=12"
     runs = simulate(tmp_path, *settings, experiment="core_load").runs
     assert len(runs) == 3
     assert [*runs[LOAD]] == pytest.approx([*runs["core_packets"] / 4])
@@ -79,7 +79,7 @@ def test_each_saturated_run_has_the_mean_of_its_rounds(tmp_path: Path) -> None:
 
 @pytest.mark.long
 def test_a_core_with_many_links_is_read_less_often_and_misses_nothing(tmp_path: Path) -> None:
-    settings = "topology=star", "subnets=16", "nodes=16", "concurrent=5", "run.rounds=100"
+    settings = "topology=star", "subnets=16", "nodes=16", "repeats=5", "run.rounds=100"
     result = simulate(tmp_path, *settings, experiment="core_load")
     assert len(result.tables.batches) == 10
     assert [*result.runs[LOAD]] == pytest.approx([2 * 16] * 5)  # every packet crosses

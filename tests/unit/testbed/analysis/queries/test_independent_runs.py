@@ -1,0 +1,100 @@
+"""The unit of a load's interval is an independent run, wherever that interval is used."""
+
+from dataclasses import replace
+from itertools import count
+from pathlib import Path
+
+import pytest
+import scipy.stats
+
+import testbed
+from testbed import experiment
+from testbed.analysis.queries import _independent_runs
+from testbed.analysis.summaries import _loads, cell_summary, differences
+from testbed.analysis.verdicts import bounds, selection
+from testbed.errors import Notice
+from testbed.experiment.batches import batches
+
+LOAD = "core_packets_per_round"
+PUSH = '[grid]\nnodes = 8\n[protocol.push]\nretention = "forever"\n[run]\n'
+SATURATED = f'{PUSH}kind = "saturated"\nsources = "all"\n'
+BURSTS = f'{SATURATED}[topology.default]\ncore = "loss_ratio=0.3,burst_packets=30"\n'
+KILL = PUSH + 'repeats = 6\n[[faults]]\nkind = "kill"\nat_s = 0\nnodes = {}\n'
+
+
+def write(folder: Path, text: str) -> str:
+    (folder / "case.toml").write_text(text)
+    return str(folder / "case.toml")
+
+
+def simulate(folder: Path, text: str, seed: int = 1, **keywords):
+    return testbed.simulate(write(folder, text), seed=seed, results=folder, plots=False, **keywords)
+
+
+def test_runs_of_unequal_length_keep_their_overall_rate() -> None:
+    assert [*_independent_runs.rates_by_run([10, 2, 4], [1, 1, 2], [7, 9, 9])] == [7, 1]
+
+
+@pytest.mark.long
+def test_table_bound_claim_and_compare_have_the_scatter_of_runs(tmp_path: Path) -> None:
+    result = simulate(tmp_path, f"{BURSTS}[expect]\n{LOAD} = {{ most = 6 }}", seed=3)
+    loads = result.tables.batches.groupby("first_run")["core_packets"].mean()
+    student = scipy.stats.ttest_1samp(loads, 0).confidence_interval
+    (row,), (bound,) = cell_summary.rows(result.tables), bounds.judge(result.tables)
+    (arm,) = selection.saturated([result.tables], "push")
+    assert len(loads) == row[LOAD]["n"] == 10
+    assert (row[LOAD]["low"], row[LOAD]["high"]) == pytest.approx(student())
+    assert arm.core_load().interval(0.95) == pytest.approx(student())
+    assert (bound.low, bound.high) == pytest.approx(student(0.9))
+    assert bound.verdict != "supported"  # the load is 6.4
+    groups = [differences.Group(name, result.tables) for name in "AB"]
+    assert {each.runs for each in differences.compare(*groups, [LOAD]).rows} == {(10, 10)}
+
+
+@pytest.mark.long
+def test_the_parts_of_one_rumor_are_a_single_run_and_say_so(tmp_path: Path) -> None:
+    assert "describes that run alone" in simulate(tmp_path, BURSTS, repeats=1).remarks[-1]
+    tables = simulate(tmp_path, BURSTS, repeats=4).tables
+    runs = tables.runs.assign(seed=[5, 5, 5, 6])
+    saved = replace(tables, runs=runs, manifest={**tables.manifest, "script": {}})
+    assert [*_independent_runs.numbers(saved).value_counts()] == [75, 25]
+
+
+@pytest.mark.long
+def test_an_extension_adds_runs_of_the_same_length_with_new_seeds(tmp_path: Path) -> None:
+    result = simulate(tmp_path, BURSTS, rounds=20)
+    for more, runs in ({"repeats": 15}, 15), ({"rounds": 40}, 20), ({"repeats": 50}, 50):
+        result = simulate(tmp_path, BURSTS, extend=result, **more)
+        assert result.tables.runs["seed"].nunique() == runs
+        assert [*result.tables.batches.groupby("first_run").size()] == [2] * runs
+
+
+@pytest.mark.long
+def test_the_warm_up_covers_the_delay_or_a_remark_says_that_the_load_changed(tmp_path) -> None:
+    slow = f'{SATURATED}[topology.default]\ncore = "delay_ms=2000,rate_mbit=100"'
+    with pytest.warns(Notice, match="warmup_rounds is raised to 8"):
+        assert "changed" not in str(simulate(tmp_path, slow).remarks)
+    assert "the load changed" in simulate(tmp_path, slow, warmup_rounds=1).remarks[-1].lower()
+
+
+def test_runs_that_take_place_alone_draw_their_own_faults(tmp_path: Path) -> None:
+    (cell,) = experiment.load(write(tmp_path, KILL.format(4))).cells
+    assert [len(batch.runs) for batch in batches(1, count(1), 0, cell, 0.5)] == [1] * 6
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("nodes", "is_random"), [(2, True), ([1, 2], False)])
+def test_a_remark_names_shared_faults_if_they_are_random(tmp_path, nodes, is_random) -> None:
+    remarks = simulate(tmp_path, KILL.format(nodes), concurrent=3).remarks
+    assert ("shared their random faults" in str(remarks)) == is_random
+
+
+@pytest.mark.long
+def test_the_load_of_stopped_runs_is_that_of_all_runs(tmp_path: Path) -> None:
+    text = "[grid]\nnodes = 16\nloss_ratio = 0.2\n[run]\nrepeats = 12"
+    short, whole = (simulate(tmp_path, text, horizon_rounds=rounds).tables for rounds in (4, 20))
+    rows = [*cell_summary.rows(short), *cell_summary.rows(whole)]
+    assert 0 < rows[0]["stopped_runs"] < 12
+    counts = short.batches.sum()
+    load = _loads.core(rows).mean(rows[0])
+    assert (load.runs, load.value) == (12, pytest.approx(counts["core_packets"] / counts["rounds"]))
