@@ -17,9 +17,8 @@ LATER = ("links", "")
 """A parameter with its default. Runs of the first released versions lack it."""
 _ALL_LATER = (LATER, ("host_classes", ""))
 
-LONGEST = 40
-"""The most characters of a value. A longer one, such as the weather of a day, is replaced by a
-digest."""
+LONGEST = 160
+"""The most characters of a value: two lines of the terminal. A longer one becomes a digest."""
 
 
 def parameters(tables: RunTables) -> dict[int, dict[str, Any]]:

@@ -6,6 +6,7 @@ from matplotlib.text import Text
 import testbed
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.summaries import _long_values
+from testbed.analysis.verdicts.conditions import worded_parameters
 from testbed.reports.plots import network_map, overview
 
 LINKS = "r0-r1 loss_ratio={},delay_ms=5; r0-r2 loss_ratio={}"
@@ -27,6 +28,10 @@ def test_the_name_and_the_axis_are_what_differs(other, name, axis):
     cells = [Conditions(parameters={"links": text}) for text in texts]
     assert _long_values.of_cells(cells)[1]["links"] == name
     assert _long_values.find_varied_number(texts) == (axis and (axis, [0.1, 0.3]))
+
+
+def test_a_verdict_and_its_chart_have_the_whole_text():
+    assert worded_parameters({"links": LINKS}) == {"links": f"links {LINKS}"}
 
 
 @pytest.mark.long
