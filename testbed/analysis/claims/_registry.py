@@ -177,7 +177,7 @@ def on_runs(
 def _with_missed_pattern(finding: verdict.Finding, tables: Sequence[RunTables]) -> verdict.Finding:
     """Adds what the missed hosts have in common, at the two smallest sizes that show a pattern.
     Two sizes tell "h8" from "the last host"."""
-    by_size = {}
+    by_size: dict[int, dict[str, int | str]] = {}
     for each in tables if finding.unfinished_runs else ():
         runs = each.runs[each.runs["protocol"] == finding.conditions.get("protocol")]
         sizes = {

@@ -27,6 +27,7 @@ from testbed.analysis.queries import (
     membership,
     networks,
     outcomes,
+    program_runs,
     spread,
     streams,
 )
@@ -181,10 +182,7 @@ def _widen_load_interval(tables: RunTables, row: Mapping[str, Any]) -> dict[str,
     name = (
         _added_load.METRIC if cell in _added_load.at_core(tables) else _between_groups.PER_MULTICAST
     )
-    if (
-        not cell_conditions.of(tables)[cell].is_program
-        or (load := row.get(name, {})).get("sd") is None
-    ):
+    if not program_runs.programs(tables) or (load := row.get(name, {})).get("sd") is None:
         return {}
     mean = estimates.Estimate(load["mean"], load["sd"] / math.sqrt(load["n"]), load["n"] - 1)
     low, high = _between_groups.with_idle_error(mean, name, tables, cell).interval(LEVEL)
