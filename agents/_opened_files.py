@@ -1,10 +1,12 @@
-"""Records the files that a user's protocol or topology script opens for reading.
+"""Records the files that a user's protocol or topology script reads, and the folders that it lists
+or writes into.
 
 An audit hook (PEP 578) sees each `open`. The nearest caller outside the libraries is the file's
 *reader*, and only watched readers count. All processes of a command append to one nameless log:
 forked ones inherit its descriptor, and the drivers on hosts get it by `for_child`.
 
-Python does not report the files that another program or a compiled library opens.
+Python does not report the files that another program or a compiled library opens. A thread that
+runs only a library's function, as in `pool.map(Path.read_text, paths)`, has no reader.
 """
 
 from __future__ import annotations
@@ -12,35 +14,52 @@ from __future__ import annotations
 import json
 import os
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import cache
 from importlib.util import source_from_cache
 from types import FrameType
-from typing import Any
+from typing import Any, NamedTuple
 
 _VARIABLE = "TESTBED_OPENED_FILES"
 """The variable with the log's descriptor, in the environment of a driver."""
 
 _PACKAGES = ("agents", "testbed", "topologies")
-_NOT_DATA = (
-    *(f"{os.path.dirname(os.path.dirname(os.path.realpath(__file__)))}/{n}/" for n in _PACKAGES),
-    f"{os.path.dirname(os.path.realpath(os.__file__))}/",
-    *("/proc/", "/sys/"),
-)
-"""The beginnings of the paths of our code, the standard library and the kernel's interfaces."""
+_ROOT = os.path.dirname(os.path.dirname(os.path.realpath(__file__)))
+_OURS = tuple(f"{_ROOT}/{name}/" for name in _PACKAGES)
+_NOT_DATA = (f"{os.path.dirname(os.path.realpath(os.__file__))}/", "/proc/", "/sys/")
+"""The beginnings of the paths of the standard library and the kernel's interfaces."""
 _INSTALLED = ("/site-packages/", "/dist-packages/")
+
+_OPENS = ("open", "sqlite3.connect")
+_SCANS = ("os.listdir", "os.scandir")
+_GLOBS = ("glob.glob/2", "pathlib.Path.glob", "pathlib.Path.rglob")
+_EVENTS = {*_OPENS, *_SCANS, *_GLOBS, "os.mkdir"}
+
+READ, READ_AT_IMPORT, LIST, WRITE, MAKE = "read", "read at import", "list", "write", "make"
+
+
+class Access(NamedTuple):
+    """One use of a file or folder."""
+
+    kind: str
+    path: str
+    """The absolute path of a file that was read, or of a folder for the other kinds."""
+    working_directory: str
+    """Empty if the code has given an absolute path."""
+    pattern: str = ""
+    """The entries that a listing has asked for."""
+
 
 _log = int(os.environ.pop(_VARIABLE, -1))
 _read_bytes = 0
-"""How much of the log this process has put into `_opened`."""
+"""How much of the log this process has put into `_accesses`."""
 _watched: set[str] = set()
-_logged: set[tuple[str, str]] = set()
-"""The readers and paths that this process must not log, because it has logged or written them."""
-_opened: dict[str, dict[str, str]] = {}
-"""The result of `opened_by` for each reader alone."""
-_modified_ns: dict[str, int] = {}
-"""By path, the modification time that a file had when it was read."""
+_logged: set[tuple[str, Access]] = set()
+_written: set[tuple[str, str]] = set()
+"""The readers and the paths that they have written. Reading such a file is no input."""
+_accesses: dict[str, dict[Access, int]] = {}
+"""By reader, each access with the modification time that the path last had then, in ns."""
 
 _real_path: Callable[[str], str] = cache(os.path.realpath)
 
@@ -70,30 +89,31 @@ def watch(file: str | os.PathLike[str]) -> None:
         _watched.add(os.path.realpath(file))
 
 
+def list_own_accesses(file: str | os.PathLike[str]) -> list[tuple[Access, int]]:
+    """Returns the accesses of a watched file, each with the modification time that it has seen."""
+    _read_log()
+    return [*_accesses.get(os.path.realpath(file), {}).items()]
+
+
+def list_accesses(file: str | os.PathLike[str]) -> Iterator[Access]:
+    """Yields the accesses of a watched file and of the modules that it has imported."""
+    readers = [os.fspath(file)]
+    for reader in readers:
+        own = [access for access, _ in list_own_accesses(reader)]
+        readers += sorted({each.path for each in own if each.path.endswith(".py")} - {*readers})
+        yield from own
+
+
 def opened_by(file: str | os.PathLike[str]) -> dict[str, str]:
     """Returns the absolute path of each file that a watched file or its modules have read. Each has
     the working directory if it was opened by a relative path, and otherwise ""."""
-    _read_log()
-    paths: dict[str, str] = {}
-    readers = [os.fspath(file)]
-    while readers:
-        own = _opened.get(os.path.realpath(readers.pop()), {})
-        readers += own.keys() - paths.keys()
-        paths |= own
-    return paths
+    reads = (each for each in list_accesses(file) if each.kind in (READ, READ_AT_IMPORT))
+    return {each.path: each.working_directory for each in reads}
 
 
 def has_read_data(file: str | os.PathLike[str]) -> bool:
     """Whether a watched file or its modules have read anything but modules."""
     return any(not path.endswith(".py") for path in opened_by(file))
-
-
-def has_read_edited_file(file: str | os.PathLike[str]) -> bool:
-    """Whether a file has changed since a watched file or its modules have read it."""
-    try:
-        return any(os.stat(path).st_mtime_ns != _modified_ns[path] for path in opened_by(file))
-    except OSError:
-        return True
 
 
 def forget(file: str | os.PathLike[str]) -> None:
@@ -102,8 +122,14 @@ def forget(file: str | os.PathLike[str]) -> None:
     if modules := {path for path in opened_by(file) if path.endswith(".py")}:
         modules -= {getattr(module, "__file__", "") for module in [*sys.modules.values()]}
     for reader in (file, *modules):
-        _opened.pop(os.path.realpath(reader), None)
+        _accesses.pop(os.path.realpath(reader), None)
+    log_again()
+
+
+def log_again() -> None:
+    """Lets the next access to each path be logged. Repeated accesses are skipped to save time."""
     _logged.clear()
+    _written.clear()
 
 
 def _read_log() -> None:
@@ -113,44 +139,91 @@ def _read_log() -> None:
     *lines, _ = os.pread(_log, os.fstat(_log).st_size - _read_bytes, _read_bytes).split(b"\n")
     for line in lines:
         _read_bytes += len(line) + 1
-        reader, path, folder, modified_ns = json.loads(line)
-        _modified_ns[path] = modified_ns
-        _opened.setdefault(reader, {})[path] = folder
+        reader, access, modified_ns = json.loads(line)
+        _accesses.setdefault(reader, {})[Access(*access)] = modified_ns
 
 
 def _audit(event: str, arguments: tuple[Any, ...]) -> None:
-    if event == "open" or event == "sqlite3.connect":
+    if event in _EVENTS:
         with suppress(OSError, TypeError, ValueError):  # a descriptor, or no possible path
-            if reader := _find_reader(sys._getframe(1)):
-                _record(reader, os.fsdecode(arguments[0]), arguments[2] if event == "open" else 0)
+            frame = _find_reader(sys._getframe(1), event)
+            if frame and (read := _classify_read(frame)):
+                _record_event(_real_path(frame.f_code.co_filename), read, event, arguments)
 
 
-def _find_reader(frame: FrameType | None) -> str:
-    """The watched file that has made this call through libraries; "" if the testbed has made it, or
-    a library for its own import or for a traceback."""
-    while frame is not None:
-        if (file := _real_path(frame.f_code.co_filename)) in _watched:
-            return file
-        package = str(frame.f_globals.get("__name__")).partition(".")[0]
-        if package in (*_PACKAGES, "linecache") or frame.f_code.co_name == "<module>":
-            break
+def _get_package(frame: FrameType) -> str:
+    return str(frame.f_globals.get("__name__")).partition(".")[0]
+
+
+def _find_reader(frame: FrameType | None, event: str) -> FrameType | None:
+    """The frame of the watched file that has made this call through libraries; None if the testbed
+    has made it, or a library for its own import or for a traceback."""
+    while frame is not None and _real_path(frame.f_code.co_filename) not in _watched:
+        package, function = _get_package(frame), frame.f_code.co_name
+        if package in (*_PACKAGES, "linecache") or function == "<module>":
+            return None
+        if event in _SCANS and (package == "glob" or function in ("glob", "rglob")):
+            return None  # the pattern has an event of its own
+        if frame.f_code.co_filename.startswith("<frozen importlib"):
+            is_ours = str(frame.f_locals.get("fullname")).partition(".")[0] in _PACKAGES
+            if is_ours or event not in _OPENS or function == "set_data":  # that writes bytecode
+                return None
         frame = frame.f_back
-    return ""
+    return frame
 
 
-def _record(reader: str, typed: str, flags: int) -> None:
-    path = os.path.abspath(source_from_cache(typed) if typed.endswith(".pyc") else typed)
-    if (reader, path) in _logged:
+def _classify_read(frame: FrameType | None) -> str:
+    """The kind of a read by this frame; "" if the user's own script has called it, as to store its
+    results. That is no part of an experiment."""
+    while frame is not None and _get_package(frame) not in _PACKAGES:
+        if frame.f_code.co_name == "<module>" and frame.f_code.co_filename != "<string>":
+            return READ_AT_IMPORT if _real_path(frame.f_code.co_filename) in _watched else ""
+        frame = frame.f_back
+    return READ
+
+
+def _record_event(reader: str, read: str, event: str, arguments: tuple[Any, ...]) -> None:
+    typed = os.fsdecode("." if arguments[0] is None else arguments[0])
+    if event in _OPENS:
+        flags = arguments[2] if event == "open" else os.O_RDWR
+        typed = source_from_cache(typed) if typed.endswith(".pyc") else typed
+        if flags & (os.O_WRONLY | os.O_RDWR) and typed != ":memory:":
+            _record(reader, WRITE, os.path.dirname(typed))
+        if flags & (os.O_WRONLY | os.O_APPEND | os.O_TRUNC | os.O_EXCL):
+            _written.add((reader, os.path.abspath(typed)))
+        elif (reader, os.path.abspath(typed)) not in _written:
+            _record(reader, read, typed)
+    elif event == "os.mkdir":
+        _record(reader, MAKE, typed)
+        _record(reader, WRITE, os.path.dirname(os.path.normpath(typed)))
+    elif event in _SCANS:
+        _record(reader, LIST, typed, "*")
+    elif event == "glob.glob/2":
+        _record_glob(reader, os.fsdecode(arguments[2] or ""), typed)
+    else:
+        _record_glob(reader, typed, "**/" * event.endswith("rglob") + os.fsdecode(arguments[1]))
+
+
+def _record_glob(reader: str, root: str, pattern: str) -> None:
+    folder = os.path.dirname(pattern)
+    while any(wildcard in folder for wildcard in "*?["):
+        folder = os.path.dirname(folder)
+    _record(reader, LIST, os.path.join(root, folder), pattern.removeprefix(folder).lstrip("/"))
+
+
+def _record(reader: str, kind: str, typed: str, pattern: str = "") -> None:
+    path, is_read = os.path.abspath(typed), kind in (READ, READ_AT_IMPORT)
+    access = Access(kind, path, "" if os.path.isabs(typed) else os.getcwd(), pattern)
+    if (reader, access) in _logged or (is_read and not os.path.isfile(path)):
         return
-    if flags & (os.O_WRONLY | os.O_APPEND | os.O_TRUNC | os.O_EXCL):
-        _logged.add((reader, path))
-    elif os.path.isfile(path):
-        _logged.add((reader, path))
-        real_path = os.path.realpath(path)
-        if real_path.startswith(_NOT_DATA) or any(part in path for part in _INSTALLED):
-            return
-        if path.endswith(".py"):
-            _watched.add(real_path)
-        folder = "" if os.path.isabs(typed) else os.getcwd()
-        line = json.dumps([reader, path, folder, os.stat(path).st_mtime_ns])
-        os.write(_log, line.encode() + b"\n")
+    if kind != READ_AT_IMPORT:  # the user may reload a module at any time
+        _logged.add((reader, access))
+    real_path = os.path.realpath(path)
+    if real_path.startswith(_NOT_DATA) or any(part in path for part in _INSTALLED):
+        return
+    if real_path.startswith(_OURS) and os.path.isabs(typed) and not reader.startswith(_OURS):
+        return  # a shipped file; but users may also keep their own files in a clone
+    if is_read and path.endswith(".py"):
+        _watched.add(real_path)
+    line = json.dumps([reader, access, os.stat(path).st_mtime_ns if is_read else 0])
+    os.write(_log, line.encode() + b"\n")

@@ -13,6 +13,7 @@ import os
 import re
 import shlex
 import sys
+import warnings
 from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -21,7 +22,8 @@ from pathlib import Path
 from typing import Any
 
 from agents import _opened_files
-from testbed.experiment import experiment_file
+from testbed.errors import Notice
+from testbed.experiment import _listings, experiment_file
 from testbed.experiment._private_files import (
     HIDDEN,
     OUTSIDE,
@@ -70,6 +72,14 @@ class Sources:
     """The name of the experiment's own file; empty for a shipped experiment."""
     has_modules: bool = False
     """Whether a protocol imports modules of the user, which Python must find among the copies."""
+    listed: dict[str, _listings.Listing] = field(default_factory=dict)
+    """The folders that the code has listed, by a name such as `profiles/*.txt`."""
+    written: set[str] = field(default_factory=set)
+    """The names of the folders that the code writes into, and does not make itself."""
+    rewritten: dict[str, str] = field(default_factory=dict)
+    """The digests of the originals whose copies have other paths inside, by name."""
+    stale_data: set[str] = field(default_factory=set)
+    """The data files that were edited after a module had read them."""
 
     def digests(self) -> dict[str, str]:
         """The SHA-256 of each file, by its name."""
@@ -84,7 +94,7 @@ class Sources:
         """Returns the manifest's entries on these files."""
         digests = self.digests()
         originals = {name: str(path) for path, name in self.names.items()}
-        needs_originals = self.reasons or self.environments
+        needs_originals = self.reasons or self.environments or any(n[-3:] == ".py" for n in digests)
         return {
             "sources": digests,
             "opened": {name: digests[name] for name in sorted(self.opened)},
@@ -92,6 +102,10 @@ class Sources:
             "environments": sorted(self.environments),
             "originals": originals | {".": os.getcwd()} if needs_originals else {},
             "experiment_file": self.experiment,
+            "listed": dict(self.listed),
+            "written": sorted(self.written),
+            "rewritten": dict(self.rewritten),
+            "stale_data": sorted(self.stale_data),
         }
 
     def add(
@@ -133,6 +147,10 @@ class Sources:
         self.reasons |= moved(other.reasons)
         self.names |= {path: os.path.join(folder, name) for path, name in other.names.items()}
         self.opened |= {os.path.join(folder, name) for name in other.opened}
+        self.listed |= moved(other.listed)
+        self.written |= {os.path.join(folder, name) for name in other.written}
+        self.rewritten |= moved(other.rewritten)
+        self.stale_data |= other.stale_data
         self.environments |= other.environments
         self.has_modules |= other.has_modules
         return folder
@@ -161,6 +179,8 @@ class Sources:
                     root = Path.cwd()
                 self._note_data(self.add([file], root, _find_private([file], protocol)))
         self.add_modules(protocol, modules, known)
+        self.note_folders([protocol, *modules])
+        self.note_stale_data(modules, only_of_import=False)
 
     def add_modules(
         self, protocol: Path, modules: list[Path], known: Collection[Path] = ()
@@ -173,6 +193,51 @@ class Sources:
             files = [file for file in (module, *data) if file.resolve() not in known]
             self._note_data(self.add(files, root, _find_private(files, protocol)))
             self.has_modules = True
+
+    def note_folders(self, code: Collection[Path], *, only_with_data: bool = False) -> None:
+        """Records the folders that these copied files have listed or written into. With
+        `only_with_data`, a listing counts only if a file in it was opened."""
+        uses = [(file, each) for file in code for each in _opened_files.list_accesses(file)]
+        made = {Path(each.path) for _, each in uses if each.kind == _opened_files.MAKE}
+        written = {Path(each.path) for _, each in uses if each.kind == _opened_files.WRITE}
+        homes = {Path.cwd(), *(file.parent for file in code)}
+        for file, access in uses:
+            if access.kind not in (_opened_files.WRITE, _opened_files.LIST):
+                continue
+            folder, name = Path(access.path), self._name_folder(file, access)
+            if access.kind == _opened_files.WRITE:
+                if not os.path.isabs(name) and made.isdisjoint((folder, *folder.parents)):
+                    self.written.add(name)
+            elif os.path.isabs(name) or _listings.OUTPUTS.isdisjoint(Path(name).parts):
+                patterns, data = {access.pattern}, self.list_opened()
+                if only_with_data or os.path.isabs(name) or folder in homes | written | made:
+                    patterns = _listings.choose_patterns(folder.resolve(), access.pattern, data)
+                for pattern in patterns:
+                    self.listed[str(Path(name, pattern))] = _listings.list_folder(folder, pattern)
+
+    def _name_folder(self, reader: Path, access: _opened_files.Access) -> str:
+        """The place of a folder among the copies, or its absolute path if it has none."""
+        name = os.path.relpath(access.path)
+        if not access.working_directory:
+            beside = os.path.dirname(self.names.get(reader.resolve(), ""))
+            name = os.path.normpath(Path(beside, os.path.relpath(access.path, reader.parent)))
+        return access.path if ".." in Path(name).parts else name
+
+    def note_stale_data(self, modules: Iterable[Path], *, only_of_import: bool) -> None:
+        """Warns of edited data whose old contents a module may still hold. Whether a function of
+        the module reads them again is only known after the runs."""
+        for module in modules:
+            for file in sorted(
+                _user_modules.find_stale_data(module, only_of_import=only_of_import)
+            ):
+                if (name := self.names.get(file.resolve(), file.name)) not in self.stale_data:
+                    self.stale_data.add(name)
+                    warnings.warn(
+                        f"warning: {name} has changed since {module.name} read it, so the runs may "
+                        "use the old data; importlib.reload the module, or restart Python",
+                        Notice,
+                        stacklevel=1,
+                    )
 
     def _note_data(self, names: Mapping[Path, str]) -> None:
         self.opened |= {name for name in names.values() if not name.endswith(".py")}
@@ -226,12 +291,14 @@ class Sources:
         original = text.read(file)
         if (rewritten := _QUOTED.sub(rewrite, original)) != original:
             self.contents[self.experiment] = rewritten.encode()
+            self.rewritten[self.experiment] = file_digest(file)
 
     def rename_experiment(self, name: str) -> None:
         """Gives the copy of the experiment's file another name in its folder."""
         old, new = self.experiment, os.path.join(os.path.dirname(self.experiment), name)
         self.names = {path: new if each == old else each for path, each in self.names.items()}
         self.contents[new], self.modes[new] = self.contents.pop(old), self.modes.pop(old)
+        self.rewritten = {new: self.rewritten[old]} if self.rewritten else {}
         self.experiment = new
 
 
@@ -273,12 +340,15 @@ def _add_topology_script(sources: Sources, script: Path) -> None:
     modules = [f for f in files if script.parent in f.parents and not _user_modules.is_installed(f)]
     beside, relative = _divide_opened(script, modules)
     sources.add_script(script, [*beside, *modules], relative, script.parent)
+    sources.note_folders([script, *modules], only_with_data=True)  # scripts clear their old logs
 
 
 def _add_protocol(sources: Sources, protocol: Path) -> None:
     modules = [*map(Path, _user_modules.files(protocol))]
     sources.add_script(protocol, *_divide_opened(protocol, modules), _find_top(protocol))
     sources.add_modules(protocol, modules)
+    sources.note_folders([protocol, *modules])
+    sources.note_stale_data(modules, only_of_import=True)
 
 
 def _find_top(protocol: Path) -> Path:

@@ -111,10 +111,24 @@ def _merged_manifest(
         **old,
         **{name: new[name] for name in ("arguments", "repeat", "machine", "tools", "sysctls")},
         "experiment": {**new["experiment"], "cells": cells},
-        **{name: old[name] | new[name] for name in ("sources", "opened", "not_copied")},
+        **_merged_files(old, new),
         "extends": {name: extends[name] for name in ("run", "renumberings")},
         "boots": [*old["boots"], *boots],
         "timelines": timelines,
+    }
+
+
+def _merged_files(old: Mapping[str, Any], new: Mapping[str, Any]) -> Document:
+    """The entries on the user's files. A file that has a stored copy is not needed at the path
+    where the extension has found it."""
+    copied = {(Path(n).name, old["sources"][n]) for n in old["sources"].keys() - old["not_copied"]}
+    needless = {n for n in new["not_copied"] if (Path(n).name, new["sources"][n]) in copied}
+    return {
+        **{
+            key: {name: each for name, each in new[key].items() if name not in needless} | old[key]
+            for key in ("sources", "opened", "not_copied", "originals", "listed", "rewritten")
+        },
+        **{key: sorted({*old[key], *new[key]}) for key in ("written", "stale_data")},
     }
 
 

@@ -1,6 +1,6 @@
 """Plans `--extend`: the runs that a stored result lacks for more repeats or another size.
 
-The stored run's own arguments come first, with the copies of its files. The typed arguments may
+The stored run's own arguments come first, with its files or their copies. The typed arguments may
 raise the repeats or the rounds, and add sizes. Any other change is refused, because the old and the
 new runs are judged together. `testbed.records._merging` joins their tables.
 """
@@ -60,7 +60,7 @@ class Extension:
         self._manifest = schema_checks.document(self._run_dir / run_directory.MANIFEST)
         self._check_origin(evidence, engine)
         self.stored = StoredResult(self._run_dir, self._manifest, self._option)
-        self.stored.check_files(may_use_originals=True)
+        self.stored.choose_files(results)
         cells = self._manifest["experiment"]["cells"]
         self._cells: dict[str, StoredCell] = {_key(cell): cell for cell in cells}
         if len(self._cells) < len(cells):
@@ -84,6 +84,9 @@ class Extension:
             self.stored.check_loaded(each.sources, each.cells)
         self._check_protocols(earlier, wanted)
         cells = [cell for each in (*earlier, wanted) for cell in self._runnable(each)]
+        # An original and its copy may have other files beside them, so all cells use the same one.
+        code = {cell.protocol: cell.protocol_source for cell in cells}
+        cells = [replace(cell, protocol_source=code[cell.protocol]) for cell in cells]
         grid = self._arrange(cells, _size_settings(wanted, typed))
         renumberings = self._manifest.get("extends", {}).get("renumberings", 0)
         renumberings += len(grid) > len(self._cells)
@@ -147,6 +150,8 @@ class Extension:
             self._refuse(
                 f"its runs are {manifest['evidence']}", f"use {_spelling.subcommand(verb)}"
             )
+        if stale := manifest.get("stale_data"):
+            self._refuse(f"its runs may have used an earlier version of {stale[0]}")
         if model := {manifest.get("engine", ""), engine} - {"", "event"}:
             self._refuse(f"the engine {min(model)} draws each cell as a whole")
         now = {"testbed_code": provenance.code_hash(), "python": platform.python_version()}

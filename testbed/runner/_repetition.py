@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import fnmatch
 import os
 import stat
 import sys
@@ -101,8 +102,13 @@ def describe_copies(manifest: Mapping[str, Any]) -> Iterator[str]:
         yield f"Kept in {FOLDER}/: {_list_some(kept)}."
     needed = [f"{name} ({why})" for name, why in sorted(reasons.items())]
     needed += [f"{each} (a virtual environment)" for each in manifest.get("environments", ())]
+    for name, listing in sorted(manifest.get("listed", {}).items()):
+        if len(fnmatch.filter(manifest["sources"], name.replace("**/", ""))) < listing["files"]:
+            needed.append(f"the rest of {name} (listed, but not opened)")
     if needed:
         yield f"Not copied, but a repeat needs: {_list_some(needed)}."
+    if stale := manifest.get("stale_data"):
+        yield f"Edited after your module read it, so a repeat may differ: {_list_some(stale)}."
 
 
 def _list_some(names: Sequence[str]) -> str:

@@ -11,19 +11,24 @@ import json
 import os
 import re
 import sys
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+import warnings
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from fnmatch import fnmatch
 from itertools import chain
 from pathlib import Path
 from typing import Any, NoReturn
 
 from testbed import _spelling
-from testbed.errors import UsageError
+from testbed.errors import Notice, UsageError
 from testbed.experiment import Cell, Experiment
+from testbed.experiment._listings import Listing, list_folder
 from testbed.experiment._sources import FOLDER, PLACEHOLDER, Sources, file_digest
 from testbed.records import run_directory, schema_checks
+from testbed.records.checkpoints import Checkpoints
 from testbed.runner._repetition import MODULE_PATH, Arguments
+from testbed.runner._stored_files import Originals, describe_change, make_working_copy
 
 _COPY = re.compile(rf"""([^"'=:,\[]*)/{FOLDER}/""")
 """The path of a copy within a word. Its group is the run directory."""
@@ -41,8 +46,14 @@ class StoredResult:
         self._digests: Mapping[str, str] = manifest.get("sources", {})
         self._opened: Mapping[str, str] = manifest.get("opened", {})
         self._not_copied: Mapping[str, str] = manifest.get("not_copied", {})
-        self._paths = {name: str(self.folder / FOLDER / name) for name in (*self._digests, ".")}
-        """Where each file lies, by its name. "." is the working directory of the user's code."""
+        self._listed: Mapping[str, Listing] = manifest.get("listed", {})
+        self._has_modules = any(MODULE_PATH in words for words in manifest.get("repeat", ()))
+        self._copies = self.folder / FOLDER
+        self._originals: Mapping[str, str] = {}
+        """The paths of the originals that are used instead of their copies, by name."""
+        self._why_copies = ""
+        self.working_directory = ""
+        """The folder in which the user's code must run; "" for the present one."""
 
     def refuse(self, reason: str, remedy: str = "") -> NoReturn:
         anew = f"start a new run without {_spelling.option('extend')}"
@@ -54,24 +65,31 @@ class StoredResult:
     def locate(self, arguments: Arguments) -> Arguments:
         """Returns stored arguments with the paths of the files, and lets Python find the modules.
         They come last on its path, so an original that was edited is still found, and refused."""
-        copies = str(self.folder / FOLDER)
-        if any(MODULE_PATH in words for words in self.manifest.get("repeat", ())):
-            modules = (name for name in self._not_copied if name.endswith(".py"))
-            roots = {copies, *(self._paths[name].removesuffix(name) for name in modules)}
-            sys.path += sorted(roots - {"", *sys.path})
+        if self._has_modules:
+            paths = {name: self._get_path(name) for name in self._digests if name.endswith(".py")}
+            roots = {path.removesuffix(f"/{name}") for name, path in paths.items()}
+            stored = os.path.realpath(self.folder / FOLDER)  # the stored command puts it first
+            first = [n for n, each in enumerate(sys.path) if os.path.realpath(each) == stored]
+            for index in reversed(first):
+                sys.path[index : index + 1] = sorted(roots)
+            sys.path += [
+                each for each in (*sorted(roots), str(self._copies)) if each not in sys.path
+            ]
 
         def locate_word(word: str) -> str:
             for name in sorted(self._digests, key=len, reverse=True):
-                word = word.replace(f"{PLACEHOLDER}/{name}", self._paths[name])
-            return word.replace(PLACEHOLDER, copies)
+                word = word.replace(f"{PLACEHOLDER}/{name}", self._get_path(name))
+            return word.replace(PLACEHOLDER, str(self._copies))
 
         return _map_words(locate_word, arguments)
 
-    @property
-    def working_directory(self) -> str:
-        """The folder in which the user's code finds the files that it opens by relative paths; ""
-        if it has opened none."""
-        return self._paths["."] if self._opened else ""
+    def _get_path(self, name: str) -> str:
+        original = self._originals.get(name, "")
+        # A symbolic link's target may have another name, and networks are named by their files.
+        is_usable = original and (
+            name in self._not_copied or Path(original).name == Path(name).name
+        )
+        return original if is_usable else str(self._copies / name)
 
     def as_repeat(self, loaded: Experiment, evidence: str) -> Experiment:
         """Checks the experiment of a repeat, and returns it with the stored values of "auto"."""
@@ -88,35 +106,109 @@ class StoredResult:
         origin = {**loaded.origin, "repeats": str(self.folder)}
         return replace(loaded, cells=tuple(cells), origin=origin)
 
-    def check_files(self, *, may_use_originals: bool = False) -> None:
-        """Refuses if a stored file is missing or has changed. A private file has no copy, and lies
-        beside the originals, so `locate` may give these as long as they are unchanged."""
-        originals = self._find_originals() if may_use_originals else {}
+    def choose_files(self, results: Path) -> None:
+        """Chooses the originals or the copies for a repeat or an extension, and checks them.
+
+        An extension prefers the originals, because further runs may need further files. A repeat
+        needs them only if the copies are incomplete.
+        """
+        has_private_files = self._not_copied or self.manifest.get("environments")
+        gap = self._find_gap()
+        places = self._list_places() if self._option or has_private_files or gap else []
+        with_data = [each for each in places if not any(each.list_data_changes())]
+        # Without its private files the copy is of no use, and an extension compares the cells.
+        exempt = self.manifest["experiment_file"] if self._option and has_private_files else ""
+        for place in with_data:
+            if not any(place.list_code_changes(exempt)):
+                self._originals = place.paths
+                self.check_files()
+                return self._work_in(place.folder)
+        self.check_files()
+        self.use_copies(results)
+        if not self._option:
+            return self.warn_of_gap()  # the code may not need the other files
+        if with_data and (self._opened or self._listed):
+            return self._work_in(with_data[0].folder)
+        homes = (each for each in places if any(map(os.path.exists, each.paths.values())))
+        edit = next((change for each in homes for change in each.list_data_changes()), "")
+        if gap and edit:
+            self.refuse(edit, "undo that change")
+        if gap:
+            remedy = f"put the other files into {self.folder / FOLDER}"
+            self.refuse(gap, remedy)
+        self._why_copies = edit or "the originals are not here"
+
+    def warn_of_copies(self) -> None:
+        """Says so if the code of an extension finds its data among the copies."""
+        if self._why_copies and self._opened:
+            warnings.warn(
+                f"{self._option}: {self._why_copies}, so your code runs in {self._copies}, and "
+                "finds only the files that the stored runs read",
+                Notice,
+                stacklevel=1,
+            )
+
+    def warn_of_gap(self) -> None:
+        """Warns if the copies have only a part of a listed folder."""
+        if gap := self._find_gap():
+            warnings.warn(f"warning: {gap}", Notice, stacklevel=1)
+
+    def use_copies(self, results: Path) -> None:
+        """Gives the user's code a working copy of `sources`, if it uses further files."""
+        has_data, written = self._opened or self._listed, self.manifest.get("written", ())
+        if has_data or written or self._has_modules:  # an import writes bytecode
+            self._copies = make_working_copy(self.folder, self.manifest, results)
+        can_write_here = all(map(os.path.isdir, written)) and not _is_in_result(os.getcwd())
+        if has_data or (written and not can_write_here):
+            self._work_in(str(self._copies))
+
+    def _work_in(self, folder: str) -> None:
+        self.working_directory = "" if folder == os.getcwd() else folder
+
+    def _list_places(self) -> list[Originals]:
+        """The user's folder may be the present one, or that of the stored runs."""
+        if not self.manifest.get("originals"):
+            return []
+        places = Originals(self.manifest, os.getcwd()), Originals(self.manifest)
+        return [p for p in places if os.access(p.folder, os.X_OK) and not _is_in_result(p.folder)]
+
+    def _find_gap(self) -> str:
+        """Describes a listed folder that is incomplete among the copies; "" if there is none."""
+        for name, old in self._listed.items():
+            folder = self.folder / FOLDER / name.removesuffix(str(Path(old["pattern"])))
+            change = describe_change(name, old, list_folder(folder, old["pattern"]))
+            if change and not os.path.isabs(name):
+                return f"{change}, because only opened files are kept"
+        return ""
+
+    def check_files(self) -> None:
+        """Refuses if a stored file has changed, or is missing and its original is not used."""
         for name, digest in self._digests.items():
-            path = self._paths[name]
+            path = self.folder / FOLDER / name
             is_code = name in self._opened or name.endswith(".py")
             if os.path.isabs(name) and is_code and not self._option:
                 continue  # it may lie elsewhere on this machine
             if os.path.isfile(path):
-                if file_digest(Path(path)) != digest:
+                if file_digest(path) != digest:
                     self.refuse(f"{name} has changed since", "undo the edit")
-            elif name not in originals:
+            elif name not in self._originals:
                 why = self._not_copied.get(name)
                 problem = f"was not copied ({why})" if why else "is missing"
                 self.refuse(f"it needs {name}, which {problem}", f"put that file at {path}")
-        self._paths |= originals
 
-    def _find_originals(self) -> Mapping[str, str]:
-        """The path of each original by its name; empty if one of them is gone or was edited. The
-        copy of an experiment's file may have other paths, and an extension compares its cells."""
-        originals: Mapping[str, str] = self.manifest.get("originals", {})
-        exempt = (".", self.manifest.get("experiment_file") if self._option else ".")
-        is_unchanged = all(
-            os.access(path, os.R_OK)
-            and (name in exempt or file_digest(Path(path)) == self._digests.get(name))
-            for name, path in originals.items()
-        )
-        return originals if is_unchanged else {}
+    def check_listings(self, listed: Mapping[str, Listing], new_runs: Checkpoints) -> None:
+        """Refuses if the user's code has found other files in a folder than the stored runs did. A
+        repeat is refused only if its runs show that this matters."""
+        for name in sorted(listed.keys() & self._listed.keys()):
+            change = describe_change(name, self._listed[name], listed[name])
+            if change and (self._option or self._has_other_deliveries(new_runs)):
+                self.refuse(change, "run the unchanged code with all these files")
+
+    def _has_other_deliveries(self, new_runs: Checkpoints) -> bool:
+        if self.manifest["evidence"] == "emulated":  # times on hosts never repeat
+            return False
+        stored = schema_checks.table(self.folder / "deliveries.parquet", "deliveries")
+        return not new_runs.table("deliveries")["time_ns"].isin(stored["time_ns"]).all()
 
     def check_loaded(self, sources: Sources, cells: Sequence[Cell]) -> None:
         """Refuses if the loaded experiment has other files or networks. Its own file may differ,
@@ -158,16 +250,38 @@ class StoredResult:
         opened = {name: digests[name] for name in sorted(sources.opened)}
         sizes = {(cell.protocol, cell.nodes) for cell in cells}
         stored_sizes = {(c["protocol"], c["nodes"]) for c in self.manifest["experiment"]["cells"]}
+        gone = [name for name in self._opened if not _find_files(name, sources)]
         for name, digest in opened.items():
-            if digest not in self._opened.values():
-                if Path(name).name in {Path(each).name for each in self._opened}:
-                    self.refuse(f"{name} has changed since", "undo the edit")
-                if sizes <= stored_sizes:
-                    self.refuse(f"your code has read {name}, which the stored runs did not read")
+            # From another folder, the same file has another name.
+            namesakes = [each for each in gone if Path(each).name == Path(name).name]
+            twins = [name] if name in self._opened else namesakes
+            if twins and digest not in map(self._opened.get, twins):
+                self.refuse(f"{name} has changed since", "undo the edit")
+        drawn = self._find_drawn(sources) if self._option or "extends" in self.manifest else ()
+        for name, digest in opened.items() if sizes <= stored_sizes else ():
+            if digest not in self._opened.values() and name not in drawn:
+                self.refuse(f"your code has read {name}, which the stored runs did not read")
         for name, digest in self._opened.items() if is_complete and sizes >= stored_sizes else ():
-            if digest not in opened.values():
+            if digest not in opened.values() and name not in drawn:
                 remedy = "put that file where the code looks for it"
                 self.refuse(f"the stored runs read {name}, and these did not", remedy)
+
+    def _find_drawn(self, sources: Sources) -> set[str]:
+        """Returns the data files that only some runs may read, because hosts draw among them: the
+        files of a listed folder, and files that are read with others of their kind. Such a file
+        must have been there for both the stored and the new runs."""
+        stored_s = (self.folder / run_directory.MANIFEST).stat().st_mtime
+        was_moved = Originals(self.manifest).folder != os.getcwd()  # then the times say nothing
+        drawn = set()
+        for name in sources.opened ^ self._opened.keys():
+            files = _find_files(name, sources)
+            was_there = any(was_moved or file.stat().st_mtime <= stored_s for file in files)
+            if name in self._opened:
+                was_there = self._opened[name] in map(file_digest, files)
+            is_listed = any(fnmatch(name, each.replace("**/", "")) for each in self._listed)
+            if is_listed or (was_there and _is_one_of_several(name, sources.opened, self._opened)):
+                drawn.add(name)
+        return drawn
 
     def with_choices(self, cell: Cell, index: int) -> Cell:
         """Returns a cell for hosts with the values that "auto" chose for the stored cell `index`:
@@ -224,6 +338,11 @@ def is_repeat(stored: StoredResult, arguments: Arguments, seed: int | None) -> b
     return same_words and same_options and stored.manifest.get("seed") == seed
 
 
+def names_copies(arguments: Arguments) -> bool:
+    """Whether the arguments that `find_copies` has returned name a stored copy."""
+    return any(PLACEHOLDER in word for word in list_words(arguments))
+
+
 def names_other_files(arguments: Arguments) -> bool:
     """Whether arguments name a file that is no stored copy. Its path may be relative, so the
     working directory must stay."""
@@ -255,9 +374,32 @@ def _with_placeholder(word: str, run_dir: str) -> str:
 def _open(folder: Path) -> StoredResult | None:
     for name in (run_directory.MANIFEST, run_directory.SWEEP):
         with suppress(schema_checks.RunError):
-            if "repeat" in (document := schema_checks.document(folder / name)):
-                return StoredResult(folder, document)
+            match document := schema_checks.document(folder / name):  # it may be a user's own file
+                case {"format": run_directory.FORMAT, "repeat": [[*_], *_]}:
+                    return StoredResult(folder, document)
     return None
+
+
+def _is_in_result(folder: str) -> bool:
+    """Whether a folder is a stored result, or its `sources`."""
+    path = Path(folder)
+    return _open(path.parent if path.name == FOLDER else path) is not None
+
+
+def _find_files(name: str, sources: Sources) -> list[Path]:
+    """The files that a name may mean: in the working directory, or beside the user's code."""
+    code = {path: each for path, each in sources.names.items() if each.endswith(".py")}
+    roots = {".", *(str(path).removesuffix(each) for path, each in code.items())}
+    return [file for root in roots if os.path.isfile(file := Path(root, name))]
+
+
+def _is_one_of_several(name: str, *groups: Collection[str]) -> bool:
+    """Whether a group has several files with the top folder and the suffix of `name`."""
+
+    def classify(each: str) -> tuple[tuple[str, ...], str]:
+        return Path(each).parent.parts[:1], Path(each).suffix
+
+    return any([*map(classify, group)].count(classify(name)) > 1 for group in groups)
 
 
 def _list_changes(old: Any, new: Any, place: Iterable[str] = ()) -> Iterator[str]:

@@ -145,7 +145,11 @@ def _load_experiment(
     stored, as_stored = _stored_result.find_copies(load_arguments, seed, results)
     is_repeat = stored and extend is None and _stored_result.is_repeat(stored, as_stored, seed)
     if repeated := stored if is_repeat else None:
-        repeated.check_files(may_use_originals=True)
+        repeated.choose_files(results)
+    elif stored:
+        stored.use_copies(results)
+        if extend is None and _stored_result.names_copies(as_stored):
+            stored.warn_of_gap()
     arguments = stored.locate(as_stored) if stored else load_arguments
     uses_only_copies = not _stored_result.names_other_files(as_stored)
     if extend is not None:
@@ -153,6 +157,8 @@ def _load_experiment(
 
         extension = Extension(extend, results, evidence=evidence, engine=engine)
         folder = extension.stored.working_directory if uses_only_copies else ""
+        if folder:
+            extension.stored.warn_of_copies()
         with drawing_from(seed := extension.seed(seed)):
             return _in_folder(folder, extension.missing_runs)(arguments), seed, folder
     folder = stored.working_directory if stored and (repeated or uses_only_copies) else ""
@@ -179,13 +185,15 @@ def _use_copies(arguments: Arguments, results: Path) -> tuple[Arguments, Path, s
     """For a sweep or a validation that names the copies of a stored one, checks these copies.
     Returns the arguments, the results folder and the working directory for `_in_folder`."""
     stored, as_stored = _stored_result.find_copies(arguments, None, results)
-    names_copies = _stored_result.list_words(as_stored) != _stored_result.list_words(arguments)
-    if not (stored and names_copies):
+    if not (stored and _stored_result.names_copies(as_stored)):
         return arguments, results, ""
     stored.check_files()
-    if _stored_result.names_other_files(as_stored) or not stored.working_directory:
+    if _stored_result.names_other_files(as_stored):
         return arguments, results, ""
-    return stored.locate(as_stored), results.absolute(), stored.working_directory
+    stored.use_copies(results)
+    stored.warn_of_gap()
+    folder = stored.working_directory
+    return stored.locate(as_stored), results.absolute() if folder else results, folder
 
 
 @contextmanager

@@ -4,19 +4,26 @@ hash in the manifest, and are read again after an edit. Installed libraries are 
 from __future__ import annotations
 
 import ast
+import hashlib
 import sys
+import warnings
 from collections.abc import Iterator
 from contextlib import suppress
 from importlib.util import cache_from_source, find_spec, resolve_name
 from pathlib import Path
 
 from agents import _opened_files, registry
+from testbed.errors import Notice
 
 _NOT_THE_USERS = {*sys.stdlib_module_names, "agents", "testbed", "topologies", "__main__"}
 _INSTALLED = {"site-packages", "dist-packages"}
 
 _first_read: dict[str, tuple[Path, bytes]] = {}
 """The file and the text of each module, from the first run that used it."""
+
+_digests: dict[tuple[str, int], bytes] = {}
+"""The hashes of the modules' data, by path and modification time. A notebook's cell may write the
+same data again, which is no edit."""
 
 _protocols: set[Path] = set()
 """The files of the user's protocols that were loaded."""
@@ -47,25 +54,67 @@ def files(protocol: Path) -> list[str]:
 
 
 def forget_edited() -> None:
-    """If one of these modules or its data was edited, all are imported again, because they share
-    names. Otherwise they stay, because a notebook may have set their variables. A protocol that has
-    read data is always loaded again."""
-    stale = any(
-        _text(path) != text or _opened_files.has_read_edited_file(path)
-        for path, text in _first_read.values()
-    )
-    for protocol in [*filter(_opened_files.has_read_data, _protocols)]:
+    """Lets edited modules be imported again, and the modules that import them. All others stay,
+    because a script may have set their variables. No script holds a protocol's own file, so that is
+    loaded again if it has read data."""
+    _opened_files.log_again()
+    edited = {name for name, (path, text) in _first_read.items() if _text(path) != text}
+    has_new_data = any(find_stale_data(path) for path, _ in _first_read.values())
+    readers = [*filter(_opened_files.has_read_data, _protocols)]
+    for name in sorted(_with_importers(edited)):
+        _unload(name, edited)
+    for protocol in readers:
         _opened_files.forget(protocol)
+    if edited or has_new_data or readers:
         registry.forget_edited(everything=True)
-    if not stale:
+
+
+def _with_importers(edited: set[str]) -> set[str]:
+    """Adds the modules that would keep running the old code, and the modules of such packages."""
+    names = {*edited}
+    for name, (path, _) in _first_read.items() if edited else ():
+        parent = name.rpartition(".")[0]
+        if edited & {parent, *imported_names(path, name if path.stem == "__init__" else parent)}:
+            names.add(name)
+    return names if names == edited else _with_importers(names)
+
+
+def _unload(name: str, edited: set[str]) -> None:
+    path, _ = _first_read.pop(name)
+    _opened_files.forget(path)
+    with suppress(OSError):  # bytecode hides an edit of the same size within one second
+        Path(cache_from_source(str(path))).unlink()
+    if (module := sys.modules.pop(name, None)) is None:
         return
-    for name, (path, _) in _first_read.items():
-        _opened_files.forget(path)
-        sys.modules.pop(name, None)
-        with suppress(OSError):  # bytecode hides an edit of the same size within one second
-            Path(cache_from_source(str(path))).unlink()
-    _first_read.clear()
-    registry.forget_edited(everything=True)
+    package, _, attribute = name.rpartition(".")
+    if getattr(sys.modules.get(package), attribute, None) is module:
+        delattr(sys.modules[package], attribute)  # or `from package import module` would find it
+    if any(value is module for value in vars(sys.modules["__main__"]).values()):
+        warnings.warn(
+            f"warning: {name} is imported anew after an edit of {', '.join(sorted(edited))}, "
+            f"without any variables that you have set in it; to set some, import {name} again",
+            Notice,
+            stacklevel=1,
+        )
+
+
+def find_stale_data(module: Path, *, only_of_import: bool = False) -> set[Path]:
+    """Returns the data files that have changed since a module has last read them."""
+    kinds = {_opened_files.READ_AT_IMPORT, *(() if only_of_import else [_opened_files.READ])}
+    return {
+        Path(access.path)
+        for access, modified_ns in _opened_files.list_own_accesses(module)
+        if access.kind in kinds and not access.path.endswith(".py")
+        if _has_changed(access.path, modified_ns)
+    }
+
+
+def _has_changed(path: str, modified_ns: int) -> bool:
+    with suppress(OSError), open(path, "rb") as stream:
+        if (now := (path, Path(path).stat().st_mtime_ns)) not in _digests:
+            _digests[now] = hashlib.file_digest(stream, "sha256").digest()
+        return _digests[now] != _digests.get((path, modified_ns))
+    return True
 
 
 def is_installed(module: Path) -> bool:

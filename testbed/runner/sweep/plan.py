@@ -1,9 +1,9 @@
 """The plan of a sweep. It is written to `sweep.json` in the sweep's folder before the first trial.
 
 The folder's name is a digest of the request (experiment, points, seed, emulated or simulated). So
-the same command finds it again and continues. All trials must come from the same code and, on
-hosts, from the same kernel. Otherwise, or if the format of run directories differs, the sweep is
-refused.
+the same command finds it again and continues. All trials must come from the same code and data
+and, on hosts, from the same kernel. Otherwise, or if the format of run directories differs, the
+sweep is refused.
 """
 
 from __future__ import annotations
@@ -16,6 +16,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import asdict, dataclass
 from functools import cache
+from itertools import chain
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -28,6 +29,7 @@ from testbed.experiment.replicates import derive_seed
 from testbed.records import atomic_files, provenance, run_directory, schema_checks
 from testbed.records.schema_checks import RunError
 from testbed.runner._repetition import keep_for_command
+from testbed.runner._stored_files import Originals
 from testbed.runner.remote import dask_worker
 from testbed.runner.sweep.space import Point, canonical
 
@@ -134,8 +136,8 @@ def make(loaded: Sequence[tuple[Point, Experiment]], *, seed: int, evidence: str
 def opened(plan: Plan, results_folder: Path) -> Iterator[Path]:
     """Opens the folder of a sweep, a new one or one that was begun before, and locks it.
 
-    Raises `UsageError` if another command is using it, or if it was begun with other code or
-    another kernel.
+    Raises `UsageError` if another command is using it, or if it was begun with other code, other
+    data or another kernel.
     """
     folder = plan.folder(results_folder)
     with atomic_files.catch_write_errors(folder):
@@ -150,6 +152,7 @@ def opened(plan: Plan, results_folder: Path) -> Iterator[Path]:
             ) from None
         if (folder / FILE).exists():
             document = schema_checks.document(folder / FILE)
+            _check_data(document, folder)
             check(document, plan.code, folder)
             _check_machine(document, plan.machine(), folder)
         else:
@@ -175,6 +178,23 @@ def check(document: Mapping[str, Any], code: str, place: Path) -> None:
             f"{place}: started by other code (commit {commit}, or changed since); "
             f"use that code, remove the folder, or name another {_spelling.results()}"
         )
+
+
+def _check_data(document: Mapping[str, Any], place: Path) -> None:
+    """Refuses data that have changed since the sweep was planned, or since a trial read them."""
+    first_folder = Originals(document).folder
+    trials = map(schema_checks.document, run_directory.complete_runs(place) if first_folder else ())
+    for manifest in chain([document], trials):
+        originals = Originals(manifest)
+        if originals.folder not in (first_folder, os.getcwd()):
+            continue  # it ran on another machine, with the data that the plan names
+        if any(not os.path.isabs(n) and os.path.isfile(n) for n in manifest.get("opened", ())):
+            originals = Originals(manifest, os.getcwd())
+        for change in originals.list_data_changes():
+            raise UsageError(
+                f"{place}: started with other data: {change}; undo that change, remove the "
+                f"folder, or name another {_spelling.results()}"
+            )
 
 
 def _check_machine(document: Mapping[str, Any], machine: Mapping[str, Any], place: Path) -> None:

@@ -13,11 +13,11 @@ import pandas as pd
 import pytest
 
 import testbed
-from testbed import experiment
 from testbed.errors import Notice, UsageError
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.runner import tasks
+from testbed.runner._stored_result import find_copies
 
 PUSH = (Path(testbed.__file__).parents[1] / "agents/protocols/push.py").read_text()
 NETWORK = "source,target,loss_ratio\ntop,west,0.2\ntop,east,0\n"
@@ -438,17 +438,112 @@ def test_the_owner_of_private_modules_repeats_by_the_stored_command():
     assert_same_runs(give_command(), stored)
 
 
-def test_a_module_keeps_its_variables_until_its_data_are_edited(folder, monkeypatch):
-    helper = "from pathlib import Path\nKEEP = int(Path('keep.txt').read_text())\n"
-    write({"keep.txt": "1", "tuning.py": helper, "mine.py": f"{PUSH}\nimport tuning\n"})
-    monkeypatch.syspath_prepend(folder)
+def write_profiles(choice):
+    """Writes a protocol whose hosts each read the file `choice`, and write a log."""
+    code = f"""
+import glob, os
+from pathlib import Path
+from agents.protocols.push import Push
+HERE = Path(__file__).parent
+class Own(Push):
+    def __init__(self, view, options, rng):
+        super().__init__(view, options, rng)
+        self.limit = int(Path({choice}).read_text().split()[0])
+        (HERE / "out/log.txt").write_text("started")
+    def draw(self):
+        return super().draw()[: self.limit]
+"""
+    write({f"profiles/{n}.txt": f"{1 + n % 2} profile {n}" for n in range(24)})
+    write({"own.py": code, "out/log.txt": ""})
 
-    def load():
-        assert experiment.load("latency", protocols=["./mine.py"]).sources.opened == {"keep.txt"}
-        return sys.modules["tuning"]
 
-    load().KEEP = 2  # as in a notebook
-    assert load().KEEP == 2
-    write({"keep.txt": "3"})
-    assert load().KEEP == 3
-    del sys.modules["tuning"]
+def extend_as_stored(run="latest", **more):
+    return testbed.simulate("", extend=str(run), plots=False, progress=False, **more).tables
+
+
+def read_tree(folder):
+    return {path: path.is_file() and path.read_bytes() for path in folder.rglob("*")}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    "choice",
+    [
+        "rng.choice(sorted(glob.glob('profiles/*.txt')))",
+        "rng.choice(sorted((HERE / 'profiles').iterdir()))",
+        "f'profiles/{rng.randrange(24)}.txt'",
+    ],
+)
+def test_an_extension_draws_from_the_whole_folder_also_after_a_move(choice, folder):
+    write_profiles(choice)
+    longer = simulate(protocols="./own.py", repeats=3)
+    simulate(protocols="./own.py", repeats=1)
+    extend_as_stored(repeats=2)
+    os.chdir(folder.rename(folder.with_name("renamed")))
+    assert times_by_seed(extend_as_stored(repeats=3)) == times_by_seed(longer)
+
+
+@pytest.mark.long
+def test_runs_that_saw_other_files_in_a_folder_are_not_pooled(folder):
+    write_profiles("rng.choice(sorted(Path('profiles').rglob('*.txt')))")
+    first = simulate(protocols="./own.py", repeats=1)
+    assert_same_runs(repeat("results/latency/latest"), first)
+    write({"profiles/new.txt": "1"})
+    with pytest.raises(UsageError, match="matched 24 files and matches 25 here; undo"):
+        extend_as_stored(repeats=2)
+    move_away(folder)
+    with pytest.raises(UsageError, match=r"matched 24 files .* only opened files are kept"):
+        extend_as_stored(".", repeats=2)
+    with pytest.warns(Notice), pytest.raises(UsageError, match="matched 24 files"):
+        repeat()
+
+
+@pytest.mark.long
+def test_a_repeat_runs_without_listed_files_that_it_does_not_need(folder):
+    write_profiles("max(glob.glob('profiles/*'))")
+    first = simulate(protocols="./own.py", repeats=1)
+    move_away(folder)
+    with pytest.warns(Notice, match="matched 24 files and matches 1 here"):
+        assert_same_runs(repeat(), first)
+
+
+@pytest.mark.long
+def test_a_new_size_finds_its_file_and_no_stored_result_is_written_into(folder):
+    write_profiles("f'profiles/{view.nodes}.txt'")
+    simulate(protocols="./own.py", repeats=1)
+    before = read_tree(first := Path("results/latency/latest").resolve())
+    assert [*extend_as_stored(nodes=16).manifest["opened"]] == ["profiles/16.txt", "profiles/8.txt"]
+    assert read_tree(first) == before
+    move_away(folder)
+    before = read_tree(moved := Path.cwd())
+    os.chdir("..")
+    with pytest.warns(Notice, match="the originals are not here"):
+        assert len(extend_as_stored(moved, repeats=2).runs) == 4
+    assert read_tree(moved) == before
+
+
+@pytest.mark.long
+def test_an_extension_refuses_a_file_that_was_not_there_before():
+    write({"tuned.py": TUNED})
+    simulate(protocols="./tuned.py", repeats=1)
+    write({"late.txt": "1"})
+    with pytest.raises(UsageError, match=r"has read late.txt, which the stored runs did not"):
+        extend_as_stored(repeats=2)
+
+
+@pytest.mark.long
+def test_a_repeat_has_the_folders_that_a_script_writes_into_and_does_not_make(folder):
+    writes = "import os\nopen('notes/a', 'w').close()\nif not os.path.isdir('own'):\n"
+    writes += "    os.makedirs('own/deep')\nopen('own/deep/b', 'w').close()\n"
+    write({"net.py": writes + SCRIPT, "notes/old": ""})
+    first = simulate(topology="./net.py", repeats=1)
+    assert first.manifest["written"] == [".", "notes"]
+    move_away(folder)
+    assert_same_runs(repeat(), first)
+    assert os.listdir("sources") == ["net.py"]
+
+
+@pytest.mark.parametrize("name", ["sweep.json", "manifest.json"])
+def test_a_users_own_json_is_no_stored_result(name):
+    write({name: '{"format": 2, "repeat": 5}'})
+    assert find_copies({"name": "latency"}, 1, Path("results"))[0] is None

@@ -1,0 +1,45 @@
+"""Fingerprints of the folders that a user's code has listed.
+
+Only opened files are copied, so code that lists the copy of a folder may find fewer files than the
+stored runs did. A fingerprint shows that, and gives away no name of a file.
+"""
+
+from __future__ import annotations
+
+import glob
+import hashlib
+import os
+from collections.abc import Collection
+from pathlib import Path
+from typing import TypedDict
+
+OUTPUTS = {"results", "__pycache__"}
+"""The folders that each command changes."""
+
+
+class Listing(TypedDict):
+    """The entries of a folder that match a pattern, as the manifest has them."""
+
+    folder: str
+    pattern: str
+    files: int
+    digest: str
+    """The SHA-256 of their names."""
+
+
+def list_folder(folder: str | Path, pattern: str) -> Listing:
+    """Returns the present fingerprint. A missing folder counts as empty."""
+    matches = glob.glob(pattern, root_dir=folder, recursive=True)
+    names = sorted(name for name in matches if OUTPUTS.isdisjoint(Path(name).parts))
+    digest = hashlib.sha256(os.fsencode("\0".join(names))).hexdigest()
+    return Listing(folder=str(folder), pattern=pattern, files=len(names), digest=digest)
+
+
+def choose_patterns(folder: Path, pattern: str, data: Collection[Path]) -> set[str]:
+    """Returns the patterns that matter in a folder with code or outputs, where unrelated files come
+    and go. Code that lists all of it filters the names itself, so the suffixes of the `data` that
+    it has opened there stand for its filter."""
+    below = [file.relative_to(folder) for file in data if folder in file.parents]
+    if pattern != "*":
+        return {pattern} if below else set()
+    return {"*/" * (len(file.parts) - 1) + f"*{file.suffix}" for file in below}

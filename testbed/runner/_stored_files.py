@@ -1,0 +1,93 @@
+"""Finds the user's files of a stored result: the originals, or else a working copy of `sources`.
+
+The user's code may write files, so it does not run inside a stored result.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import shutil
+from collections.abc import Iterable, Iterator, Mapping
+from pathlib import Path
+from typing import Any
+
+from testbed.experiment._listings import Listing, list_folder
+from testbed.experiment._private_files import why_private
+from testbed.experiment._sources import FOLDER, file_digest
+from testbed.records import atomic_files, run_directory
+
+WORKING_COPIES = ".working-copies"
+"""The folder for working copies, inside the results folder."""
+
+
+class Originals:
+    """The user's own files of a stored result."""
+
+    def __init__(self, manifest: Mapping[str, Any], folder: str = "") -> None:
+        """`folder` replaces the stored working directory, which may have been moved or cloned."""
+        originals: Mapping[str, str] = manifest.get("originals", {})
+        self._manifest, self._first_folder = manifest, originals.get(".", "")
+        self.folder = folder or self._first_folder
+        self.paths = {name: self._move(path) for name, path in originals.items() if name != "."}
+        """By the name of the copy."""
+
+    def list_data_changes(self) -> Iterator[str]:
+        """Yields a clause for each data file or listed folder that has changed."""
+        yield from self._list_edits(self._manifest.get("opened", {}))
+        for name, old in self._manifest.get("listed", {}).items():
+            new = list_folder(self._move(old["folder"]), old["pattern"])
+            if change := describe_change(name, old, new):
+                yield change
+
+    def list_code_changes(self, exempt: str = "") -> Iterator[str]:
+        """The same for all other files, except the one named `exempt`."""
+        return self._list_edits(self.paths.keys() - {exempt, *self._manifest.get("opened", ())})
+
+    def _list_edits(self, names: Iterable[str]) -> Iterator[str]:
+        digests = self._manifest.get("sources", {}) | self._manifest.get("rewritten", {})
+        for name in sorted(self.paths.keys() & names):
+            if not os.path.isfile(self.paths[name]):
+                yield f"{name} is missing"
+            elif file_digest(Path(self.paths[name])) != digests.get(name):
+                yield f"{name} has changed since"
+
+    def _move(self, path: str) -> str:
+        if not Path(path).is_relative_to(self._first_folder):
+            return path
+        return str(self.folder / Path(path).relative_to(self._first_folder))
+
+
+def describe_change(name: str, old: Listing, new: Listing) -> str:
+    """Says how a listed folder has changed; "" if it has not."""
+    if old["digest"] == new["digest"]:
+        return ""
+    now = "others" if old["files"] == new["files"] else new["files"]
+    return f"{name} matched {old['files']} file{'s' * (old['files'] != 1)} and matches {now} here"
+
+
+def make_working_copy(stored_dir: Path, manifest: Mapping[str, Any], results: Path) -> Path:
+    """Copies a result's `sources` below `results`, with the folders that the code writes into.
+    Equal files get the same path, which `--resume` needs.
+
+    A private file that somebody has put among the stored copies is only linked.
+    """
+    run_directory.check_writable(results)
+    source = stored_dir.resolve() / FOLDER
+    files = (file for file in source.rglob("*") if file.is_file() or file.is_symlink())
+    names = sorted(str(file.relative_to(source)) for file in files if file.suffix != ".pyc")
+    kept = {n for n in names if (source / n).is_file() and not why_private(source / n, [source])}
+    kept |= manifest.get("sources", {}).keys() - manifest.get("not_copied", {}).keys()
+    digests = {name: file_digest(source / name) for name in names if name in kept}
+    key = hashlib.sha256(ascii((source, names, digests)).encode()).hexdigest()[:12]
+    copy = results.resolve() / WORKING_COPIES / key / FOLDER
+    with atomic_files.catch_write_errors(copy):
+        for name in (".", *manifest.get("written", ()), *map(os.path.dirname, names)):
+            if (copy / name).resolve().is_relative_to(copy):
+                atomic_files.make(copy / name)
+        for name in names:
+            if name in kept and file_digest(copy / name) != digests[name]:
+                atomic_files.chown_to_sudo_user(Path(shutil.copy(source / name, copy / name)))
+            elif not os.path.lexists(copy / name):
+                (copy / name).symlink_to(source / name)
+    return copy
