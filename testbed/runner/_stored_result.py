@@ -196,19 +196,24 @@ class StoredResult:
                 problem = f"was not copied ({why})" if why else "is missing"
                 self.refuse(f"it needs {name}, which {problem}", f"put that file at {path}")
 
-    def check_listings(self, listed: Mapping[str, Listing], new_runs: Checkpoints) -> None:
+    def check_listings(self, sources: Sources, new_runs: Checkpoints) -> None:
         """Refuses if the user's code has found other files in a folder than the stored runs did. A
         repeat is refused only if its runs show that this matters."""
-        for name in sorted(listed.keys() & self._listed.keys()):
-            change = describe_change(name, self._listed[name], listed[name])
-            if change and (self._option or self._has_other_deliveries(new_runs)):
+        has_other_data = "extends" not in self.manifest and sources.opened != self._opened.keys()
+        for name in sorted(sources.listed.keys() & self._listed.keys()):
+            change = describe_change(name, self._listed[name], sources.listed[name])
+            if change and (self._option or has_other_data or self._has_other_deliveries(new_runs)):
                 self.refuse(change, "run the unchanged code with all these files")
 
     def _has_other_deliveries(self, new_runs: Checkpoints) -> bool:
         if self.manifest["evidence"] == "emulated":  # times on hosts never repeat
             return False
         stored = schema_checks.table(self.folder / "deliveries.parquet", "deliveries")
-        return not new_runs.table("deliveries")["time_ns"].isin(stored["time_ns"]).all()
+        old, new = (
+            {*zip(table["host"], table["time_ns"], strict=True)}
+            for table in (stored, new_runs.table("deliveries"))
+        )
+        return not new <= old  # an extended result has further runs
 
     def check_loaded(self, sources: Sources, cells: Sequence[Cell]) -> None:
         """Refuses if the loaded experiment has other files or networks. Its own file may differ,
