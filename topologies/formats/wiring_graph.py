@@ -135,14 +135,13 @@ class _Layout:
 
     def with_chosen_core(self) -> _Layout:
         """A switch that has become a link stays a router if it is the core."""
-        from topologies.parts._hierarchy import Hierarchy  # it imports networkx
-
         used, old = self._hierarchy, {new: old for old, new in self.names.items()}
         links = {**used.links}
         for a, b in used.links:
             if switch := self._cables.get(frozenset((old[a], old[b]))):
                 links[a, switch] = links[b, switch] = links.pop((a, b))
-        core = Hierarchy(links, used.subnets, {*used.switches, *self._cables.values()}).chosen_core
+        switches = {*used.switches, *self._cables.values()}
+        core = replace(used, links=links, switches=switches).chosen_core
         if any(self.names.get(f"{host}.sw") in core for host in self._hosts):
             return self  # the switches that stand for hosts with several links are no core
         if core and core.isdisjoint(old):
@@ -177,7 +176,15 @@ class _Layout:
                 packets = (a != b) * subnets[a] * subnets[b] * pairs / traced[a, b]
                 links[hop] = links.get(hop, 0) + packets
         switches = {self.names[node] for node in self._backbone if node not in self._routers}
-        return Hierarchy(links, subnets, switches)
+        return Hierarchy(links, subnets, switches, {(a, b): ms for a, b, ms in self._delays_ms()})
+
+    def _delays_ms(self) -> list[tuple[str, str, float]]:
+        """Each direction of each link between routers, with its delay."""
+        return [
+            (self.names[near.node], self.names[far.node], near.out.delay_ms)
+            for a, b, _ in self._wires()
+            for near, far in ((a, b), (b, a))
+        ]
 
     def _shortest_traffic(
         self, subnets: Mapping[str, int], routing: str, skipped: Iterable[tuple[str, str]] = ()
@@ -185,11 +192,7 @@ class _Layout:
         """The traffic on shortest paths, if the `skipped` pairs of routers send nothing."""
         from topologies.parts._traffic import on_shortest_paths  # it imports networkx
 
-        costs = tuple(
-            (self.names[near.node], self.names[far.node], cost(near.out.delay_ms, routing))
-            for a, b, _ in self._wires()
-            for near, far in ((a, b), (b, a))
-        )
+        costs = tuple((a, b, cost(ms, routing)) for a, b, ms in self._delays_ms())
         return on_shortest_paths(costs, tuple(subnets.items()), frozenset(skipped))
 
     def _place(self, switches: list[str], core: Sequence[str]) -> None:

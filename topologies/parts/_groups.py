@@ -15,7 +15,8 @@ from typing import TypeVar
 
 import networkx as nx
 
-from topologies.parts._hierarchy import Hierarchy, Routers
+from topologies.parts._hierarchy import Hierarchy
+from topologies.parts._rings import Routers
 from topologies.parts.elements import Router
 from topologies.parts.tree import Tree
 

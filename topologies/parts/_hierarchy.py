@@ -5,12 +5,13 @@ routers turns halfway: at the root of a tree, or at the spines of a fabric. The 
 where most routes turn, among the places that most of the traffic crosses. A distant subnet has few
 routes, so it does not move the top. The core is the first of these that fits:
 
-1. A ring or a full mesh that has most of the routers with hosts, as a triangle of routers has.
-2. A backbone switch: it joins three routers or more, and none has most subnets behind it.
-3. The top, if the network has levels below it.
-4. The busiest router, with the routers that are parallel to it, if they divide the network.
-5. A ring or a full mesh with the busiest router, if most of the traffic crosses it.
-6. The busiest router and its busiest neighbour, if they divide the network.
+1. A backbone ring, whatever hangs below it; or the root of a tree that has rings in its branches.
+2. A ring or a full mesh that has most of the routers with hosts, as a triangle of routers has.
+3. A backbone switch: it joins three routers or more, and none has most subnets behind it.
+4. The top, if the network has levels below it.
+5. The busiest router, with the routers that are parallel to it, if they divide the network.
+6. A ring or a full mesh with the busiest router, if most of the traffic crosses it.
+7. The busiest router and its busiest neighbour, if they divide the network.
 
 Any other network has no core. Without the core, a network falls into branches, which are the
 largest groups. Without its top routers, each branch falls into smaller groups, and so on.
@@ -21,37 +22,41 @@ The result depends on the routers' names only in a tie, and never on the order o
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterable, Iterator, Mapping
-from dataclasses import dataclass
+from collections import Counter
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass, field, replace
 from functools import cached_property, lru_cache
 from itertools import chain
 
 import networkx as nx
 
 from topologies.parts._next_hops import cost
+from topologies.parts._rings import Routers, find_exits, find_rings, find_root, find_transit_rings
 from topologies.parts._traffic import Hop, Turn, count_turns, on_shortest_paths
 from topologies.parts.tree import Tree
-
-Routers = frozenset[str]
 
 
 def of_network(network: Tree, subnets: Mapping[str, int]) -> Hierarchy:
     """The hierarchy of a network whose packets take shortest paths."""
-    costs = tuple(
-        (router.name, other, cost(link.leaving(router.name).delay_ms, network.routing))
+    delays_ms = tuple(
+        (router.name, other, link.leaving(router.name).delay_ms)
         for router in network.routers
         for other, link in network.adjacent(router.name).items()
     )
     switches = frozenset(router.name for router in network.routers if router.switch)
-    return _shared_hierarchy(costs, tuple(subnets.items()), switches)
+    return _shared_hierarchy(delays_ms, network.routing, tuple(subnets.items()), switches)
 
 
 @lru_cache(maxsize=8)
 def _shared_hierarchy(
-    costs: tuple[tuple[str, str, int], ...], subnets: tuple[tuple[str, int], ...], switches: Routers
+    delays_ms: tuple[tuple[str, str, float], ...],
+    routing: str,
+    subnets: tuple[tuple[str, int], ...],
+    switches: Routers,
 ) -> Hierarchy:
     """One for all sizes of an experiment, because the choice among 2,000 routers takes seconds."""
-    return Hierarchy(on_shortest_paths(costs, subnets), dict(subnets), switches)
+    links = on_shortest_paths(tuple((a, b, cost(ms, routing)) for a, b, ms in delays_ms), subnets)
+    return Hierarchy(links, dict(subnets), switches, {(a, b): ms for a, b, ms in delays_ms})
 
 
 @dataclass(frozen=True)
@@ -63,6 +68,8 @@ class Hierarchy:
     subnets: Mapping[str, int]
     """The number of subnets of each router that has hosts."""
     switches: Collection[str] = ()
+    delays_ms: Mapping[Hop, float] = field(default_factory=dict)
+    """By direction of a link. They tell a backbone ring from a tree of the same shape."""
 
     @cached_property
     def graph(self) -> nx.Graph:
@@ -80,7 +87,7 @@ class Hierarchy:
         links = {hop: n for hop, n in backbone.links.items() if cables.keys().isdisjoint(hop)}
         for switch, (a, b) in cables.items():
             links[a, b] = links.get((a, b), 0) + backbone.graph[switch][a]["packets"]
-        plain = Hierarchy(links, backbone.subnets, self.switches)
+        plain = replace(backbone, links=links)
         core = plain._first_fitting_core()
         for switch, ends in cables.items():
             # In a tree, the switch between the two routers of the top is the backbone.
@@ -116,7 +123,9 @@ class Hierarchy:
     # The choice of the core
 
     def _first_fitting_core(self) -> Routers:
-        rings = [*self._rings()]
+        if core := self._evident_ring() or self._root_above_rings() or self._central_ring():
+            return core
+        rings = find_rings(self.graph)
         for ring in rings:
             if ring <= self.subnets.keys() and 2 * len(ring) > len(self.subnets):
                 return ring
@@ -165,8 +174,7 @@ class Hierarchy:
         has_transit_routers = not top | busiest <= self.subnets.keys()
         if has_transit_routers and share > 1 / 2:
             return len(self._branches(self._without_cross_links(depth), top)) > 1
-        is_even = len({depth[router] for router in self._edge_routers - top}) == 1
-        return (is_even or share >= self._share(busiest)) and self._divides(top)
+        return (self._is_even_below(top) or share >= self._share(busiest)) and self._divides(top)
 
     def _are_twins(self, ends: Routers) -> bool:
         """Whether a trunk joins two equal routers with several branches each. Either of them alone
@@ -174,6 +182,7 @@ class Hierarchy:
         heights, fan_outs = self._heights, [*map(self._fan_out, ends)]
         arms = [sum(heights[other] >= heights[end] for other in self.graph[end]) for end in ends]
         is_even = fan_outs[0] - fan_outs[1] in (0, arms[0] - arms[1]) and min(fan_outs) > 2
+        is_even &= len(ends.difference(*self._transit_rings)) != 1
         return is_even and len(ends - {*self.switches}) != 1 and self._is_trunk(ends)
 
     def _is_trunk(self, ends: Routers) -> bool:
@@ -188,14 +197,6 @@ class Hierarchy:
                     return switch
         return None
 
-    def _rings(self) -> Iterator[Routers]:
-        """The rings and full meshes, the largest first."""
-        blocks = map(frozenset, nx.biconnected_components(self.graph))
-        for block in sorted(blocks, key=lambda block: (-len(block), sorted(block))):
-            degrees = {len(block.intersection(self.graph[router])) for router in block}
-            if len(block) > 2 and degrees in ({2}, {len(block) - 1}):
-                yield block
-
     def _with_parallel_routers(self, router: str) -> Routers:
         """A parallel router is no nearer to the edge, and shares two neighbours or more with this
         one. In a mesh that happens by chance, so they must be half of its neighbours at least."""
@@ -205,7 +206,11 @@ class Hierarchy:
             is_high = height >= max(1, self._heights[router])
             if is_high and len(own & below) >= max(2, len(own) / 2):
                 layer.add(other)
-        return frozenset(layer)
+        # Two buildings are parallel, too, if the two linked cores between them have hosts.
+        shared = below.intersection(*map(self.graph.__getitem__, layer))
+        is_linked_pair = len(shared) == len(layer) == 2 and self.graph.has_edge(*shared)
+        is_between = is_linked_pair and nx.node_boundary(self.graph, shared) == layer
+        return frozenset(shared if is_between and not self.graph.has_edge(*layer) else layer)
 
     def _divides(self, core: Routers) -> bool:
         """Whether the network is a hierarchy below these routers. In a mesh, they would cut off
@@ -239,7 +244,72 @@ class Hierarchy:
         """Whether some hosts can reach others only through the core."""
         return len(self._branches(self.graph, core)) + self._count_subnets(core) > 1
 
+    # Backbone rings
+
+    @cached_property
+    def _transit_rings(self) -> list[Routers]:
+        return find_transit_rings(self.graph, frozenset(self.subnets))
+
+    def _evident_ring(self) -> Routers:
+        """The only ring that has all routers without hosts, or long links. Shape alone does not
+        tell a triangle with more levels below one router from a tree with two linked branches."""
+        rings = [
+            ring
+            for ring in self._transit_rings
+            if len(find_exits(self.graph, ring)) > 2
+            if ring == self.graph.nodes - self.subnets.keys()
+            or (self._has_long_links(ring) and self._share(ring) > 1 / 2)
+        ]
+        return rings[0] if len(rings) == 1 else frozenset()
+
+    def _has_long_links(self, ring: Routers) -> bool:
+        """Whether each link of a ring has over twice the delay of any link that leaves it."""
+        inner = (self.delays_ms.get((a, b), 0) for a in ring for b in self.graph[a] if b in ring)
+        outer = (self.delays_ms.get(hop, 0) for hop in nx.edge_boundary(self.graph, ring))
+        return min(inner) > 2 * max(outer)
+
+    def _root_above_rings(self) -> Routers:
+        """Routes turn off-centre in a tree whose rings differ in size, so `_top` misses its root.
+        A triangle at the root is a link between two branches; one larger ring is a backbone."""
+        if (root := find_root(self.graph)) and self._share(frozenset({root})) > 1 / 2:
+            own = [ring for ring in self._transit_rings if root in ring]
+            if len(own) != 1 or len(own[0]) == 3:
+                return frozenset({root})
+        return frozenset()
+
+    def _central_ring(self) -> Routers:
+        rings = [*filter(self._is_central, self._transit_rings)]
+        return rings[0] if len(rings) == 1 and not self._spans_levels(rings[0]) else frozenset()
+
+    def _is_central(self, ring: Routers) -> bool:
+        """Whether a ring joins three parts or more, and no branch below it has half of the subnets.
+        A router with most subnets behind it must be no higher than the others, and on one ring."""
+        exits = find_exits(self.graph, ring)
+        if len(exits | (ring & self.subnets.keys())) < 3:
+            return False
+        behind = Counter({router: self.subnets.get(router, 0) for router in sorted(ring)})
+        for branch in self._branches(self.graph, ring):
+            if 2 * (subnets := self._count_subnets(branch)) >= self._total:
+                return False
+            behind.update(dict.fromkeys(nx.node_boundary(self.graph, branch), subnets))
+        ((largest, subnets),) = behind.most_common(1)
+        is_peer = self._heights[largest] <= max(self._heights[each] for each in ring - {largest})
+        is_on_one_ring = sum(largest in other for other in self._transit_rings) == 1
+        return 2 * subnets <= self._total or (exits == ring and is_peer and is_on_one_ring)
+
+    def _spans_levels(self, ring: Routers) -> bool:
+        """Whether a ring is only two cores above two buildings, or a shortcut in an even tree."""
+        exits = find_exits(self.graph, ring)
+        if len(ring) == 4 and any(exits.issuperset(self.graph[each]) for each in ring - exits):
+            return True
+        top, on_link = self._top
+        return bool(top) and top < ring and not on_link and self._is_even_below(top)
+
     # Distances and branches
+
+    def _is_even_below(self, top: Routers) -> bool:
+        depth = self._depths(top)
+        return len({depth[router] for router in self._edge_routers - top}) == 1
 
     @cached_property
     def _edge_routers(self) -> Routers:
@@ -292,7 +362,7 @@ class Hierarchy:
                 subnets[router] = subnets.get(router, 0) + sum(subnets.pop(s, 0) for s in lan)
                 lan_switches |= lan
         links = {hop: n for hop, n in self.links.items() if lan_switches.isdisjoint(hop)}
-        return Hierarchy(links, {name: n for name, n in subnets.items() if n}, self.switches)
+        return replace(self, links=links, subnets={name: n for name, n in subnets.items() if n})
 
     def _switches_between_two_routers(self) -> dict[str, Hop]:
         """The switches that only stand for a cable, each with its two routers."""
