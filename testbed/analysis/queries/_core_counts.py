@@ -1,5 +1,4 @@
-"""Counts the core's load from the senders' traces, and checks two stand-ins against the routers'
-counts: these traces for the core's load, and a chosen core for the router that carries most."""
+"""Counts the core's load from the senders' traces, and checks them against the core's counts."""
 
 from __future__ import annotations
 
@@ -7,17 +6,18 @@ import numpy as np
 import pandas as pd
 from numpy.typing import NDArray
 
-from testbed.analysis.queries import _arrivals, cell_conditions, loads, program_runs
+from testbed.analysis.queries import _arrivals, cell_conditions
 from testbed.analysis.queries._link_use import IP_AND_UDP_BYTES
 from testbed.analysis.queries.by_run import by_row, count_per_run, events_of, of_run
 from testbed.analysis.queries.spread import last_infection_ns
 from testbed.records.tables import RunTables, cached_frame
 from topologies.graph import Graph, GraphError
 
+SPARES_CORE = "topology_aware"
+"""It stays within the groups below any core, so a busier router is no evidence against that one."""
+
 _TRACE_ERROR = 0.02
 """Traces agree with counts up to this share. A few packets are in flight when a run ends."""
-_CLEARLY_MORE = 0.05
-"""A router carries clearly more than the core from this share of the core's packets on."""
 
 
 @cached_frame
@@ -110,28 +110,3 @@ def confirms_crossings(tables: RunTables, runs: pd.DataFrame, batches: pd.DataFr
     if "first_run" in batches and np.array_equal(batches["first_run"], runs["run"]):
         errors = counted - sent["all"].to_numpy()
     return bool(np.abs(errors).sum() <= _TRACE_ERROR * sent["to_last"].sum())
-
-
-def busier_than_core(tables: RunTables, cell: int, graph: Graph) -> str:
-    """The label of the router that carried most packets between subnets, if these are clearly more
-    than the core's; otherwise "".
-
-    If LANs are routed, a router's count includes the packets within them. Then it counts only as
-    far as the router's links to other routers carried as many, in their busier direction.
-    """
-    routers, links = (
-        frame[frame["cell"] == cell] for frame in (loads.routers(tables), loads.links(tables))
-    )
-    routers = routers[~routers["router"].isin(graph.cores)]
-    packets = routers["packets"].to_numpy(float)
-    if graph.lan == "routed":
-        sums = (links.groupby(end)["packets"].sum() for end in ("source", "target"))
-        on_links = [routers["router"].map(each).fillna(0).to_numpy(float) for each in sums]
-        packets = np.minimum(packets, np.maximum(*on_links))
-    is_left_out = program_runs.idle(tables) | program_runs._tails(tables)
-    batches = tables.batches[~is_left_out & ~tables.batches["voided"].astype(bool)]
-    core_packets = batches["core_packets"][batches["cell"] == cell].sum()
-    # Counts of a few packets differ by chance: by about the root of their sum.
-    most = packets.max(initial=0)
-    margin = max(_CLEARLY_MORE * core_packets, 2 * (most + core_packets) ** 0.5)
-    return str(routers["label"].iloc[packets.argmax()]) if most > core_packets + margin else ""

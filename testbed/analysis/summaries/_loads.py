@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from testbed.analysis.queries import _added_load, _between_groups
+from testbed.analysis.queries._core_counts import SPARES_CORE
 from testbed.analysis.queries._costs import UNTIL_LAST
 from testbed.analysis.summaries import _equal_terms, figures, wording
 from testbed.analysis.summaries.cell_summary import in_ms
@@ -22,9 +23,6 @@ BETWEEN_GROUPS = "between groups"
 """The place of the load in a network without a core."""
 GROUPS_PER_ROUND = "between_groups_packets_per_round"
 GROUPS_PER_MULTICAST = _between_groups.PER_MULTICAST
-
-_SPARES_CORE = "topology_aware"
-"""It stays within the groups below any core, so a busier router is no evidence against that one."""
 
 _PER_ROUND, _PER_MULTICAST = "packet{s} a round", "packet{s} a multicast"
 _OF_CORE = {
@@ -131,7 +129,7 @@ def describe_crossings(rows: Sequence[Row]) -> str:
 
 
 def busier_router(row: Row) -> str:
-    """The router that carried clearly more packets between subnets than a chosen core, or ""."""
+    """The router or ring that carried clearly more than a chosen core, or ""."""
     return str(row.get("busier_than_core", ""))
 
 
@@ -144,9 +142,9 @@ def notes(rows: Sequence[Row]) -> list[str]:
     reason += ", so the load is counted between the top-level groups" * bool(between_groups(rows))
     if busier := [*dict.fromkeys(filter(None, map(busier_router, rows)))]:
         cause, own = "the chosen core is in doubt", rows
-        if {row["protocol"] for row in rows if busier_router(row)} == {_SPARES_CORE}:
-            cause = f"{_SPARES_CORE} spares the chosen core"
-            own = [row for row in rows if row["protocol"] == _SPARES_CORE]
+        if {row["protocol"] for row in rows if busier_router(row)} == {SPARES_CORE}:
+            cause = f"{SPARES_CORE} spares the chosen core"
+            own = [row for row in rows if row["protocol"] == SPARES_CORE]
         some = "" if all(map(busier_router, own)) else "in some cells, "
         routers = wording.listed(busier, "others")
         reason = f"{cause}: {some}{routers} carried more of the packets between subnets"

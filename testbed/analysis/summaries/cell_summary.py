@@ -317,10 +317,12 @@ def _describe_routers(
         return {"busiest_is_switch": False, "core_routers": 1}
     graph = networks.graph(cell)
     core_fields: dict[str, Any] = {"core_routers": len(graph.cores)} if graph.cores else {}
-    if graph.core_is_chosen and (
-        busier := _core_counts.busier_than_core(tables, cell["index"], graph)
-    ):
-        core_fields["busier_than_core"] = busier
+    if graph.core_is_chosen:
+        from testbed.analysis.queries._core_rivals import busier_than_core  # it imports networkx
+
+        spares_core = cell["protocol"] == _core_counts.SPARES_CORE
+        if busier := busier_than_core(tables, cell["index"], graph, spares_core=spares_core):
+            core_fields["busier_than_core"] = busier
     return {"busiest_is_switch": graph.router(busiest_router).switch, **core_fields}
 
 

@@ -79,6 +79,30 @@ def test_a_router_that_carries_more_than_the_chosen_core_is_named(
 
 
 @pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
+@pytest.mark.parametrize(
+    ("more_links", "weights", "nodes", "rival"),
+    [
+        ("", "*=0,a*=1", [3, 8, 10], ""),
+        ("", "*=0,a1=2,a2=1,a3=2,a4=1", 13, ""),
+        ("a1,a2 a3,a4", "*=0,a*=1", 8, ""),
+        ("d1,a5", "*=0,a*=1", 10, "d1"),
+        ("", "*=0,a1=4,a2=4,a3=1,a4=1", 10, "d1"),
+        ("c,d3 d3,a5 d3,a6 d1,d2", "*=0,a*=1", 12, "the ring c, d1, d2"),
+        ("c,d3 d3,a5 d3,a6 d1,d2", "", 20, "the ring c, d1, d2"),
+    ],
+)
+def test_a_busier_router_or_ring_is_named_unless_the_branches_are_equal(
+    more_links: str, weights: str, nodes: int | list[int], rival: str, tmp_path: Path
+) -> None:
+    links = f"source,target c,d1 c,d2 d1,a1 d1,a2 d2,a3 d2,a4 {more_links}"
+    (tree := tmp_path / "tree.csv").write_text("\n".join(links.split()))
+    settings = {"topology": str(tree), "weights": weights, "nodes": nodes, "rounds": 60}
+    rows = simulate(tmp_path, "core_load", protocol="push", **settings).summary
+    assert {*map(_loads.busier_router, rows)} == {rival}
+    assert ("in doubt" in "".join(_loads.notes(rows))) == bool(rival)
+
+
+@pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
 def test_a_protocol_that_spares_the_core_does_not_put_it_in_doubt(tmp_path: Path) -> None:
     """Six floors send 12 packets a round through their building. Only 6 cross the hub."""
     (campus := tmp_path / "campus.py").write_text(CAMPUS)

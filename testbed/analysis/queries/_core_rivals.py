@@ -1,0 +1,109 @@
+"""Checks a core that the testbed chose against the counts of the other routers and of the rings."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Set
+from itertools import combinations
+
+import networkx as nx
+import numpy as np
+import pandas as pd
+
+from testbed.analysis.queries import loads, program_runs
+from testbed.records.tables import RunTables
+from topologies.graph import Graph
+from topologies.parts._rings import find_possible_backbones
+
+_CLEARLY_MORE = 0.05
+"""A rival carries clearly more than the core from this share of the core's packets on."""
+_MAX_NAMED = 8
+"""The names of a larger ring would fill several lines."""
+
+
+def busier_than_core(tables: RunTables, cell: int, graph: Graph, *, spares_core: bool) -> str:
+    """The label of the router or ring that carried most packets between subnets, if these are
+    clearly more than the core's; otherwise "".
+
+    A core between equal branches has no rival, although the top of each branch may be busier. That
+    router is still named if the core was idle, or if the protocol `spares_core` by design.
+    """
+    routers, links = (
+        frame[frame["cell"] == cell] for frame in (loads.routers(tables), loads.links(tables))
+    )
+    is_left_out = program_runs.idle(tables) | program_runs._tails(tables)
+    batches = tables.batches[~is_left_out & ~tables.batches["voided"].astype(bool)]
+    core_packets = batches["core_packets"][batches["cell"] == cell].sum()
+    in_use = links[links["packets"] > 0] if graph.has_cycles else links
+    used = nx.Graph(zip(in_use["source"], in_use["target"], strict=True))
+    rivals = [*_count_at_routers(graph, routers, links)]
+    if not _has_equal_branches(graph, used):
+        for ring in find_possible_backbones(used, frozenset(s.router for s in graph.subnets)):
+            if not ring <= graph.cores:
+                packets = _count_at_ring(graph, ring, routers, links, core_packets)
+                rivals.append((_label_ring(graph, used.subgraph(ring)), packets))
+    elif core_packets and not spares_core:
+        return ""
+    label, most = max(rivals, key=lambda rival: rival[1], default=("", 0))
+    # Counts of a few packets differ by chance: by about the root of their sum.
+    margin = max(_CLEARLY_MORE * core_packets, 2 * (most + core_packets) ** 0.5)
+    return label if most > core_packets + margin else ""
+
+
+def _has_equal_branches(graph: Graph, used: nx.Graph) -> bool:
+    """Whether the branch with most hosts has a twin, whose routers have as many links and hosts.
+    A subnet may differ by one host, because hosts seldom divide evenly."""
+
+    def describe(router: str) -> tuple[int, int, int]:
+        sizes = [len(graph.span(subnet.name)) for subnet in graph.subnets_of(router)]
+        return len(used[router]), sum(sizes), len(sizes)
+
+    parts = nx.connected_components(used.subgraph(used.nodes - graph.cores))
+    branches = [np.array(sorted(map(describe, routers))).T for routers in parts]
+    if not branches:
+        return False
+    *others, (links, hosts, subnets) = sorted(branches, key=lambda branch: branch[1].sum())
+    return any(
+        np.array_equal(links, other_links) and all(abs(hosts - other_hosts) <= subnets.clip(1))
+        for other_links, other_hosts, _ in others
+    )
+
+
+def _count_at_routers(
+    graph: Graph, routers: pd.DataFrame, links: pd.DataFrame
+) -> Iterator[tuple[str, float]]:
+    """If LANs are routed, a router's count includes the packets within them. Then it counts only as
+    far as the router's links to other routers carried as many, in their busier direction."""
+    routers = routers[~routers["router"].isin(graph.cores)]
+    packets = routers["packets"].to_numpy(float)
+    if graph.lan == "routed":
+        sums = (links.groupby(end)["packets"].sum() for end in ("source", "target"))
+        on_links = [routers["router"].map(each).fillna(0).to_numpy(float) for each in sums]
+        packets = np.minimum(packets, np.maximum(*on_links))
+    return zip(routers["label"], packets, strict=True)
+
+
+def _count_at_ring(
+    graph: Graph, ring: Set[str], routers: pd.DataFrame, links: pd.DataFrame, core_packets: float
+) -> float:
+    """The packets that left a ring. If they include those within routed LANs, they count only as
+    far as the ring has more routes than the core."""
+    inner = links["packets"][links["source"].isin(ring) & links["target"].isin(ring)]
+    packets = float(routers["packets"][routers["router"].isin(ring)].sum() - inner.sum())
+    if packets > core_packets and graph.lan == "routed" and any(map(graph.subnets_of, ring)):
+        ratio = _count_routes(graph, ring) / max(1, _count_routes(graph, graph.cores))
+        return min(packets, ratio * core_packets)
+    return packets
+
+
+def _count_routes(graph: Graph, routers: Set[str]) -> int:
+    """The pairs of hosts in different subnets whose route has one of these routers."""
+    pairs = combinations((graph.span(subnet.name) for subnet in graph.subnets), 2)
+    return sum(len(a) * len(b) for a, b in pairs if not routers.isdisjoint(graph.path(a[0], b[0])))
+
+
+def _label_ring(graph: Graph, ring: nx.Graph) -> str:
+    kind = "ring" if ring.size() == len(ring) else "mesh"
+    titles = sorted(graph.router(name).title for name in ring)
+    if len(titles) > _MAX_NAMED:
+        return f"the {kind} of {titles[0]} and {len(titles) - 1} others"
+    return f"the {kind} {', '.join(titles)}"
