@@ -32,7 +32,7 @@ def with_groups(
         return with_subnets_as_groups(network)
     if None in _node_ranges(network, groups):
         if network.has_cycles:
-            routers = _spanning_tree(network, groups)
+            routers = _spanning_tree(network, groups, hierarchy.top_of_groups(network.cores))
         else:
             routers = _with_core_last(network, {*hierarchy.graph}.difference(*groups))
         network = _with_names_and_impairments_of(network, lay_out(routers))
@@ -110,16 +110,18 @@ def _with_names_and_impairments_of(usual: Tree, network: Network) -> Network:
     )
 
 
-def _spanning_tree(network: Tree, groups: Sequence[Routers]) -> list[Router]:
+def _spanning_tree(network: Tree, groups: Sequence[Routers], core: Routers) -> list[Router]:
     """A tree in which each group is connected. Other routers that hang below a group come after
-    all its own routers."""
+    all its own routers. The root is in no group, unless the `core` is a backbone ring."""
     member_of: defaultdict[str, list[int]] = defaultdict(list)
     for number, group in enumerate(groups):
         for router in group:
             member_of[router].append(number)
     grouped = {*member_of}
-    tops = [each.name for each in network.routers if each.name not in grouped]
-    root = min(tops, key=lambda name: (name not in network.cores, not network.adjacent(name), name))
+    root = min(
+        ({*network.numbers} - grouped) | core,
+        key=lambda name: (name not in network.cores, not network.adjacent(name), name),
+    )
 
     def shared_groups(a: str, b: str) -> int:
         return len({*member_of[a]} & {*member_of[b]})

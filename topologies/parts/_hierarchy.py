@@ -14,7 +14,8 @@ routes, so it does not move the top. The core is the first of these that fits:
 7. The busiest router and its busiest neighbour, if they divide the network.
 
 Any other network has no core. Without the core, a network falls into branches, which are the
-largest groups. Without its top routers, each branch falls into smaller groups, and so on.
+largest groups. Without its top routers, each branch falls into smaller groups, and so on. On a
+backbone ring, each router forms one largest group with all its branches.
 
 The result depends on the routers' names only in a tie, and never on the order of a file.
 """
@@ -95,18 +96,21 @@ class Hierarchy:
                 return frozenset({switch})
         return core | {switch for switch, ends in cables.items() if core >= {*ends}}
 
-    def groups(self, core: Routers) -> list[Routers]:
-        """The routers of each group, a group before the groups inside it. If `core` does not
-        divide the network, `chosen_core` takes its place."""
+    def top_of_groups(self, core: Routers) -> Routers:
+        """`core` if it divides the network, and otherwise `chosen_core`."""
         core = frozenset(router for router in core if router in self.graph)
-        if not (core and self._is_top(core)):
-            core = self.chosen_core
-        if not core:
+        return core if core and self._is_top(core) else self.chosen_core
+
+    def groups(self, core: Routers) -> list[Routers]:
+        """The routers of each group, a group before the groups inside it."""
+        if not (core := self.top_of_groups(core)):
             return []
         depth = self._depths(core)
         falls_apart = len(self._branches(self.graph, core)) > 1
         graph = self.graph if falls_apart else self._without_cross_links(depth)
         groups, waiting = [], self._branches(graph, core)
+        if len(core) > 2 and core in self._without_lan_switches()._transit_rings:
+            waiting = self._regions(core)
         while waiting:
             group = waiting.pop()
             groups.append(group)
@@ -250,6 +254,16 @@ class Hierarchy:
     def _transit_rings(self) -> list[Routers]:
         return find_transit_rings(self.graph, frozenset(self.subnets))
 
+    def _regions(self, ring: Routers) -> list[Routers]:
+        """Each router of a ring with its branches. A dual-homed branch is a region by itself."""
+        regions, dual_homed = {router: frozenset({router}) for router in sorted(ring)}, []
+        for branch in self._branches(self.graph, ring):
+            if len(homes := nx.node_boundary(self.graph, branch)) == 1:
+                regions[homes.pop()] |= branch
+            else:
+                dual_homed.append(branch)
+        return [*filter(self._count_subnets, regions.values()), *dual_homed]
+
     def _evident_ring(self) -> Routers:
         """The only ring that has all routers without hosts, or long links. Shape alone does not
         tell a triangle with more levels below one router from a tree with two linked branches."""
@@ -270,26 +284,33 @@ class Hierarchy:
 
     def _root_above_rings(self) -> Routers:
         """Routes turn off-centre in a tree whose rings differ in size, so `_top` misses its root.
-        A triangle at the root is a link between two branches; one larger ring is a backbone."""
-        if (root := find_root(self.graph)) and self._share(frozenset({root})) > 1 / 2:
-            own = [ring for ring in self._transit_rings if root in ring]
-            if len(own) != 1 or len(own[0]) == 3:
-                return frozenset({root})
-        return frozenset()
+        A triangle at the root is a link between two branches; a larger ring may be a backbone."""
+        if not (root := find_root(self.graph)) or self._share(core := frozenset({root})) <= 1 / 2:
+            return frozenset()
+        own = [ring for ring in self._transit_rings if root in ring]
+        is_on_backbone = len(own) < 3 and any(len(ring) > 3 for ring in own)
+        return frozenset() if is_on_backbone else core
 
     def _central_ring(self) -> Routers:
-        rings = [*filter(self._is_central, self._transit_rings)]
+        """Of two rings that share a router, the one with more rings at it, or the busier one."""
+        ranks = {
+            ring: (sum(bool(ring & other) for other in self._transit_rings), self._share(ring))
+            for ring in filter(self._is_central, self._transit_rings)
+        }
+        rings = [ring for ring, rank in ranks.items() if rank == max(ranks.values())]
         return rings[0] if len(rings) == 1 and not self._spans_levels(rings[0]) else frozenset()
 
     def _is_central(self, ring: Routers) -> bool:
-        """Whether a ring joins three parts or more, and no branch below it has half of the subnets.
+        """Whether a ring joins three parts or more, and no branch below it outweighs the rest.
         A router with most subnets behind it must be no higher than the others, and on one ring."""
         exits = find_exits(self.graph, ring)
         if len(exits | (ring & self.subnets.keys())) < 3:
             return False
         behind = Counter({router: self.subnets.get(router, 0) for router in sorted(ring)})
         for branch in self._branches(self.graph, ring):
-            if 2 * (subnets := self._count_subnets(branch)) >= self._total:
+            subnets = self._count_subnets(branch)
+            is_other_half = 2 * subnets == self._total and nx.cut_size(self.graph, branch) == 1
+            if 2 * subnets > self._total or is_other_half:
                 return False
             behind.update(dict.fromkeys(nx.node_boundary(self.graph, branch), subnets))
         ((largest, subnets),) = behind.most_common(1)

@@ -28,6 +28,12 @@ def find_transit_rings(graph: nx.Graph, with_hosts: Routers) -> list[Routers]:
     return rings
 
 
+def find_possible_backbones(graph: nx.Graph, with_hosts: Routers) -> list[Routers]:
+    """All rings, and the other meshes that have a branch at each router."""
+    meshes = [mesh for mesh in _find_meshes(graph) if find_exits(graph, mesh) == mesh]
+    return [*dict.fromkeys(find_rings(graph) + find_transit_rings(graph, with_hosts) + meshes)]
+
+
 def find_exits(graph: nx.Graph, ring: Routers) -> Routers:
     """The routers of a ring that have a link to a router outside it."""
     return frozenset(router for router in ring if not ring.issuperset(graph[router]))
@@ -35,19 +41,24 @@ def find_exits(graph: nx.Graph, ring: Routers) -> Routers:
 
 def find_root(graph: nx.Graph) -> str | None:
     """The router that is equally far from all leaves, and two hops or more, if a ring counts as one
-    hop. None without such a router, without rings, or with any other mesh."""
+    hop. None without such a router, without rings, or with any other mesh. A router on
+    the way to a single distant leaf is no root."""
     if not (meshes := _find_meshes(graph)) or meshes != find_rings(graph):
         return None
     blocks = map(frozenset, nx.biconnected_components(graph))
     tree = nx.Graph((block, router) for block in blocks for router in block)
-    level, steps = {router for router in graph if len(tree[router]) == 1}, 0
+    leaves = {router for router in graph if len(tree[router]) == 1}
+    level, steps = leaves, 0
     while len(level) > 1:
         if any(len(tree[each]) != 1 for each in level):
             return None
         above = nx.node_boundary(tree, level)
         tree.remove_nodes_from(level)
         level, steps = above, steps + 1
-    return level.pop() if steps >= 4 and level <= {*graph} else None  # a hop has two steps
+    if steps < 4 or not level <= {*graph}:  # a hop has two steps
+        return None
+    branches = nx.connected_components(graph.subgraph(graph.nodes - level))
+    return level.pop() if all(len(branch & leaves) > 1 for branch in branches) else None
 
 
 def _find_meshes(graph: nx.Graph) -> list[Routers]:

@@ -25,6 +25,7 @@ from topologies.parts._core import core_proposal
 pytestmark = pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
 
 TREE = "top-d1 top-d2 d1-a1 d1-a2 d2-a3 d2-a4"
+CITIES = "c1-a1 c1-a2 c2-a3 c2-a4 c3-a5 c3-a6"
 
 
 def check_generated(seed: int, write: Callable[..., Any], folder: Path) -> None:
@@ -93,6 +94,11 @@ def group_sizes(graph: Graph) -> set[tuple[int, ...]]:
         ("c-a1 c-a2 c-a3 c-firewall firewall-wan wan-a4", "*=0,a*=1", "c"),
         ("c1-c2 c1-a1 c1-a2 c2-a3 c2-a4 c1-x x-y y-a5", "*=0,a*=1", "c1 c2"),
         ("c1-c2 c2-c3 c3-c1 c1-a1 c2-a2 c3-a3 c3-x x-y y-z z-a4", "*=0,a*=1", "c1 c2 c3"),
+        (f"c1-c2 c2-c3 c3-c1 {CITIES} c1-a7 c1-a8 c1-a9", "*=0,a*=1", "c1 c2 c3"),
+        (f"c1-c2 c2-c3 c3-c4 c4-c1 {CITIES} c4-a7", "*=0,a*=1", "c1 c2 c3 c4"),
+        (f"c1-c2 c2-c3 c3-c1 {CITIES} a1-a2 a3-a4 a5-a6", "*=0,a*=1", "c1 c2 c3"),
+        (f"top-c1 top-c2 top-c3 c1-c2 {CITIES}", "*=0,a*=1", "top"),
+        (f"top-c1:5 top-c2:5 top-c3 c1-c2:5 {CITIES}", "*=0,a*=1", "top c1 c2"),
         ("c-a1 c-x x-a2 c-y y-z z-a3", "*=0,a*=1", "c"),
         ("hub-t1 hub-t2 hub-t3 hub-t4 hub-t5 hub-a a-b b-c c-d d-e", "", "hub"),
         ("x-y x-a1 a1-a2 a2-y x-b1 b1-b2 b2-y x-c1 c1-c2 c2-c3 c3-y", "", "x y"),
@@ -139,6 +145,14 @@ def test_a_few_shared_neighbours_do_not_make_routers_of_a_mesh_one_core() -> Non
     hub = "hub-a hub-b hub-c hub-d hub-e hub-f"
     graph = from_links(f"{hub} x-a x-b x-p x-q x-t c-c1 c1-c2 d-d1 d1-d2 e-e1 e1-e2 f-f1 f1-f2")
     assert graph.cores == {"hub"}
+
+
+@pytest.mark.parametrize("spare", ["", "a1-a5:50", "a1-idle"])
+@pytest.mark.parametrize("core", ["", "c1,c2,c3"])
+@pytest.mark.parametrize(("weights", "size"), [("*=0,a*=1", 8), ("*=0,a*=1,c*=1", 12)])
+def test_each_city_of_a_ring_is_a_group(spare: str, core: str, weights: str, size: int) -> None:
+    graph = from_links(f"c1-c2 c2-c3 c3-c1 {CITIES} {spare}", weights=weights, core=core)
+    assert (group_sizes(graph), graph.left_out) == ({(4, size, 3 * size)}, ())
 
 
 def test_the_pods_of_a_fat_tree_are_groups() -> None:

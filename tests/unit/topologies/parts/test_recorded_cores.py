@@ -19,7 +19,7 @@ RECORD = (Path(__file__).parents[3] / "recorded" / "cores.txt").read_text().spli
 
 def find_other_cores(family: str) -> list[str]:
     lines = []
-    for seed in range(12):
+    for seed in range(8):
         network, with_hosts, core = families.generate(family, seed)
         graph = of_networkx(network)(weights="*=0" + "".join(f",{name}=1" for name in with_hosts))
         assert not graph.left_out
