@@ -127,7 +127,7 @@ def _spanning_tree(network: Tree, groups: Sequence[Routers], core: Routers) -> l
         return len({*member_of[a]} & {*member_of[b]})
 
     def priority(link: tuple[str, str]) -> tuple[object, ...]:
-        return -shared_groups(*link), len(grouped & {*link}), root not in link, link
+        return -shared_groups(*link), len(grouped & ({*link} - core)), root not in link, link
 
     # Kruskal's algorithm. Only one router of a branch can come last, so the first pass lets only
     # one lead to further routers outside the branch.
@@ -149,7 +149,9 @@ def _spanning_tree(network: Tree, groups: Sequence[Routers], core: Routers) -> l
     # For each router, the fewest groups that a link in its subtree stays within.
     kept = {name: shared_groups(name, parent) for name, parent in parents.items()}
     for name in reversed(parents):
-        if parents[name] != root:
+        if parents[name] in core and parents[name] in grouped:  # the ring goes on after its towns
+            kept[name] = shared_groups(name, parents[name])
+        elif parents[name] != root:
             kept[parents[name]] = min(kept[parents[name]], kept[name])
     routers = [
         replace(router, level=levels[router.name], parent=parents.get(router.name))

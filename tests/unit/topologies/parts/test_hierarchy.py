@@ -151,7 +151,8 @@ def test_a_few_shared_neighbours_do_not_make_routers_of_a_mesh_one_core() -> Non
 @pytest.mark.parametrize("core", ["", "c1,c2,c3"])
 @pytest.mark.parametrize(("weights", "size"), [("*=0,a*=1", 8), ("*=0,a*=1,c*=1", 12)])
 def test_each_city_of_a_ring_is_a_group(spare: str, core: str, weights: str, size: int) -> None:
-    graph = from_links(f"c1-c2 c2-c3 c3-c1 {CITIES} {spare}", weights=weights, core=core)
+    links = f"c1-c2 c2-c3 c3-c1 {CITIES} {spare}"
+    graph = from_links(links, weights=weights, core=core, hosts=3 * size)
     assert (group_sizes(graph), graph.left_out) == ({(4, size, 3 * size)}, ())
 
 
