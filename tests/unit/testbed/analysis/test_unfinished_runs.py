@@ -123,7 +123,7 @@ def test_pull_under_loss_gets_the_time_that_it_needs(simulate: Simulate) -> None
 
 def test_hosts_that_fall_silent_in_the_warm_up_are_named(simulate: Simulate) -> None:
     result = simulate(kind="saturated", sources="all", retention="infect_and_die", rounds=4)
-    assert "No host sent after the warm-up in 1 of 1 run; see retention" in result.headline
+    assert "No host sent after the warm-up in 6 of 6 runs; see retention" in result.headline
 
 
 def test_the_runs_that_reached_all_hosts_are_counted(simulate: Simulate) -> None:

@@ -207,7 +207,7 @@ def test_every_loss_brings_the_warning_on_large_messages(tmp_path: Path, loss: s
 
 
 def test_each_part_of_a_saturated_cell_has_its_own_window(tmp_path) -> None:
-    given = {"protocols": "push", "nodes": 8, "rounds": 20, "concurrent": 1, "results": tmp_path}
+    given = {"protocols": "push", "nodes": 8, "rounds": 20, "repeats": 1, "results": tmp_path}
     one = testbed.simulate("core_load", seed=1, plots=False, progress=False, **given).tables
     later = one.batches.assign(batch=one.batches["batch"] + 1, first_run=2)
     both = replace(

@@ -145,7 +145,7 @@ def test_a_dissemination_ends_with_its_last_infection_or_at_its_horizon(tmp_path
 
 
 def test_a_saturated_cell_counts_the_core_every_period(tmp_path: Path) -> None:
-    settings = ("run.kind=saturated", "run.sources=all", "run.rounds=40", "concurrent=4")
+    settings = ("run.kind=saturated", "run.sources=all", "run.rounds=40", "repeats=4")
     tables = simulate(small(tmp_path, *settings, "loss_ratio=0.0"), tmp_path)
     assert list(tables.batches["runs"].unique()) == [1]
     assert len(tables.batches) == 2 * 40 and tables.batches["rounds"].eq(1.0).all()
