@@ -14,6 +14,7 @@ from pytest import approx
 
 from testbed.reports.plots import (
     _style,
+    core_load,
     dissemination_time,
     half_the_nodes_die,
     half_the_packets_die,
@@ -182,3 +183,16 @@ def test_overview_draws_means_intervals_and_predictions(tmp_path) -> None:
         assert approx(np.array([(0.1, 0.2), mean])) == lines(axes)[0].T
         assert approx(np.array([low, high])) == np.array(intervals.get_segments())[..., 1].T
     assert lines(time)[1][:, 1] == approx([1 / 2 + 1 / 9, 1 / 2 + 1 / 4], abs=SAMPLED)
+
+
+def test_core_load_draws_the_means_of_runs_and_the_loads_of_theory(tmp_path) -> None:
+    """Push sends 2 packets a host, N/2 of N - 1 through the core; topology-aware gossip 2 x 2."""
+    tables = Runs(tmp_path)("core_load", "nodes=8,16", "rounds=30", "repeats=3")
+    (axes,) = panels(core_load, tables)
+    runs = tables.batches.groupby(["cell", "first_run"])[["core_packets", "rounds"]].sum()
+    loads = (runs["core_packets"] / runs["rounds"]).groupby("cell")
+    cells = tables.runs.groupby(["protocol", "nodes"])["cell"].first()
+    expected = [(n, *interval_of(loads.get_group(cell))) for (_, n), cell in cells.items()]
+    assert np.concatenate(bars(axes)) == approx(np.array(expected))
+    theory = [[(8, 64 / 7), (16, 256 / 15)], [(8, 4), (16, 4)]]
+    assert np.array(lines(axes)) == approx(np.array(theory))
