@@ -24,7 +24,8 @@ _STATUSES = {
     0: "done; for `validate`, all that was judged holds",
     1: "the command failed, or all runs of a cell are void",
     2: "an argument or an input file is wrong",
-    3: "a claim is refuted, a bound is broken, or `check` found a broken promise",
+    3: "a claim is refuted, a bound is broken, or `check` found a broken promise. A sweep only "
+    "marks the cells that break a bound, and exits with 0",
     4: "none is refuted, but a claim or a bound is open, or a named claim could not be judged",
     129: "ended by SIGHUP: the terminal was closed",
     130: "interrupted",

@@ -1,151 +1,258 @@
-"""Lays out the effects of an answer, for the terminal and for pages."""
+"""The table of an answer, for the terminal and for pages.
+
+Each cell is a row. Each measure has its mean, and its factor against the baseline. A series ends
+with a row for the change from its first cell to its last.
+"""
 
 from __future__ import annotations
 
-import textwrap
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
-from functools import lru_cache
-from itertools import chain, groupby, zip_longest
+from dataclasses import dataclass, replace
+from operator import methodcaller
 from typing import Any
 
-from testbed.analysis.summaries._answer import Answer, capitalize
+from testbed.analysis.summaries import _cheapest, _settings, figures
+from testbed.analysis.summaries._answer import Answer, sentences
+from testbed.analysis.summaries._axes import Cell, group
 from testbed.analysis.summaries._effects import Line, Table
+from testbed.analysis.summaries._measures import COVERAGE, Measure
+from testbed.analysis.summaries.differences import Comparison
+from testbed.analysis.verdicts.verdict import REFUTED, SUPPORTED, VERIFIED
+from testbed.reports import _table_layout, text_tables
+from testbed.reports._table_layout import Heading, Texts
 from testbed.reports.terminal import Terminal
+from testbed.reports.text_tables import Column
 
-_GAP = "  "
-_LONGEST_NAME = 18
-"""A longer name has a line of its own, so that the figures keep their room."""
-
-Entry = tuple[str, str]
-"""The means, and the change."""
+MAX_CELLS = 40
+"""A terminal or a notebook shows no more cells."""
+_LONGEST_BASELINE = 8
+"""A longer name would widen each column of factors, so it stands below the table."""
+_BOUND_WORDS = {SUPPORTED: "kept", VERIFIED: "kept", REFUTED: "broken"}
 
 
 @dataclass(frozen=True)
-class Texts:
-    """A table of effects for a page. Each ratio has its interval."""
+class Change:
+    """A row below a series."""
 
-    heads: Sequence[str]
-    groups: Sequence[tuple[str, Sequence[Sequence[str]]]]
-    """Each heading with its lines: a name, and then the entries."""
+    label: str
+    line: Line
 
 
-def for_page(answer: Answer, *, in_full: bool = False) -> list[Texts]:
-    """The main lines of each table. `in_full`, all lines of the tables that have more."""
+Rows = Sequence[Cell | Change]
 
-    def cells(line: Line) -> list[str]:
-        entries = (line.entry(effect, interval=True) for effect in line.effects)
-        return [line.name, *map(_join, entries)]
 
-    return [
-        Texts(
-            [f"{head} {terms}".rstrip() for head, terms in table.heads],
-            [
-                (heading, [*map(cells, lines)])
-                for heading, lines in _groups(table.lines if in_full else table.main_lines)
-            ],
-        )
-        for table in answer.tables
-        if table.more or not in_full
-    ]
+def show(console: Terminal, answer: Answer) -> None:
+    """Prints the sentences, the table, and the notes on it. A single cell has no table, so a line
+    has the means that its bounds are about."""
+    signs = str.maketrans({"×": "x", "±": "+-"}) if console.options.ascii_only else {}
+    if answer.opening:
+        console.say(answer.opening, style="bold")
+    if (
+        not answer.tables
+        and len(answer.rows) == 1
+        and (of_bounds := _cheapest.bound_figures(answer.rows))
+    ):
+        columns = (text_tables.of_figure(each, answer.rows) for each in of_bounds)
+        means = ", ".join(f"{each.head} {each.cells[0]}" for each in columns if each.cells[0])
+        console.say(f"means: {means}".translate(signs), indent=2)
+    for table in answer.tables:
+        texts = tabulate(table, answer.closing, MAX_CELLS)
+        lines = _table_layout.lay_out(texts, console.width, signs)
+        console.unbroken("\n".join([""] * bool(answer.opening or table.kind) + [*lines, ""]))
+        console.say(f"{texts.notes} {answer.closing * (table is answer.tables[-1])}")
+
+
+def for_comparison(found: Comparison) -> tuple[Answer, list[Column], list[str]]:
+    """The answer of `compare` with its table, or else the columns of the metrics that were asked
+    for; and the notes."""
+    answer = found._answer
+    if found.has_chosen_metrics or not any(table.lines for table in answer.tables):
+        columns = text_tables.of_differences(found)
+        return replace(answer, tables=[]), columns, text_tables.not_compared(found)
+    return answer, [], text_tables.not_compared(replace(found, rows=[], never=()))
 
 
 def for_template(answer: Answer) -> dict[str, Any]:
     """The values that the macro `answer` of a page needs."""
     return {
         "answer": answer,
-        "effects": for_page(answer),
-        "all_effects": for_page(answer, in_full=True),
+        "effects": [tabulate(table, answer.closing) for table in answer.tables],
+        "all_effects": [_list_comparisons(table) for table in answer.tables if table.lines],
     }
 
 
-def show(console: Terminal, answer: Answer) -> None:
-    """Prints the sentences, the table of effects, and the caveats."""
-    if answer.opening:
-        console.say(answer.opening, style="bold")
-    if answer.is_table:
-        terms = dict.fromkeys(terms for table in answer.tables for _, terms in table.heads if terms)
-        marks = {each: "*" * count for count, each in enumerate(terms, 1)}
-        for table in answer.tables:
-            for text, is_heading in _lay_out(table, marks, console.width):
-                console.say(text, style="bold") if is_heading else console.unbroken(text)
-        footnotes = [
-            f"{mark} counted {each.replace('(', 'for ', each[0] == '(').removesuffix(')')}."
-            for each, mark in marks.items()
+def _list_comparisons(table: Table) -> list[Column]:
+    """All lines, also those along the outer settings. Each factor has its interval."""
+    lines = [line.between_ends for line in table.lines]
+    return [Column("comparison", [f"{line.name} {line.heading}" for line in lines])] + [
+        Column(measure.head, [line.factor(at, interval=True) for line in lines])
+        for at, measure in enumerate(table.measures)
+    ]
+
+
+def tabulate(table: Table, closing: str, max_cells: int | None = None) -> Texts:
+    """The texts of a table. Its notes leave out what the `closing` below them says."""
+    cells = _select(table, max_cells or len(table.grid.cells))
+    keys, inner = _choose_keys(table, cells)
+    names = dict(zip(cells, table.grid.names(cells, but=keys), strict=True))
+    rows = [*_arrange(table, names, keys, inner)]
+    summaries = [cell.row for cell in cells]
+    baseline = dict(table.baseline)
+    protocol, variant = baseline.pop("protocol", ""), _settings.phrases(baseline)
+    base = _settings.label(protocol, variant) if protocol else variant or "first"
+    versus = f"vs {base}" if len(base) <= _LONGEST_BASELINE else "factor"
+    headings = [*_make_headings(table, rows, versus)]
+    columns = [
+        replace(column, terms="") if column.terms[1:] in closing else column
+        for heading in headings
+        for column in heading.columns
+    ]
+    runs = figures.span([*filter(None, map(figures.healthy, summaries))] or [0])
+    conditions = f"{table.grid.conditions(cells, with_size=True)} {table.kind}".strip()
+    entries = "".join(text for column in columns for text in column.cells)
+    total = len(table.grid.cells)
+    settings = text_tables.of_settings(summaries, excluded=table.grid.swept)
+    remarks = dict.fromkeys(each.note for each in settings)
+    notes = [
+        f"these are {len(cells)} of {total:,} cells; the report page has all"
+        * (len(cells) < total),
+        f"{'single' if runs == '1' else f'means of {runs}'} runs {conditions}".strip()
+        + ", and their 95% intervals" * ("±" in entries),
+        f"factors are against {base}" * any(column.head == "factor" for column in columns),
+        "a factor in parentheses may be chance" * ("(×" in entries),
+        text_tables.explained(columns),
+    ]
+    return Texts(_name_rows(rows, names, keys), headings, " ".join(sentences([*notes, *remarks])))
+
+
+def _select(table: Table, count: int) -> list[Cell]:
+    """At most so many cells: those of the largest size, and of these first the headline's."""
+    cells = table.grid.cells
+    if len(cells) <= count:
+        return cells
+    largest = max(group(cells, lambda cell: cell.row["nodes"]), key=lambda own: own[0].row["nodes"])
+    cells = largest if len(largest) > 1 else cells
+    stated = {cell for line in table.main_lines for each in line.effects for cell in each.shown}
+    chosen = {*sorted(cells, key=lambda cell: cell not in stated)[:count]}
+    return [cell for cell in cells if cell in chosen]
+
+
+def _choose_keys(table: Table, cells: Sequence[Cell]) -> tuple[list[str], str]:
+    """The settings that have a column, and the one along which the series run, if any. That is the
+    number with the most values. An option of only some protocols is in their names."""
+    grid, differing = table.grid, _settings.differing([cell.settings for cell in cells])
+    keys = [n for n in differing if n != "protocol" and all(n in c.settings for c in cells)]
+    has_rivals = "protocol" in table.baseline
+    axes = [
+        axis
+        for axis in grid.axes
+        if axis in differing and any(line.axis == axis for line in table.lines)
+        if axis not in table.baseline or (has_rivals and axis in grid.numeric)
+        if axis in keys or axis in grid.numeric
+    ]
+    axes.sort(key=lambda axis: (axis in grid.numeric, len({c.settings.get(axis) for c in cells})))
+    inner = axes[-1:]
+    return [*(key for key in keys if key not in inner), *inner], "".join(inner)
+
+
+def _arrange(
+    table: Table, names: Mapping[Cell, str], keys: Sequence[str], inner: str
+) -> Iterator[Cell | Change]:
+    """The cells by name and outer settings. Each series is followed by its change."""
+    grid, groups = table.grid, group(names, names.__getitem__)
+    for key in (key for key in keys if key in grid.axes):
+        if key in grid.numeric:
+            for cells in groups:
+                cells.sort(key=lambda cell: cell.position(key) if key in cell.settings else 0)
+        if key != inner:
+            groups = [own for cells in groups for own in group(cells, methodcaller("label", key))]
+    for cells in groups:
+        yield from cells
+        lines = [
+            n for n in table.lines if n.axis == inner and {n.cells[0], n.cells[-1]} <= {*cells}
         ]
-        if text := " ".join([*footnotes, answer.closing]).strip():
-            console.say(text)
+        for line in (line for line in lines if line.cells[0] is lines[0].cells[0]):
+            span = " vs ".join(line.cells[at].label(inner) for at in (-1, 0))
+            is_whole = len(lines) == 1 and {cells[0], cells[-1]} <= {*line.cells}
+            yield Change("change" if is_whole else span, line.between_ends)
 
 
-def _groups(lines: Sequence[Line]) -> Iterator[tuple[str, list[Line]]]:
-    for heading, alike in groupby(lines, lambda line: line.heading):
-        yield capitalize(heading), [*alike]
+def _name_rows(rows: Rows, names: Mapping[Cell, str], keys: Sequence[str]) -> list[Column]:
+    """The columns that tell the rows apart. A name or an outer value stands only once."""
+    labels: list[list[str]] = []
+    above: list[str] = []
+    for row in rows:
+        if isinstance(row, Change):
+            labels.append([""] * len(keys) + [row.label])
+            continue
+        own = [names[row], *map(row.label, keys)]
+        same = max(count for count in range(len(own)) if own[:count] == above[:count])
+        labels.append([""] * same + own[same:])
+        above = own
+    heads = {"nodes": "hosts", "loss_ratio": _settings.loss_noun([cell.row for cell in names])}
+    columns = zip(["protocol", *keys], *labels, strict=True)
+    return [Column(heads.get(key, key), texts) for key, *texts in columns]
 
 
-def _lay_out(table: Table, marks: Mapping[str, str], width: int) -> Iterator[tuple[str, bool]]:
-    """Each text to print, and whether it is a heading. An entry that is too wide breaks after
-    its means. `marks` has the mark of each footnote."""
-    entries = {line: [*map(line.entry, line.effects)] for line in table.main_lines}
-    heads = [head + marks.get(terms, "") for head, terms in table.heads]
-    names = [len(line.name) for line in entries if len(line.name) <= _LONGEST_NAME]
-    indent = len(_GAP) + max(names, default=0)
-    widths = _choose_widths([*entries.values()], heads, width - indent)
+def _make_headings(table: Table, rows: Rows, versus: str) -> Iterator[Heading]:
+    """The columns of each measure that some cell has, and of each bound."""
+    summaries = [row.row for row in rows if isinstance(row, Cell)]
 
-    def join(name: str, cells: Sequence[Sequence[str]]) -> Iterator[tuple[str, bool]]:
-        for label, *texts in zip_longest([name], *cells, fillvalue=""):
-            padded = (text.ljust(size) for text, size in zip(texts, widths, strict=True))
-            yield _GAP.join([label.ljust(indent), *padded]).rstrip(), False
-
-    yield from join("", [*map(_wrap, heads, widths)])
-    for heading, lines in _groups(table.main_lines):
-        yield heading, True
-        for line in lines:
-            name = _GAP + line.name
-            if len(name) > indent:
-                yield from ((_GAP + text, False) for text in _wrap(line.name, width - len(_GAP)))
-                name = ""
-            yield from join(name, [*map(_wrap_entry, entries[line], widths)])
-
-
-def _choose_widths(lines: Sequence[Sequence[Entry]], heads: Sequence[str], room: int) -> list[int]:
-    """The widths of the columns with which the table fits the room in the fewest lines."""
-    room -= len(_GAP) * len(heads)
-    choices = []
-    for head, *column in zip(heads, *lines, strict=True):
-        least = max(len(word) + 1 for text in (head, *chain(*column)) for word in text.split())
-        lengths = [len(head), *(len(_join(entry)) for entry in column), *map(len, chain(*column))]
-        choices.append(
-            {max(least, size) for size in (*lengths, min(room // len(heads), max(lengths)))}
-        )
-
-    def height(widths: Sequence[int]) -> int:
-        rows = [[("", head) for head in heads], *lines]
-        return sum(max(map(len, map(_wrap_entry, row, widths))) for row in rows)
-
-    widths = [max(sizes) for sizes in choices]
-    while sum(widths) > room:
-        narrower = [
-            [*widths[:at], max(smaller), *widths[at + 1 :]]
-            for at, sizes in enumerate(choices)
-            if (smaller := [size for size in sizes if size < widths[at]])
+    def spread(column: Column, head: str, at: int | None = None) -> Column:
+        """From a text for each cell to one for each row, with the changes of a measure."""
+        own = iter(column.cells)
+        texts = [
+            next(own) if isinstance(row, Cell) else "" if at is None else row.line.factor(at)
+            for row in rows
         ]
-        if not narrower:
-            break
-        widths = min(narrower, key=lambda each: (height(each), sum(each)))
-    return widths
+        return replace(column, head=head, cells=texts)
+
+    if any(row["voided"] for row in summaries):
+        yield Heading("", [spread(Column("", [*map(text_tables.runs, summaries)]), "runs")])
+    stated = set()
+    for at, measure in enumerate(table.measures):
+        if all(_explain_gap(measure, row) for row in summaries):
+            continue
+        stated.add(measure.figure.metric)
+        means = _format_means(measure, summaries)
+        lines = (table.rivals.get(row) if isinstance(row, Cell) else None for row in rows)
+        factors = Column(versus, [line.factor(at) if line else "" for line in lines])
+        has_factors = any(factors.cells) and measure.kind != COVERAGE
+        yield Heading(means.head, [spread(means, "mean", at), *[factors] * has_factors])
+    for column in () if stated else text_tables.measured(summaries)[1:]:
+        yield Heading(column.head, [spread(column, "mean")])
+    of_bounds = {each.metric: each for each in _cheapest.bound_figures(summaries)}
+    bounds = [{each["metric"]: each for each in row.get("bounds", ())} for row in summaries]
+    for metric, bound in {k: each for own in bounds for k, each in own.items()}.items():
+        words = [
+            _BOUND_WORDS.get(own[metric]["verdict"], "open") if metric in own else ""
+            for own in bounds
+        ]
+        verdicts = spread(Column("", words), "bound")
+        if metric in stated or metric not in of_bounds:
+            yield Heading(bound["bound"], [verdicts])
+        else:
+            means = text_tables.of_figure(of_bounds[metric], summaries, narrow=True)
+            yield Heading(means.head, [spread(means, "mean"), verdicts])
 
 
-def _join(entry: Entry) -> str:
-    return ", ".join(filter(None, entry))
+def _explain_gap(measure: Measure, row: figures.Row) -> str:
+    """Why a row has no mean; "" if it has one."""
+    return measure.obstacle(row) if figures.has_result(row) else "no result"
 
 
-def _wrap_entry(entry: Entry, width: int) -> list[str]:
-    means, change = entry
-    if not means or len(f"{means}, {change}") <= width:
-        return _wrap(_join(entry), width)
-    return [*_wrap(f"{means},", width), *_wrap(change, width)]
-
-
-@lru_cache(maxsize=1024)
-def _wrap(text: str, width: int) -> list[str]:
-    return textwrap.wrap(text, width, break_long_words=False, break_on_hyphens=False)
+def _format_means(measure: Measure, rows: Sequence[figures.Row]) -> Column:
+    gaps = [_explain_gap(measure, row) for row in rows]
+    known = [row for row, gap in zip(rows, gaps, strict=True) if not gap]
+    if measure.kind == COVERAGE:
+        column = Column("", [measure.amounts([row]) for row in known])
+    else:
+        column = text_tables.of_figure(measure.figure, known, narrow=True)
+    means = iter(column.cells)
+    reasons = " or ".join(dict.fromkeys(filter(None, gaps)))
+    return replace(
+        column,
+        head=measure.head + "*" * column.head.endswith("*"),
+        cells=["-" if gap else next(means) for gap in gaps],
+        note="; ".join(filter(None, [reasons and f'a dash means "{reasons}"', column.note])),
+    )

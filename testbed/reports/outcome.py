@@ -17,9 +17,7 @@ from testbed.analysis.claims import _registry
 from testbed.analysis.summaries import (
     _answer,
     _claim_lines,
-    _kinds,
     _settings,
-    figures,
     wording,
 )
 from testbed.analysis.verdicts.verdict import BOUND, NOT_RUN, REFUTED, Verdict
@@ -119,19 +117,13 @@ class Outcome:
         self.show_verdicts()
 
     def show_summary(self) -> None:
-        """Prints the headline and the table of cells. For an experiment, this can be done before
+        """Prints the answer with its table. For an experiment, this can be done before
         claims are judged."""
         console = Terminal()
         _effects_table.show(console, self._answer)
         if not self.brief:
             if line := _settings.fixed_line(self.summary):
                 console.say(line, indent=2)
-            for kind, rows in _kinds.divided(self.summary).items():
-                if not any(map(figures.healthy, rows)):  # the reasons below name these cells
-                    continue
-                if kind:
-                    console.say(f"\n{kind}:", style="bold")
-                replace(self, summary=[*map(dict, rows)])._show_cell_table(console)
             if remarks := self.remarks:
                 console.say(" ".join(remarks))
 
@@ -209,19 +201,6 @@ class Outcome:
             console.say(line.text, style=line.style, indent=line.indent)
         for text in _validation_screen.outside_assumptions(shown_rows):
             console.say(text)
-
-    def _show_cell_table(self, console: Terminal) -> None:
-        rows = text_tables.answering(self.summary)
-        all_columns = text_tables.of_cells(rows, self.summary)
-        columns, common_values = text_tables.common(all_columns, console.width)
-        if common_values:
-            console.say(f"\nin all rows: {common_values}")
-        console.print(text_tables.table(columns, console.width))
-        if note := text_tables.explained(all_columns):
-            console.say(note)
-        if len(rows) < len(self.summary):
-            hidden_count = len(self.summary) - len(rows)
-            console.say(f"{hidden_count} more rows are in the page that `testbed report` makes")
 
 
 def _is_informative(row: Verdict) -> bool:

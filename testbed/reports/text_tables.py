@@ -110,6 +110,16 @@ def answering(rows: Sequence[Mapping[str, Any]]) -> Sequence[Mapping[str, Any]]:
 def of_cells(rows: Sequence[Row], among: Sequence[Row] = ()) -> list[Column]:
     """Returns the columns of a summary table: the settings of each cell, and its mean values. If
     `rows` are a selection, `among` are all rows, which decide the names and the metrics."""
+    name_of = dict(zip(map(id, among), names(among), strict=True))
+    labels = (
+        [name_of[id(row)] for row in rows] if name_of.keys() >= {*map(id, rows)} else names(rows)
+    )
+    return [Column("protocol", labels, folds=True), *of_settings(rows), *measured(rows, among)]
+
+
+def of_settings(rows: Sequence[Row], excluded: Collection[str] = ()) -> list[Column]:
+    """Returns the columns of the size, the loss, and the settings that are paired with the size,
+    except the `excluded` ones."""
     other_losses = " and ".join(
         dict.fromkeys(t for row in rows for t in row.get("other_losses", ()))
     )
@@ -117,16 +127,10 @@ def of_cells(rows: Sequence[Row], among: Sequence[Row] = ()) -> list[Column]:
     if any("weather" in row.get("fault_kinds", ()) and row.get("path_loss") for row in rows):
         notes.append("a weather may also lower the loss of links")
     note = "; ".join(notes)
-    name_of = dict(zip(map(id, among), names(among), strict=True))
-    labels = (
-        [name_of[id(row)] for row in rows] if name_of.keys() >= {*map(id, rows)} else names(rows)
-    )
     return [
-        Column("protocol", labels, folds=True),
         Column("nodes", [str(row["nodes"]) for row in rows], key=True),
-        *_make_paired_columns(rows),
+        *_make_paired_columns(rows, excluded),
         Column("loss", [loss(row) for row in rows], key=True, note=note),
-        *measured(rows, among),
     ]
 
 
@@ -163,6 +167,7 @@ def compared(one: Group, other: Group, metrics: Sequence[str] = ()) -> Compariso
         for row in cell_summary.rows(group.tables)
         if group.has(row["cell"])
     ]
+    has_chosen_metrics = bool(metrics)
     if not metrics:
         shown, loads = (
             [each.metric for each in _choose_figures(rows)],
@@ -177,7 +182,7 @@ def compared(one: Group, other: Group, metrics: Sequence[str] = ()) -> Compariso
             f"{one.name} and {other.name}: no comparable cells; choose runs with the same number "
             "of nodes, and at least two runs each that were not voided"
         )
-    return comparison
+    return replace(comparison, has_chosen_metrics=has_chosen_metrics)
 
 
 def of_differences(found: Comparison) -> list[Column]:
@@ -257,7 +262,7 @@ def not_compared(found: Comparison) -> list[str]:
             if row.comparable and not row.tested
         ),
         *(f"{', '.join(names)}: {note}" for note, names in labels_by_note.items() if note),
-        ratio_note,
+        *[ratio_note] * bool(found.rows),
     ]
 
 
@@ -313,33 +318,32 @@ def measured(rows: Sequence[Row], among: Sequence[Row] = ()) -> list[Column]:
     shown = {figure.metric: figure for figure in _choose_figures(among or rows)}
     for figure in _cheapest.bound_figures(among or rows):
         shown.setdefault(figure.metric, figure)
-    for figure in shown.values():
-        if any(cells := _format_entries(figure, rows)):
-            lacks_deliveries = figure.metric in _TIMES_TO_LAST and any(
-                figures.figure("delivery_ratio").mean(row).value < 1 for row in rows
-            )
-            note = (
-                "times to last leave out the deliveries that are missing"
-                if lacks_deliveries
-                else ""
-            )
-            if figure.metric == "seconds_to_first_notice" and any(
-                figures.figure("noticed").mean(row).value < 1 for row in rows
-            ):
-                note = "times to a notice leave out the reports that are missing"
-            if figure.metric in _PER_HOST_COSTS and any(
-                figures.hosts("dead", row) > 0 for row in rows
-            ):
-                note = "costs a host are means over all hosts, also the dead ones"
-            if figure.metric in (_cheapest.MBIT, _cheapest.PEAK_MBIT):
-                note = (
-                    "Mbit/s are of all directions together; the peak is what hosts sent towards "
-                    "the core in a run's busiest round"
-                )
-            if figure.metric.endswith("_lateness"):
-                note = "lateness is about the most that the testbed has added to a stable latency"
-            columns.append(_annotate_column(Column(figure.head, cells, note=note), figure, rows))
-    return columns
+    means = (of_figure(figure, rows) for figure in shown.values())
+    return columns + [column for column in means if any(column.cells)]
+
+
+def of_figure(figure: Figure, rows: Sequence[Row], *, narrow: bool = False) -> Column:
+    """Returns the column of one metric, with its notes. In a `narrow` one, a precise mean does
+    not give the others more than one decimal."""
+    lacks_deliveries = figure.metric in _TIMES_TO_LAST and any(
+        figures.figure("delivery_ratio").mean(row).value < 1 for row in rows
+    )
+    note = "times to last leave out the deliveries that are missing" if lacks_deliveries else ""
+    if figure.metric == "seconds_to_first_notice" and any(
+        figures.figure("noticed").mean(row).value < 1 for row in rows
+    ):
+        note = "times to a notice leave out the reports that are missing"
+    if figure.metric in _PER_HOST_COSTS and any(figures.hosts("dead", row) > 0 for row in rows):
+        note = "costs a host are means over all hosts, also the dead ones"
+    if figure.metric in (_cheapest.MBIT, _cheapest.PEAK_MBIT):
+        note = (
+            "Mbit/s are of all directions together; the peak is what hosts sent towards "
+            "the core in a run's busiest round"
+        )
+    if figure.metric.endswith("_lateness"):
+        note = "lateness is about the most that the testbed has added to a stable latency"
+    column = Column(figure.head, _format_entries(figure, rows, narrow), note=note)
+    return _annotate_column(column, figure, rows)
 
 
 def _annotate_column(column: Column, figure: Figure, rows: Sequence[Row]) -> Column:
@@ -360,6 +364,8 @@ def _annotate_column(column: Column, figure: Figure, rows: Sequence[Row]) -> Col
             terms = f"the core's load is {sent}, as its counts confirm"
             return replace(column, head="core load per round", terms=terms)
         return replace(column, terms=f'"sent between subnets" is {_loads.describe_crossings(rows)}')
+    if figure.metric == "traffic_to_last":
+        return replace(column, terms=f"messages are counted {figure.counted(rows)}")
     if not (words := _equal_terms.partial_words(figure.metric, rows)):
         return column
     if words == _costs.UNTIL_LAST and any(
@@ -417,11 +423,11 @@ def _choose_figures(rows: Sequence[Row]) -> list[Figure]:
     return figures.columns(rows, shown)
 
 
-def _format_entries(figure: Figure, rows: Sequence[Row]) -> list[str]:
+def _format_entries(figure: Figure, rows: Sequence[Row], narrow: bool) -> list[str]:
     """Formats one metric of all rows, with the decimals of the most precise one."""
     means = (_format_entry(figure, row).partition("±") for row in rows)
     decimals = max((len(text.partition(".")[2]) for text, sign, _ in means if sign), default=0)
-    return [_format_entry(figure, row, decimals) for row in rows]
+    return [_format_entry(figure, row, min(decimals, 1) if narrow else decimals) for row in rows]
 
 
 def _format_entry(figure: Figure, row: Row, decimals: int = 0) -> str:
@@ -441,7 +447,8 @@ def _format_entry(figure: Figure, row: Row, decimals: int = 0) -> str:
             {"low": estimate.low, "high": estimate.high} if estimate.low <= estimate.high else {}
         )
         text = mean({"mean": estimate.value, "low": None, "high": None, **interval}, decimals)
-        if _equal_terms.is_lower_bound(figure.metric, row):
+        has_backlog = _equal_terms.omits_backlog(figure.metric, row)
+        if has_backlog or _equal_terms.is_lower_bound(figure.metric, row):
             text = _MORE_THAN + figures.number(estimate.value).replace(",", "")
         lacks_runs = (
             estimate.runs < figures.healthy(row) and measures.load(figure.metric).OF == "run"

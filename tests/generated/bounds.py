@@ -39,7 +39,7 @@ def check(screen: Screen, sentence: str, cells: Sequence[Cell], goes_on: tables.
     is_partial &= any(row[HEAD].split()[0] in tables.COSTS.split() for row in rows)
     require(all_open or is_partial == ("counted" in sentence), f"partial costs: {is_partial}")
     breaches = {_check_row(row, cells, goes_on) for row in rows}
-    told = re.findall(r"\d+ of \d+ runs broke it", screen.below)
+    told = re.findall(r"\d+ of \d+ runs broke it", screen.text)
     require(len(told) >= bool(words["refuted"]), "no line says how many runs broke a bound")
     for each in told:
         require(any(each in allowed for allowed in breaches), f"{each!r}; it is one of {breaches}")

@@ -12,7 +12,7 @@ from functools import cached_property
 from pathlib import Path
 
 from testbed.errors import Notice, PluginWarning, UsageError
-from tests.generated import bounds, comparisons, completeness, recount, screen, tables
+from tests.generated import answer_table, bounds, comparisons, completeness, recount, screen, tables
 from tests.generated.generator import Case
 from tests.generated.headline import Headline
 from tests.generated.recount import Run
@@ -45,6 +45,7 @@ def check(case: Case, folder: Path) -> Report:
         reader.hosts,
         reader.table,
         reader.headline,
+        reader.answer_table,
         reader.status,
         reader.claims,
     )
@@ -67,7 +68,7 @@ class _Reader:
 
     @cached_property
     def _screen(self) -> screen.Screen:
-        return screen.read(self.output.screen)
+        return self.output.read()
 
     @cached_property
     def _sentences(self) -> list[str]:
@@ -117,13 +118,16 @@ class _Reader:
     def table(self) -> None:
         tables.check_cells(self._screen, self.cells, self._goes_on)
 
+    def answer_table(self) -> None:
+        answer_table.check(self._screen, self.cells, self.output.effects, self._goes_on)
+
     def headline(self) -> None:
         names = tables.names(self._screen, self.cells)
-        comparisons.check_printed(self._sentences, self.output.effects, self._screen.headline)
+        comparisons.check_printed(self._sentences, self.output.effects, self._screen)
         remarks = [each.removesuffix(".") for each in self.output.remarks]
-        require(all(each in self._screen.below for each in remarks), "a remark is not printed")
+        require(all(each in self._screen.text for each in remarks), "a remark is not printed")
         reader = Headline(self.cells, names, self._goes_on)
-        reader.effects, reader.below = self.output.effects, self._screen.below
+        reader.effects, reader.below = self.output.effects, self._screen.text
         reader.keepers = bounds.keepers(self._screen, self.cells)
         reader.breakers = bounds.breakers(self._screen, self.cells)
         reader.check(self._sentences[self.bounded :], remarks)

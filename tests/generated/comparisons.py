@@ -1,10 +1,9 @@
-"""Checks the effects against the recount: their records, their sentences, and their table."""
+"""Checks the effects against the recount: their records and their sentences."""
 
 from __future__ import annotations
 
 import math
 import re
-from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from itertools import pairwise, product
@@ -22,7 +21,7 @@ from tests.generated.figures import (
     numbers_in,
 )
 from tests.generated.recount import Cell
-from tests.generated.screen import NUMBER, Untrue, require
+from tests.generated.screen import NUMBER, Screen, Untrue, require
 
 Effect = Mapping[str, Any]
 """A record of the JSON document."""
@@ -71,6 +70,7 @@ CLAUSE = (
     r"((?: (?:to|against) n/a)*)(?: \(([^()]+)\))?"
 )
 SENTENCE = rf"(.+? (?:from|against) .+): (nothing can be compared|(?:{NOUN}) (?:was|\w+ from) .+)"
+ON_LINES = "more comparison|^No test where|^Not comparable|difference unclear|would decide on"
 FACTORS = dict(tables.HEADS.values())
 
 
@@ -140,16 +140,12 @@ def subject(effect: Effect) -> str:
     )
 
 
-def check_printed(sentences: Sequence[str], effects: Sequence[Effect], screen: str) -> None:
-    """The screen has each sentence, or else all the words of its entries."""
-    words = Counter(screen.split())
-    for sentence in (each for each in sentences if f"{each}." not in screen):
-        own = [e for e in effects if sentence.lower().startswith(f"{subject(e).lower()}: ")]
-        require(own, f"the screen lacks {sentence!r}")
-        heading = subject(own[0]).removeprefix(own[0]["name"]).strip()
-        require(heading.lower() in screen.lower(), f"the screen lacks {heading!r}")
-        words.subtract(" ".join([own[0]["name"], *(each["text"] for each in own)]).split())
-    require(not -words, f"the table of effects lacks {-words}")
+def check_printed(sentences: Sequence[str], effects: Sequence[Effect], screen: Screen) -> None:
+    """The screen has each sentence, but for those on the headline's own comparisons."""
+    subjects = tuple(f"{subject(each).lower()}: " for each in effects)
+    for sentence in sentences:
+        is_comparison = sentence.lower().startswith(subjects) or re.search(ON_LINES, sentence)
+        require(is_comparison or f"{sentence}." in screen.text, f"the screen lacks {sentence!r}")
 
 
 def check_sentence(text: str, effects: Sequence[Effect], cells: Sequence[Cell], topic: str) -> None:
@@ -245,5 +241,4 @@ def _check_entry(effect: Effect, sizes: Sequence[int], tests: int, values: Sampl
             slope = math.log(means[-1] / means[0]) / math.log(sizes[-1] / sizes[0])
             require(slope < 0.8 if "log" in change else 0.6 < slope < 1.4, f"the slope is {slope}")
         elif change[0].isdigit():
-            ratio = means[0] / means[-1] if change.startswith("1/") else means[-1] / means[0]
-            check_numbers(numbers_in(change)[-1:], [ratio], "the ratio")
+            check_numbers(numbers_in(change), [means[-1] / means[0]], "the ratio")

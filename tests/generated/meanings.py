@@ -44,10 +44,9 @@ class Answer:
 def _ask(seed: int, experiment: Table, folder: Path) -> Answer:
     case = generator.with_files(seed, experiment)
     output = simulate(case.write(folder.resolve()), seed)
-    seen = screen.read(output.screen)
-    rows = [tables.with_shared(row, seen.shared) for row in seen.rows]
+    seen = output.read()
     cells = recount.read(output.run_dir, output.graphs)
-    return Answer(f"{case.text}\n{output.screen}", seen.headline, rows, seen.below, cells)
+    return Answer(f"{case.text}\n{output.screen}", seen.text, seen.rows, seen.legend, cells)
 
 
 # Our own choices

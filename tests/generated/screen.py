@@ -1,15 +1,16 @@
-"""Cuts the output of `testbed simulate` into its headline, its tables and the lines below them."""
+"""Cuts the output of `testbed simulate` into its tables and its text."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 COLUMNS = 80
 BAR = "│"
 """Marks the border between two columns. With a space there, heads of several words would be
 ambiguous."""
+LAST_HEAD = r"\b(mean( +(vs .+|factor))?|bound)$"
 RULE = "─"
 NUMBER = r"\d+(?:,\d{3})*(?:\.\d+)?"
 
@@ -34,22 +35,33 @@ def shows(text: str, value: float | None, within: float = float("inf")) -> bool:
     return value is not None and abs(number(text) - value) <= min(rounding, within) + 1e-6
 
 
+@dataclass(eq=False)
+class TableRow:
+    keys: dict[str, str]
+    """The protocol and the settings, by their heads. A blank one is that of the row above."""
+    change: str
+    """The label of a row of change; "" for a cell."""
+    entries: dict[tuple[str, str], str] = field(default_factory=dict)
+    """By the title of the measure, and the head below it."""
+
+
 @dataclass
 class Screen:
-    headline: str = ""
+    rows: list[dict[str, str]]
+    """The page's table of all metrics, by the heads of its columns."""
+    legend: str
+    """The notes on that table."""
+    table: list[TableRow] = field(default_factory=list)
+    """The printed table. Its blocks are joined."""
     fixed: str = ""
     """The line `settings`, with the settings that come with a protocol or a topology."""
-    shared: str = ""
-    """The line `of all`, with the columns in which all rows are equal."""
-    rows: list[dict[str, str]] = field(default_factory=list)
-    """The table of cells, by the heads of its columns. The parts of a split table are joined."""
     verdicts: list[dict[str, str]] = field(default_factory=list)
     """The rows of the tables of bounds and of claims."""
-    below: str = ""
+    text: str = ""
     """All other text, in one line."""
 
 
-def read(output: str) -> Screen:
+def read(output: str, rows: list[dict[str, str]], legend: str) -> Screen:
     *lines, results = output.splitlines()
     require(results.startswith("results: "), f"the last line is {results!r}")
     blocks: list[list[str]] = [[]]
@@ -59,16 +71,17 @@ def read(output: str) -> Screen:
             blocks[-1].append(line)
         elif blocks[-1]:
             blocks.append([])
-    headline, _, fixed = "\n".join(blocks[0]).partition("\nsettings: ")
-    screen = Screen(_joined([headline]), _joined([fixed]))
-    for block in filter(None, blocks[1:]):
+    fixed = re.findall(r"^settings: (.*(?:\n  \S.*)*)", output, re.MULTILINE)
+    screen = Screen(rows, legend, fixed=_joined(fixed))
+    footnotes = dict(re.findall(rf"^(\(\d+\)) ([^{BAR}]+?)(?=\n\(\d|\n\n)", output, re.MULTILINE))
+    for block in filter(None, blocks):
         rule = next((place for place, line in enumerate(block) if RULE in line), None)
         if rule is not None:
-            _add_table(screen, block[:rule], block[rule + 1 :])
-        elif block[0].startswith("in all rows: "):
-            screen.shared = _joined(block).removeprefix("in all rows: ")
+            _add_verdicts(screen, block[:rule], block[rule + 1 :])
+        elif BAR in "".join(block):
+            _add_block(screen, block, footnotes)
         else:
-            screen.below = _joined([screen.below, *block])
+            screen.text = _joined([screen.text, *block])
     return screen
 
 
@@ -76,35 +89,49 @@ def _joined(lines: Sequence[str]) -> str:
     return " ".join(" ".join(lines).split())
 
 
-def _add_table(screen: Screen, head: Sequence[str], body: Sequence[str]) -> None:
+def _add_block(screen: Screen, block: Sequence[str], footnotes: dict[str, str]) -> None:
+    height = 1 + next(at for at, line in enumerate(block) if re.search(LAST_HEAD, line))
+    bars = block[height - 1].count(BAR) + (not block[height - 1].startswith("protocol"))
+
+    def split(line: str) -> list[str]:
+        """The name, and the other columns with their full widths."""
+        if line.count(BAR) < bars:
+            return ["", *line.split(BAR)]
+        name, _, rest = line.partition(BAR)
+        return [name, *rest.rjust(len(line)).split(BAR)]
+
+    heads = [("protocol",), *[*zip(*map(split, block[:height]), strict=True)][1:]]
+    count = sum(not re.match(r" *(mean|bound)\b", head[-1]) for head in heads)
+    rows, names, above = [], [], [""] * count
+    for line in block[height:]:
+        if BAR not in line and line[0] != " ":  # a long name
+            names.append(line)
+            continue
+        texts = split(line)
+        keys = [_joined([footnotes.get(text.strip(), text)]) for text in texts[:count]]
+        keys[0], names = _joined([*names, keys[0]]), []
+        start = next(at for at, key in enumerate(keys) if key)
+        above = above[:start] + keys[start:]
+        change = keys[-1] if re.fullmatch("change|.+ vs .+", keys[-1]) else ""
+        rows.append(TableRow(dict(zip(map(_joined, heads), above, strict=False)), change))
+        for (*title, head), text in zip(heads[count:], texts[count:], strict=True):
+            end = re.match(r" *\w+", head).end()
+            for part in (slice(end), slice(end, None)):
+                if head[part].strip():
+                    rows[-1].entries[_joined(title), head[part].strip()] = text[part].strip()
+    screen.table = screen.table or rows
+    for known, row in zip(screen.table, rows, strict=True):
+        require(known.keys == row.keys, "the blocks of the table have different rows")
+        known.entries |= row.entries
+
+
+def _add_verdicts(screen: Screen, head: Sequence[str], body: Sequence[str]) -> None:
     heads = [_joined(words) for words in zip(*(line.split(BAR) for line in head), strict=True)]
-    if heads[-1] == "verdict" or heads[0] != "protocol":
-        rows = _rows(body, lambda cells, _: bool(cells[-1]))
-        screen.verdicts += [dict(zip(heads, row, strict=True)) for row in rows]
-        return
-    rows = _rows(body, _names_a_cell)
-    screen.rows = screen.rows or [{} for _ in rows]
-    require(len(rows) == len(screen.rows), "the parts of the table have different rows")
-    for known, row in zip(screen.rows, rows, strict=True):
-        for name, text in zip(heads, row, strict=True):
-            require(known.setdefault(name, text) == text, f"two columns are called {name!r}")
-
-
-def _names_a_cell(cells: Sequence[str], before: Sequence[str]) -> bool:
-    """Only a name may go on in the next line, and only with its words in brackets."""
-    goes_on = before[0].count("(") > before[0].count(")") or re.match(r"\((?!\d+\)$)|$", cells[0])
-    require(not (goes_on and any(cells[1:])), f"a number is broken: {before} goes on with {cells}")
-    return not goes_on
-
-
-def _rows(
-    lines: Sequence[str], begins: Callable[[Sequence[str], Sequence[str]], bool]
-) -> list[list[str]]:
     rows: list[list[str]] = []
-    for line in lines:
+    for line in body:
         cells = [cell.strip() for cell in line.split(BAR)]
-        if not rows or begins(cells, rows[-1]):
+        if not rows or cells[-1]:
             rows.append(cells)
         else:
             rows[-1] = [_joined(pair) for pair in zip(rows[-1], cells, strict=True)]
-    return rows
+    screen.verdicts += [dict(zip(heads, row, strict=True)) for row in rows]

@@ -17,9 +17,10 @@ from rich.box import SIMPLE_HEAD
 from testbed import experiment
 from testbed.cli.exits import present
 from testbed.progress import Progress
+from testbed.reports import _table_layout, text_tables
 from testbed.runner import simulation
 from testbed.runner.preflight import allow_encoding
-from tests.generated.screen import BAR, COLUMNS
+from tests.generated.screen import BAR, COLUMNS, Screen, read
 from topologies.graph import Graph
 
 
@@ -36,6 +37,14 @@ class Output:
     run_dir: Path
     graphs: list[Graph]
     """The network of each cell."""
+    metrics: list[text_tables.Column]
+    """The page's table of all metrics."""
+
+    def read(self) -> Screen:
+        heads = [column.head for column in self.metrics]
+        texts = zip(*(column.cells for column in self.metrics), strict=True)
+        rows = [dict(zip(heads, row, strict=True)) for row in texts]
+        return read(self.screen, rows, text_tables.explained(self.metrics))
 
 
 def simulate(file: Path, seed: int) -> Output:
@@ -45,6 +54,7 @@ def simulate(file: Path, seed: int) -> Output:
         warnings.catch_warnings(record=True) as warned,
         mock.patch.dict(os.environ, COLUMNS=str(COLUMNS), TTY_COMPATIBLE="0"),
         mock.patch.multiple(SIMPLE_HEAD, head_vertical=BAR, mid_vertical=BAR, foot_vertical=BAR),
+        mock.patch.object(_table_layout, "_GAPS", (f" {BAR}", BAR)),
         redirect_stdout(io.StringIO()) as screen,
     ):
         warnings.simplefilter("always")
@@ -55,7 +65,8 @@ def simulate(file: Path, seed: int) -> Output:
         graphs = [cell.graph() for cell in loaded.cells]
     said = outcome.document()
     answer = said["headline"], said["effects"], said["remarks"]
-    return Output(screen.getvalue(), *answer, warned, status, outcome.run_dir, graphs)
+    metrics = text_tables.of_cells(outcome.summary)
+    return Output(screen.getvalue(), *answer, warned, status, outcome.run_dir, graphs, metrics)
 
 
 def record(file: Path, seed: int, settings: Sequence[str]) -> Path:

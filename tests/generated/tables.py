@@ -1,4 +1,4 @@
-"""Checks each cell of the printed tables against the recount."""
+"""Checks the page's table of all metrics against the recount."""
 
 from __future__ import annotations
 
@@ -66,8 +66,7 @@ def half_width(values: Sequence[float]) -> float:
 def names(screen: Screen, cells: Sequence[Cell]) -> list[str]:
     """The name that the table gives each cell."""
     require(len(screen.rows) == len(cells), f"{len(screen.rows)} rows for {len(cells)} cells")
-    footnotes = dict(re.findall(r"(\(\d+\)) (\w+(?: \([^\d)][^)]*\))?)", screen.below))
-    found = [footnotes.get(row["protocol"], row["protocol"]) for row in screen.rows]
+    found = [row["protocol"] for row in screen.rows]
     for name, cell in zip(found, cells, strict=True):
         require(describes(name, cell), f"{cell} is not {name!r}")
     return found
@@ -76,19 +75,19 @@ def names(screen: Screen, cells: Sequence[Cell]) -> list[str]:
 def check_cells(screen: Screen, cells: Sequence[Cell], goes_on: GoesOn) -> None:
     keys, texts = set(), []
     for name, printed, cell in zip(names(screen, cells), screen.rows, cells, strict=True):
-        row = with_shared(printed, screen.shared)
+        row = dict(printed)
         del row["protocol"]
         paired = [head for head in row if head in cell.run]
         texts.append(" ".join([name, "nodes loss_ratio", *paired, *fixed_settings(screen, cell)]))
         for head in paired:
             require(has(cell, f"{head} = {row.pop(head)}"), f"{cell} has another {head}")
             require(
-                re.search(rf"{head}\b[\w ]* paired with nodes", screen.below), "no line pairs it"
+                re.search(rf"{head}\b[\w ]* paired with nodes", screen.legend), "no line pairs it"
             )
         keys.add((name, row["nodes"], row["loss"]))
         for head, text in row.items():
             try:
-                _check_terms(head, text, cell, screen.below)
+                _check_terms(head, text, cell, screen.legend)
                 _check_column(head.rstrip("*"), text.rstrip("*"), cell, goes_on)
             except Untrue as error:
                 raise Untrue(f"column {head!r}: {text!r} for {cell}: {error}") from None
@@ -98,7 +97,7 @@ def check_cells(screen: Screen, cells: Sequence[Cell], goes_on: GoesOn) -> None:
         require(counts or not unreached, f"the table hides hosts that are dead or cut off: {cell}")
     require(len(keys) == len(cells), "two rows have the same name, size and loss")
     check_differences_named(cells, texts)
-    _check_further_loss(cells, screen.below)
+    _check_further_loss(cells, screen.legend)
 
 
 def _check_further_loss(cells: Sequence[Cell], legend: str) -> None:
@@ -123,20 +122,6 @@ def fixed_settings(screen: Screen, cell: Cell) -> list[str]:
                 is_implied = key == "grouping" and key not in cell.stated["parameters"]
                 require(is_implied or has(cell, found[-1]), f"{cell} has another {key}")
     return found
-
-
-def with_shared(printed: dict[str, str], shared: str) -> dict[str, str]:
-    row = dict(printed)
-    heads = "|".join(sorted([*HEADS, "nodes", "loss", "runs", "runs stopped"], key=len)[::-1])
-    for part in shared.split(", ") if shared else ():
-        found = re.fullmatch(rf"(hosts {DEAD}|(?:{heads})\*?) ?(.*)", part)
-        if not found:
-            raise Untrue(f"not understood: in all rows: {part}")
-        head, text = found.groups()
-        row[head] = (
-            row[text.removeprefix("the same as ")] if text.startswith("the same as ") else text
-        )
-    return row
 
 
 def describes(name: str, cell: Cell) -> bool:
@@ -271,18 +256,18 @@ def _check_column(head: str, text: str, cell: Cell, goes_on: GoesOn) -> None:
         check_stopped(int(text), 0, cell.runs, goes_on)
     elif re.fullmatch(f"hosts {DEAD}", head):
         check_dead(head.removeprefix("hosts "), [cell])
-        _check_mean(text, "hosts_dead", 1, cell)
+        check_mean(text, "hosts_dead", 1, cell)
     elif head not in HEADS:
         raise Untrue("the head is not understood")
     elif "busiest" in head:
         for label in cell.busiest("link" if head.endswith("link") else "router")[1:]:
             with suppress(Untrue):
-                return _check_mean(text, *HEADS[head], cell, label)
-        _check_mean(text, *HEADS[head], cell)
+                return check_mean(text, *HEADS[head], cell, label)
+        check_mean(text, *HEADS[head], cell)
     elif math.inf in cell.values(HEADS[head][0]):
-        _check_unfinished(text, *HEADS[head], cell, goes_on)
+        check_unfinished(text, *HEADS[head], cell, goes_on)
     else:
-        _check_mean(text, *HEADS[head], cell)
+        check_mean(text, *HEADS[head], cell)
 
 
 def check_stopped(count: int, rounds: float, runs: Sequence[Run], goes_on: GoesOn) -> None:
@@ -295,7 +280,7 @@ def check_stopped(count: int, rounds: float, runs: Sequence[Run], goes_on: GoesO
         require(len(going) <= count, f"{count} runs are called stopped, but the runs {going} go on")
 
 
-def _check_mean(text: str, metric: str, factor: float, cell: Cell, label: str = "") -> None:
+def check_mean(text: str, metric: str, factor: float, cell: Cell, label: str = "") -> None:
     values = [factor * value for value in cell.values(metric, label)]
     hosts = fmean(len(run.hosts["reached"] | run.hosts["missed"]) for run in cell.sending)
     is_spread = re.fullmatch(r"(rounds|seconds)_to_(half|all|p\d+)", metric)
@@ -311,7 +296,8 @@ def _check_mean(text: str, metric: str, factor: float, cell: Cell, label: str = 
         require(int(count or len(cell.runs)) == len(values), f"{len(values)} runs have a value")
     if about == ">":
         cut = (r.hosts["missed"] or (r.row.until_quiet and not r.is_quiet) for r in cell.runs)
-        require(any(cut), "no run was cut short")
+        is_queued = any(run.carried_bytes < run.handed_bytes for run in cell.runs)
+        require(any(cut) or (is_queued and metric == "sent_bytes"), "no run was cut short")
     if about:
         right = abs(number(mean) - value) <= 0.05 * value + 1e-9
     elif half:
@@ -321,7 +307,7 @@ def _check_mean(text: str, metric: str, factor: float, cell: Cell, label: str = 
     require(right, f"the mean is {value:.5g}, of {[round(each, 4) for each in values]}")
 
 
-def _check_unfinished(text: str, metric: str, factor: float, cell: Cell, goes_on: GoesOn) -> None:
+def check_unfinished(text: str, metric: str, factor: float, cell: Cell, goes_on: GoesOn) -> None:
     runs = [run for run in cell.runs if OF_RUN[metric](run) == math.inf]
     counts = str(len(runs)), str(len(cell.values(metric)))
     if some := re.fullmatch(r"(\d+) of (\d+) runs", text):

@@ -20,7 +20,7 @@ from testbed.reports import text_tables
 from testbed.reports.plots import _general
 from testbed.reports.plots._general import labels, layout
 from testbed.runner import tasks
-from tests.generated import generator, recount, screen, tables
+from tests.generated import answer_table, generator, recount, screen
 from tests.generated.recount import Cell
 from tests.generated.screen import NUMBER, shows
 from tests.generated.simulation import simulate
@@ -96,27 +96,21 @@ Printed = tuple[str, str, Sequence[Cell]]
 """The name of a load, its number, and the cells that it may be about."""
 
 
-def in_table(output: str, cells: Sequence[Cell]) -> Iterator[Printed]:
-    read = screen.read(output)
+def in_table(read: screen.Screen, cells: Sequence[Cell]) -> Iterator[Printed]:
     for row, cell in zip(read.rows, cells, strict=True):
-        for head, text in tables.with_shared(row, read.shared).items():
-            if is_load(head, read.below) and (number := re.search(NUMBER, text)):
+        for head, text in row.items():
+            if is_load(head, read.legend) and (number := re.search(NUMBER, text)):
                 yield head, number[0], [cell]
 
 
-def in_answer(output: str, cells: Sequence[Cell]) -> Iterator[Printed]:
-    """The means in each clause on a load, and in each column whose head names one. Ratios are no
-    means."""
-    lines = re.split(r"\n(?:settings: |\s*\n)", output)[0].splitlines()
-    for name, amounts in CLAUSE.findall(" ".join(lines)):
+def in_answer(read: screen.Screen, cells: Sequence[Cell]) -> Iterator[Printed]:
+    """The means in each clause on a load, and in each column whose title names one."""
+    for name, amounts in CLAUSE.findall(read.text):
         yield from ((name, each, cells) for each in re.findall(NUMBER, amounts))
-    for index, line in enumerate(lines):
-        for head in re.finditer(r"\S+(?: \S+)*", line) if line.startswith("  ") else ():
-            if LOAD.search(head[0]):
-                entries = (each[head.start() :] for each in lines[index:] if each[:2] == "  ")
-                text = " ".join(each.partition("  ")[0] for each in entries)
-                means = re.sub(rf"1/{NUMBER}|{NUMBER} times|[a-z]\w*", "", text)
-                yield from ((head[0], each, cells) for each in re.findall(NUMBER, means))
+    for row, cell in answer_table.find_cells(read, cells).items() if read.table else ():
+        for (title, head), text in row.entries.items():
+            if head == "mean" and is_load(title, "") and (number := re.search(NUMBER, text)):
+                yield title, number[0], [cell]
 
 
 def in_comparison(run_dir: Path, cells: Sequence[Cell]) -> Iterator[Printed]:
@@ -146,8 +140,8 @@ def test_each_printed_load_was_counted(kind: str, topology: str, tmp_path: Path)
     output = simulate(case.write(tmp_path), case.seed)
     cells = recount.read(output.run_dir, output.graphs)
     places = {
-        "table": [*in_table(output.screen, cells)],
-        "answer": [*in_answer(output.screen, cells)],
+        "table": [*in_table(output.read(), cells)],
+        "answer": [*in_answer(output.read(), cells)],
         "compare": [*in_comparison(output.run_dir, cells)],
         "overview": [*in_overview(output.run_dir, cells)],
     }

@@ -121,12 +121,19 @@ FAULTS = {
         "()",
         "headline: it lacks the load",
     ),
-    "an entry is not printed": Fault(
+    "a factor is upside down": Fault(
         RIVALS,
-        "reports._effects_table._wrap_entry",
-        "means, change = entry",
-        "means, change = entry = entry[0], ''",
-        "headline: the table of effects lacks",
+        "analysis.summaries._effects.Line.factor",
+        "last / first",
+        "first / last",
+        "answer_table: .*the factor is",
+    ),
+    "a factor that may be chance lacks its parentheses": Fault(
+        RIVALS,
+        "analysis.summaries._effects.Line.factor",
+        "(×{text})",
+        "×{text}",
+        "answer_table: .*(may be chance|is open)",
     ),
     "a host sends more than its link carries": Fault(
         PUSH + "run.payload_bytes = 30000\nrun.horizon_rounds = 4\n"
@@ -150,12 +157,12 @@ FAULTS = {
         "kept.trials",
         "status: '8 of 8 runs broke it'",
     ),
-    "a number is broken at the end of its column": Fault(
-        PUSH,
-        "reports.text_tables._render_table",
-        "width=column_width",
-        "width=2 if '±' in column.cells[0] else column_width",
-        "table: a number is broken",
+    "a mean stands in the wrong row": Fault(
+        RIVALS,
+        "reports._effects_table._format_means",
+        "iter(column.cells)",
+        "reversed(column.cells)",
+        "answer_table: .*the mean is",
     ),
     "a sentence is new": Fault(
         PUSH,

@@ -20,7 +20,8 @@ def test_the_notebook_runs_and_shows_its_results(tmp_path: Path) -> None:
     outputs = [output for cell in notebook.cells for output in cell.get("outputs", ())]
     shown = [output.get("data", {}) for output in outputs]
     pages = [each.get("text/html", "") for each in shown]
-    assert sum("data:image/png" in page and "<td>Ring" in page for page in pages) == 2
+    simulated, on_hosts = (page for page in pages if "data:image/png" in page and "Ring" in page)
+    assert "<td>Ring" in simulated and "Ring reached" in on_hosts
     assert sum("image/png" in each for each in shown) == 1
     assert not any("<progress" in page for page in pages)
     assert [each.text for each in outputs if each.output_type == "stream"] == ["in a lab\n"]

@@ -93,6 +93,10 @@ DRAW = """
 import sys, testbed
 result = testbed.load(sys.argv[1])
 assert list(result.runs["doubled"]) == [24, 24]
+from testbed.reports.text_tables import of_cells
+columns = {column.head: column.cells for column in of_cells(result.summary)}
+assert "rounds to half, alive, rounds to all" in ", ".join(columns)
+assert columns["alive"] == ["12"]
 axis = result.plot(x="nodes").axes[-1]
 assert "survivors" in axis.get_xlabel() + axis.get_ylabel()
 """
@@ -124,9 +128,6 @@ def test_a_topology_a_column_and_a_kind_of_fault_are_added_where_the_page_says(t
     wide = {"COLUMNS": "200", "PATH": "", "HOME": str(tmp_path)}
     done = subprocess.run(command, cwd=tmp_path, env=wide, capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
-    head, _, row = done.stdout.partition("\n protocol")[2].splitlines()[:3]
-    assert re.search("rounds to half  +alive  +rounds to all", head)
-    assert re.search(r"push +12 +0 +2 +\S+ +12 ", row)
     results = tmp_path / "results/mine/latest"
     subprocess.run([sys.executable, "-c", DRAW, results], cwd=tmp_path, env=wide, check=True)
     said = [line for line in done.stderr.splitlines() if "left out" in line]

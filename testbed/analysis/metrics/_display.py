@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from testbed.errors import suggest_names
 
 PLACES = (
-    # The table of a run is one of these. `reports.text_tables` chooses it.
+    # A page's table of all metrics is one of these. `reports.text_tables` chooses it.
     "rounds",  # one multicast, which spreads in rounds
     "stream",
     "at_once",  # protocols that forward at once, and so have no use for rounds

@@ -1,19 +1,20 @@
 """The answer of a result: its effects, and the sentences around them.
 
-Sentences come first, on bounds and on missed hosts with their cause. A single cell or a single
-comparison is a sentence, too. Caveats follow the effects, and remarks stand below the cells.
+Sentences come first, on bounds and on missed hosts with their cause. A single cell is a sentence,
+too. Caveats and remarks follow the table.
 """
 
 from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from testbed.analysis.queries import _missed_hosts
 from testbed.analysis.stats import estimates
 from testbed.analysis.summaries import (
+    _baseline,
     _cheapest,
     _effects,
     _kinds,
@@ -37,37 +38,38 @@ _FEW_RUNS = 5
 
 @dataclass
 class Answer:
-    """All that a reader gets before the table of cells, and the remarks below that table."""
+    """The table of a result, and the sentences above and below it."""
 
     statements: list[str] = field(default_factory=list)
     tables: list[Table] = field(default_factory=list)
-    """One for each kind of run with a comparison. Only live gossip has several kinds."""
+    """One for each kind of run with several cells. Only live gossip has several kinds."""
     caveats: list[str] = field(default_factory=list)
     """Sentences that change the meaning of the effects, such as those on faults."""
+    footnotes: list[str] = field(default_factory=list)
+    """The same for the comparisons of the tables, which differ from those of the headline."""
     remarks: list[str] = field(default_factory=list)
     rows: list[Row] = field(default_factory=list)
     """The rows that the statements and the main lines are about."""
-
-    @property
-    def is_table(self) -> bool:
-        """Whether the effects are printed as a table. A single comparison is a sentence."""
-        return any(len(table.lines) > 1 for table in self.tables)
+    given_headline: str | None = None
 
     @property
     def headline(self) -> str:
         """The whole answer as one text."""
+        if self.given_headline is not None:
+            return self.given_headline
         lines = (line.sentence for table in self.tables for line in table.main_lines)
-        return " ".join([*self.statements, *sentences(lines), self.closing]).strip()
+        more = (table.more for table in self.tables)
+        return " ".join([*self.statements, *sentences([*lines, *more]), *self.caveats])
 
     @property
     def opening(self) -> str:
-        """The text above the table of effects; without a table, the whole answer."""
-        return " ".join(self.statements) if self.is_table else self.headline
+        """The text above the table; without a table, the whole answer."""
+        return " ".join(self.statements) if self.tables else self.headline
 
     @property
     def closing(self) -> str:
-        """The text below the table of effects."""
-        return " ".join([*sentences(table.more for table in self.tables), *self.caveats])
+        """The text below the table."""
+        return " ".join(self.footnotes) if self.tables else ""
 
     @property
     def title(self) -> str:
@@ -80,8 +82,10 @@ class Answer:
         return [each for table in self.tables for line in table.lines for each in line.records()]
 
     def with_headline(self, text: str) -> Answer:
-        """This answer, unless a caller has given another headline. That then takes its place."""
-        return self if text == self.headline else Answer([text], remarks=self.remarks)
+        """This answer. If a caller has given another headline, that stands above the table."""
+        return (
+            self if text == self.headline else replace(self, statements=[text], given_headline=text)
+        )
 
 
 def of(
@@ -101,10 +105,13 @@ def of(
             answer.statements += sentences([_join("no run", kind, "can be judged")])
         elif not any(map(figures.has_result, own)):
             answer.statements.append("No multicast was sent.")
-            answer.caveats += sentences(_remarks.of_faults(own, figures.of(own), swept))
+            faults = sentences(_remarks.of_faults(own, figures.of(own), swept))
+            answer.caveats += faults
+            answer.footnotes += faults
         else:
             writer = _Writer(own, swept, kind)
-            writer.write(answer, writer.compare_all(gaps or {}), bounds)
+            lines = writer.compare_all(gaps or {})
+            writer.write(answer, lines, writer.compare_with_baseline(lines), bounds)
     return answer
 
 
@@ -116,7 +123,8 @@ def of_pairs(firsts: Sequence[Row], seconds: Sequence[Row]) -> Answer:
     cells = writer.grid.cells
     pairs = zip(cells[: len(firsts)], cells[len(firsts) :], strict=True)
     usable = [pair for pair in pairs if {*pair} <= {*writer.cells}]
-    writer.write(answer, writer.compare(RIVALS, usable, {}), bounds=None)
+    lines = writer.compare(RIVALS, usable, {})
+    writer.write(answer, lines, lines, bounds=None)
     return answer
 
 
@@ -142,6 +150,14 @@ class _Writer:
         compared[RIVALS] = [*self.grid.rivals(self.cells, self._count_missing_measures)]
         return [line for axis in compared for line in self.compare(axis, compared[axis], gaps)]
 
+    def compare_with_baseline(self, lines: Sequence[Line]) -> list[Line]:
+        """A line for each cell that has a baseline. A pair among the `lines` keeps its test."""
+        pairs = _baseline.find_pairs(self.grid, self.cells, self._count_missing_measures)
+        known = {(*line.cells,): replace(line, axis=RIVALS) for line in lines}
+        if any((*pair,) not in known for pair in pairs):
+            known = {(*line.cells,): line for line in self.compare(RIVALS, pairs, {})} | known
+        return [known[(*pair,)] for pair in pairs if self.measures]
+
     def _count_missing_measures(self, cell: Cell) -> int:
         """A cell that missed hosts counts as one that lacks all."""
         has_failed = _results.has_failed(cell.row, self.shown)
@@ -153,12 +169,20 @@ class _Writer:
         return _effects.find(self.grid, self.measures, axis, compared, gaps, self.kind)
 
     def write(
-        self, answer: Answer, lines: Sequence[Line], bounds: Sequence[Verdict] | None
+        self,
+        answer: Answer,
+        lines: Sequence[Line],
+        rivals: Sequence[Line],
+        bounds: Sequence[Verdict] | None,
     ) -> None:
-        """Adds these lines and their sentences to an answer. `bounds` is None if the answer is not
-        about the experiment's bounds."""
+        """Adds these lines and their sentences to an answer. `rivals` are against the baseline.
+        `bounds` is None if the answer is not about the experiment's bounds."""
         has_effects = any(effect.shown for line in lines for effect in line.effects)
-        table = Table(self.measures, lines if has_effects else [])
+        baseline = _baseline.find_settings([line.cells for line in rivals])
+        by_cell = {line.cells[-1]: line for line in rivals}
+        table = Table(
+            self.measures, [*lines] * has_effects, self.grid, by_cell, baseline, self.kind
+        )
         alone = self._cells_to_describe(table)
         results = [*self._failures(with_costs=not has_effects), *map(self._result, alone)]
         if not (results or has_effects):
@@ -166,14 +190,16 @@ class _Writer:
         if bounds is not None:
             results = [*self._broken_bounds(bounds), *results, *self._cheapest()]
         answer.statements += sentences(results)
-        answer.tables += [table] * has_effects
+        answer.tables += [table] * (len(self.rows) > 1)
         stated = [*self.failed[:1], *alone, *(c for line in table.main_lines for c in line.cells)]
         rows = [cell.row for cell in dict.fromkeys(stated)]
         answer.rows += rows
         worst = [cell.row for cell in self.failed[:1]]
         explained = [row for row in worst if _results.has_cause(row, self.shown, self.rows)]
-        terms = _remarks.of_terms(self.rows, rows, explained, self.shown, self.swept)
-        answer.caveats += sentences([*terms, *self._caveats(table, rows)])
+        terms = [*_remarks.of_terms(self.rows, rows, explained, self.shown, self.swept)]
+        answer.caveats += sentences([*terms, *self._caveats(table, table.main_lines, rows)])
+        printed = [*rivals, *(line.between_ends for line in table.lines if line.axis != RIVALS)]
+        answer.footnotes += sentences([*terms, *self._caveats(table, printed, rows)])
         answer.remarks += sentences(_remarks.of_runs(self.rows, self.shown))
 
     # Single cells
@@ -289,11 +315,11 @@ class _Writer:
 
     # Caveats
 
-    def _caveats(self, table: Table, stated: Sequence[Row]) -> Iterator[str]:
-        effects = [effect for line in table.main_lines for effect in line.effects]
+    def _caveats(self, table: Table, lines: Sequence[Line], stated: Sequence[Row]) -> Iterator[str]:
+        effects = [effect for line in lines for effect in line.effects]
         if any(each.measure.figure.metric == "traffic_to_last" for each in effects):
             yield from self._describe_totals()
-        yield from _explain_missing_tests(table.main_lines)
+        yield from _explain_missing_tests(lines)
         if any(measure.kind == _measures.LOAD for measure in self.measures):
             yield from _loads.notes(self.rows)
         if not self.failed:

@@ -38,6 +38,15 @@ class Cell:
         is_share = axis.endswith(" nodes") and isinstance(value, float)
         return value * self.settings["nodes"] if is_share else value
 
+    def label(self, name: str) -> str:
+        """The value of a setting in words; "" if the cell lacks it."""
+        if name not in self.settings:
+            return ""
+        value = self.settings[name]
+        if name == "loss_ratio":
+            return f"{100 * value:.4g}%"
+        return _settings.words(name, value, bare=True)
+
     def values(self, names: Iterable[str]) -> tuple[Any, ...]:
         return tuple(map(self.settings.get, names))
 
@@ -48,6 +57,7 @@ class Grid:
     def __init__(self, rows: Sequence[Row], swept: Sequence[str] = ()) -> None:
         settings = _settings.of(rows, swept)
         self._rows, self.cells = rows, [*map(Cell, rows, settings)]
+        self.swept = [key.rpartition(".")[2] for key in swept]
         self._names: dict[frozenset[str], dict[Cell, str]] = {}
         self.varied = _settings.varied_by_protocol(settings)
         self.numeric = [
@@ -86,14 +96,11 @@ class Grid:
     def rivals(self, cells: Sequence[Cell], lacks: Callable[[Cell], int]) -> Iterator[list[Cell]]:
         """Pairs of one protocol and each other one, under the same conditions. It is the first one
         that `lacks` the fewest measures, because nobody can be compared with it in these."""
-        protocols = group(self.cells, lambda cell: cell.row["protocol"])
-        shared = [
-            axis
-            for axis in self.axes
-            if len({frozenset(c.settings.get(axis) for c in own) for own in protocols}) == 1
+        shared = self.shared_by(RIVALS)
+        levels = group(cells, lambda cell: cell.values(shared))
+        ordered = [
+            a for a in reversed(self.axes) if a in self.numeric and self._is_shared(a, RIVALS)
         ]
-        levels = group(cells, lambda cell: cell.values([*_SIZE_AND_LOSS, *shared]))
-        ordered = [axis for axis in reversed(shared) if axis in self.numeric]
         for level in sorted(levels, key=lambda own: [own[0].settings.get(a, 0) for a in ordered]):
             first = min(level, key=lacks)
             for cell in level:
@@ -102,6 +109,15 @@ class Grid:
                     is_same_protocol and _differ([first, cell], self.axes)
                 ):
                     yield [first, cell]
+
+    def shared_by(self, name: str) -> list[str]:
+        """The settings in which cells must agree to be compared across the values of another."""
+        shared = [*_SIZE_AND_LOSS, *(axis for axis in self.axes if self._is_shared(axis, name))]
+        return [axis for axis in shared if axis != name]
+
+    def _is_shared(self, axis: str, name: str) -> bool:
+        rivals = group(self.cells, lambda cell: cell.settings.get(name))
+        return len({frozenset(cell.settings.get(axis) for cell in own) for own in rivals}) == 1
 
     def is_held(self, cells: Sequence[Cell]) -> bool:
         """Whether each numeric axis in which the cells agree has its typical value: the largest

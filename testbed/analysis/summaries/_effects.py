@@ -23,6 +23,7 @@ Gaps = Mapping[tuple[str, int], Mean]
 """Differences between two rivals that a caller has judged, by metric and size."""
 
 HIGHER, LOWER = "higher", "lower"
+_TURNS = ("dip", "peak")
 UNFAIR, NO_TEST = "not comparable", "no test"
 FIELDS = (
     *(
@@ -42,7 +43,7 @@ FIELDS = (
 """The keys of a record, so that a DataFrame without rows has its columns."""
 
 _MOST_PRINTED = 10
-"""A table with more lines and headings shows only its `main_lines`."""
+"""Of more lines and headings, the headline has only the `main_lines`."""
 
 
 @dataclass(frozen=True)
@@ -88,7 +89,7 @@ class Effect:
         if self.result != CLEAR:
             return {SAME: "alike", CHANCE: "open", UNTESTED: "none"}[self.result]
         rises = self.values[1] > self.values[0]
-        return (("dip", "peak") if len(self.cells) > 2 else (LOWER, HIGHER))[rises]
+        return (_TURNS if len(self.cells) > 2 else (LOWER, HIGHER))[rises]
 
     @property
     def interval(self) -> tuple[float, float]:
@@ -107,7 +108,7 @@ class Effect:
         return 1 - self.measure.alpha / self.tests
 
     def change(self, *, of_rivals: bool) -> str:
-        """`2.6 times`, `1/8`, `like N`, `flat` or `unclear`."""
+        """`2.6 times`, `like N`, `flat` or `unclear`."""
         if self.shape:
             return self.shape
         if self.result != CLEAR:
@@ -115,8 +116,6 @@ class Effect:
             return {SAME: same, CHANCE: "unclear", UNTESTED: NO_TEST}[self.result]
         if self.measure.kind == COVERAGE or not self.ratio > 0:
             return self.verdict
-        if self.ratio <= 0.5:
-            return f"1/{figures.number(1 / self.ratio)}"
         return f"{figures.numbers([self.ratio, 1])[0]} times"
 
 
@@ -138,14 +137,45 @@ class Line:
     def heading(self) -> str:
         return ", ".join(filter(None, [self.span, self.conditions]))
 
-    def entry(self, effect: Effect, *, interval: bool = False) -> tuple[str, str]:
-        """The means and the change, for a table: `3.7 to 9.6` and `2.6 times`."""
+    def entry(self, effect: Effect) -> tuple[str, str]:
+        """The means and the change in words: `3.7 to 9.6` and `2.6 times`."""
         change = effect.change(of_rivals=self.axis == RIVALS)
-        if interval and change[0].isdigit() and not math.isnan(effect.interval[0]):
+        return self._amounts(effect, " vs ", unit=False), f"{change} {effect.part}".rstrip()
+
+    @cached_property
+    def between_ends(self) -> Line:
+        """This line with effects that are about its first and last cell, and not about a part."""
+        ends, effects = [self.cells[0], self.cells[-1]], [*self.effects]
+        for at, effect in enumerate(effects):
+            if effect.part or effect.verdict in _TURNS:
+                whole = _find_effect(effect.measure, self.axis, ends, effect.tests, {})
+                is_level = whole.result == SAME  # the cells between the ends are not
+                effects[at] = replace(whole, result=CHANCE) if is_level else whole
+        return replace(self, effects=effects)
+
+    def factor(self, index: int, *, interval: bool = False) -> str:
+        """The change of a measure between the ends, for a table: a law, `×2.6`, or `(×1.1)` unless
+        a test has shown the difference. "" if the means have no fair ratio."""
+        effect, rows = self.effects[index], [self.cells[0].row, self.cells[-1].row]
+        measure, is_clear = effect.measure, effect.result == CLEAR
+        lacks_mean = any(measure.obstacle(row) or measure.is_lower_bound(row) for row in rows)
+        if lacks_mean or effect.shape == UNFAIR:
+            return ""
+        first, last = map(measure.value, rows)
+        if measure.kind == COVERAGE or not first:
+            return effect.verdict * is_clear
+        if (is_clear and effect.shape) or (effect.result == SAME and self.axis != RIVALS):
+            return effect.change(of_rivals=False)
+        ratio = last / first
+        text = figures.numbers([ratio, 1])[0] if is_clear else figures.number(ratio)
+        if ratio and len(text.lstrip("0.")) == 1:  # two digits, even if the second is a zero
+            text += "0" if "." in text else ".0"
+        text = f"×{text}" if is_clear else f"(×{text})"
+        if interval and not math.isnan(effect.interval[0]):
             low, high = effect.interval
             ends = figures.numbers([low, min(high, 1e9), 1])
-            change += f" [{ends[0]}, {ends[1] if math.isfinite(high) else '∞'}]"
-        return self._amounts(effect, " vs ", unit=False), f"{change} {effect.part}".rstrip()
+            text += f" [{ends[0]}, {ends[1] if math.isfinite(high) else '∞'}]"
+        return text
 
     @property
     def sentence(self) -> str:
@@ -203,16 +233,21 @@ class Table:
 
     measures: Sequence[Measure]
     lines: Sequence[Line]
+    grid: Grid
+    rivals: Mapping[Cell, Line]
+    """The comparison of each cell with the baseline."""
+    baseline: _settings.Settings
+    kind: str = ""
+    """The words for the kind of its runs, if a script has saved several kinds."""
 
     @property
-    def heads(self) -> list[tuple[str, str]]:
-        """The head of each column, and until when it was counted if it is a partial cost."""
-        rows = [cell.row for cell in dict.fromkeys(c for line in self.lines for c in line.cells)]
-        return [(measure.head, measure.figure.counted(rows)) for measure in self.measures]
+    def rival_settings(self) -> list[str]:
+        """What tells rivals apart. In `compare`, that may be any setting."""
+        return [*self.baseline] if self.baseline and RIVALS not in self.baseline else [RIVALS]
 
     @cached_property
     def main_lines(self) -> Sequence[Line]:
-        """The lines for a screen. Of a large grid, each setting and protocol has those that are
+        """The headline's lines. Of a large grid, each setting and protocol has those that are
         held. If these lack a clear rise or fall of a measure, the largest one is added."""
         if len(self.lines) + len({line.heading for line in self.lines}) <= _MOST_PRINTED:
             return self.lines
@@ -313,7 +348,7 @@ def _find_effect(
     if len(cells) > 2:
         effect = _examine_middle(effect, axis, cells)
     if (effect.cells[0], effect.cells[-1]) != (line[0], line[-1]):
-        first, last = (_describe_point(axis, effect.cells[at]) for at in (0, -1))
+        first, last = (effect.cells[at].label(axis) for at in (0, -1))
         shown = [*dict.fromkeys([line[0], *effect.cells, line[-1]])]
         part = f"from {first} to {last}" + " hosts" * (axis == "nodes")
         effect = replace(effect, part=part, with_ends=shown)
@@ -356,7 +391,7 @@ def _examine_middle(ends: Effect, axis: str, cells: Sequence[Cell]) -> Effect:
     for word, pick in (("peak", max), ("dip", min)):
         extreme, nearer_end = pick(cells, key=value), pick(first, last, key=value)
         if (result := test(extreme, nearer_end, tests)) == CLEAR:
-            turns[extreme] = f"{word} at {_describe_point(axis, extreme)}"
+            turns[extreme] = f"{word} at {extreme.label(axis)}"
         elif result == UNTESTED:
             untested.append(extreme)
     if turning := [cell for cell in middle if cell in turns]:
@@ -384,14 +419,14 @@ def _examine_middle(ends: Effect, axis: str, cells: Sequence[Cell]) -> Effect:
     return ends
 
 
-def _describe_point(axis: str, cell: Cell) -> str:
-    value = cell.settings[axis]
-    return f"{100 * value:.4g}%" if axis == "loss_ratio" else _settings.value_words(value)
-
-
 def describe_axes(tables: Sequence[Table]) -> str:
     """A title: `the effects of the loss and the protocol`."""
     nouns = {"nodes": "the size", "loss_ratio": "the loss", RIVALS: "the protocol"}
-    axes = dict.fromkeys(line.axis for table in tables for line in table.lines)
+    axes = dict.fromkeys(
+        axis
+        for table in tables
+        for line in table.lines
+        for axis in (table.rival_settings if line.axis == RIVALS else [line.axis])
+    )
     named = wording.listed([nouns.get(axis, axis) for axis in axes] or ["nothing"], "settings")
     return f"the effects of {named}"

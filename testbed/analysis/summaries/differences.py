@@ -139,6 +139,8 @@ class Comparison:
     remarks: tuple[str, ...] = ()
     """Sentences on the runs, which stand below the table."""
     _found: Answer = field(default_factory=Answer, compare=False, repr=False)
+    has_chosen_metrics: bool = field(default=False, compare=False)
+    """Whether the caller named the metrics. Their rows are then shown, and not the answer's."""
 
     @property
     def _answer(self) -> Answer:

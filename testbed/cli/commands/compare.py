@@ -52,7 +52,8 @@ def compare(
 ) -> int:
     """Says what differs between two runs.
 
-    Each figure gets a ratio with its interval, and a verdict.
+    It prints the means and their factors. With --metric, and on the page of --output, each ratio
+    has its interval and a verdict.
 
     A and B are runs, named as for `testbed plot`. With --run, they are two protocols of that run,
     or two values of a setting that it varied: `testbed compare fan_out=1 fan_out=4 --run latency`.
@@ -101,15 +102,17 @@ def show(found: Comparison, output: Path | None) -> None:
     from testbed.reports.terminal import Terminal
 
     console = Terminal()
-    _effects_table.show(console, found._answer)
+    answer, columns, notes = _effects_table.for_comparison(found)
+    _effects_table.show(console, answer)
     named = found.labels == found.names
     if not named:  # names of runs are too long for a column
         console.say("A: {}\nB: {}".format(*found.names))
     for name, (before, after) in found.told.items():
         if not (named and (name == "protocol" or found.names[0].startswith(f"{name} = "))):
             console.say(f"{name}: {words(before)} against {words(after)}")
-    console.print(text_tables.table(text_tables.of_differences(found), console.width))
-    for line in text_tables.not_compared(found):
+    if columns:
+        console.print(text_tables.table(columns, console.width))
+    for line in notes:
         console.say(line)
     if output is not None:
         console.unbroken(f"page: {output}")

@@ -9,7 +9,7 @@ import base64
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from testbed.analysis.summaries import _answer, _kinds, _settings, wording
+from testbed.analysis.summaries import _answer, _settings, wording
 from testbed.analysis.summaries._answer import Answer
 from testbed.analysis.summaries.differences import Comparison
 from testbed.analysis.verdicts.verdict import BOUND, NOT_RUN, Verdict
@@ -27,25 +27,17 @@ def experiment(
     remarks: Sequence[str],
     png: bytes | None,
 ) -> str:
-    """The cells that answer the question, and the verdicts of the claims that the runs decide."""
-    cells = [_cells(rows, kind) for kind, rows in _kinds.divided(summary).items()]
+    """The answer, and the verdicts of the claims that the runs decide."""
     judged = wording.judgeable(verdicts)
     undecided = wording.undecided_claims(judged)
     decided = [row for row in judged if row.claim == BOUND or row.claim not in undecided]
     answer = _answer.of(summary, verdicts).with_headline(headline)
-    return _html(answer, [*cells, _verdicts(decided)], [*answer.remarks, *remarks], png)
-
-
-def _cells(summary: Rows, kind: str) -> tuple[list[text_tables.Column], list[str]]:
-    rows = text_tables.answering(summary)[: text_tables.MOST_ROWS]
-    columns, shared = text_tables.common(text_tables.of_cells(rows, summary))
-    return columns, [
-        kind.capitalize(),
-        _settings.fixed_line(summary),
-        shared and f"In all rows: {shared}",
-        text_tables.explained(columns),
-        _more(rows, summary),
-    ]
+    return _html(
+        answer,
+        [_verdicts(decided)],
+        [_settings.fixed_line(summary), *answer.remarks, *remarks],
+        png,
+    )
 
 
 def validation(
@@ -57,21 +49,14 @@ def validation(
 def sweep(
     headline: str, rows: Rows, keys: Sequence[str], remarks: Sequence[str], png: bytes | None = None
 ) -> str:
-    shown = rows[: text_tables.MOST_ROWS]
-    columns = text_tables.of_trials(shown, keys, rows)
-    below = [_settings.fixed_line(rows, keys), text_tables.explained(columns), _more(shown, rows)]
     answer = _answer.of(rows, swept=keys).with_headline(headline)
-    return _html(answer, [(columns, below)], [*answer.remarks, *remarks], png)
+    return _html(answer, [], [_settings.fixed_line(rows, keys), *answer.remarks, *remarks], png)
 
 
 def comparison(found: Comparison) -> str:
     names = "" if found.labels == found.names else "A: {}, B: {}".format(*found.names)
-    below = [names, *text_tables.not_compared(found)]
-    return _html(found._answer, [(text_tables.of_differences(found), below)], ())
-
-
-def _more(shown: Rows, rows: Rows) -> str:
-    return f"{len(rows) - len(shown)} more rows are in .cells" if len(shown) < len(rows) else ""
+    answer, columns, notes = _effects_table.for_comparison(found)
+    return _html(answer, [(columns, ())], [names, *notes])
 
 
 def _verdicts(verdicts: Sequence[Verdict]) -> tuple[list[Column], list[str]]:
@@ -94,7 +79,10 @@ def _html(
     return rendering.fill(
         "notebook.html",
         answer=answer,
-        effects=_effects_table.for_page(answer),
+        effects=[
+            _effects_table.tabulate(each, answer.closing, _effects_table.MAX_CELLS)
+            for each in answer.tables
+        ],
         tables=tables,
         remarks=remarks,
         picture=picture,

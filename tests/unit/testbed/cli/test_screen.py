@@ -31,11 +31,11 @@ sys.exit(main())
 """
 
 
-def test_headline_and_table_are_printed_once_before_plots_and_claims_are_imported(tmp_path):
+def test_the_answer_is_printed_once_before_plots_and_claims_are_imported(tmp_path):
     command = [sys.executable, "-c", NOTES_IMPORTS, *SMALL, "--results", tmp_path]
     before, _, after = subprocess.check_output(command, text=True).partition("imports ")
     assert before.startswith("Push reached all 8 hosts")
-    assert "residue" in before
+    assert "through the core" in " ".join(before.split())
     assert "plots:" in after
     assert not any(word in after for word in ("Push reached", "mininet", "paramiko"))
 

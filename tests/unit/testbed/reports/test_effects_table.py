@@ -1,10 +1,13 @@
-"""The table of effects fits the terminal, and the pages and DataFrames have the same entries."""
+"""The table of an answer has each cell with its means and factors, and fits the terminal."""
 
 from __future__ import annotations
+
+from collections import Counter
 
 import pytest
 
 from testbed.analysis.summaries import _answer, _effects
+from testbed.analysis.verdicts.verdict import REFUTED, SUPPORTED
 from testbed.reports import _effects_table
 from testbed.reports.html import notebook
 from testbed.reports.terminal import Terminal
@@ -13,7 +16,7 @@ from tests.unit.testbed.analysis.summaries.test_headline import row
 
 def grid(name: str = "pull", residue: float = 0) -> list[dict]:
     return [
-        row(protocol, 9, 0.1, rounds_to_all=time, traffic=2 * time, core_packets_per_round=17)
+        row(protocol, 9, 0.2, rounds_to_all=time, traffic=2 * time, core_packets_per_round=17)
         | {"loss_ratio": loss, "cell": 0}
         | ({"residue": {"mean": residue, "low": residue, "high": residue}} if time == 12 else {})
         for protocol, times in (("push", (4, 8)), (name, (3, 12)))
@@ -29,34 +32,102 @@ def printed(rows: list[dict], width: int = 80) -> list[str]:
     return capture.get().splitlines()
 
 
-def test_each_comparison_is_a_line_and_each_measure_a_column() -> None:
-    assert printed(grid()) == [
-        "        rounds to all       core packets a round  messages a host",
-        "From 0% to 50% loss",
-        "  push  4 to 8, 2 times     17, flat              8 to 16, 2 times",
-        "  pull  3 to 12, 4 times    17, flat              6 to 24, 4 times",
-        "Against push, without loss",
-        "  pull  3 vs 4, 0.75 times  17 vs 17, alike       6 vs 8, 0.75 times",
-        "Against push, at 50% loss",
-        "  pull  12 vs 8, 1.5 times  17 vs 17, alike       24 vs 16, 1.5 times",
+def words(rows: list[dict]) -> list[str]:
+    return [" ".join(line.split()) for line in printed(rows)]
+
+
+def timed(protocol: str, time: float, **settings: object) -> dict:
+    return row(protocol, 9, 0.2, rounds_to_all=time) | settings
+
+
+def test_each_cell_is_a_row_with_its_means_and_factors() -> None:
+    assert printed(grid())[:8] == [
+        "                     rounds to all  core packets a round   messages a host",
+        "protocol    loss      mean vs push          mean vs push      mean vs push",
+        "push          0%   4.0±0.2                    17           8.0±0.2",
+        "             50%   8.0±0.2                    17          16.0±0.2",
+        "          change      ×2.0                  flat              ×2.0",
+        "pull          0%   3.0±0.2   ×0.75            17  (×1.0)   6.0±0.2   ×0.75",
+        "             50%  12.0±0.2    ×1.5            17  (×1.0)  24.0±0.2    ×1.5",
+        "          change      ×4.0                  flat              ×4.0",
     ]
 
 
-@pytest.mark.parametrize("width", [60, 80])
+@pytest.mark.parametrize("width", [40, 60, 80])
 @pytest.mark.parametrize("name", ["topology_aware", "a" * 40])
 def test_long_names_and_four_measures_fit_without_losing_a_word(name: str, width: int) -> None:
     rows = grid(name, residue=0.01)
     lines = printed(rows, width)
     assert max(map(len, lines)) <= width
-    words = " ".join(lines).split()
-    for word in {word for each in _answer.of(rows).effects for word in each["text"].split()}:
-        assert word in words
+    lost = Counter(" ".join(printed(rows, 200)).split()) - Counter(" ".join(lines).split())
+    assert lost.keys() <= {"protocol"}
 
 
-def test_a_page_has_the_interval_of_each_ratio() -> None:
+def test_a_terminal_without_utf_8_gets_ascii(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Terminal, "encoding", "ascii")
+    assert "".join(printed(grid())).isascii()
+    assert words(grid())[5].startswith("pull 0% 3.0+-0.2 x0.75")
+
+
+def test_a_single_cell_is_one_sentence() -> None:
+    assert " ".join(printed(grid()[:1])) == _answer.of(grid()[:1]).headline
+
+
+def test_one_baseline_serves_all_rows() -> None:
+    """The effects compare with pull where it missed no host, and otherwise with push."""
+    rows = grid(residue=0.01)[::-1]
+    assert {"against pull", "against push"} < {e["comparison"] for e in _answer.of(rows).effects}
+    assert "vs pull" not in " ".join(words(rows))
+    assert any(line.startswith("pull 0% 3.0±0.2 ×0.75") for line in words(rows))
+
+
+def test_the_change_along_sizes_is_their_law() -> None:
+    assert "change like N" in words([timed("push", n / 2, nodes=n) for n in (8, 16, 32, 64)])
+
+
+def test_the_change_is_that_of_the_ends_although_a_peak_lies_between() -> None:
+    rows = [timed("push", time, fan_out=at) for at, time in enumerate((3, 9, 3), 1)]
+    assert "change (×1.0)" in words(rows)
+
+
+def test_values_without_an_order_are_compared_with_the_first() -> None:
+    times = {"ring": 2, "star": 4, "line": 6}
+    push, pull = ([timed(p, times[n], topology=n) for n in times] for p in ("push", "pull"))
+    assert {"protocol topology mean vs ring", "line 6.0±0.2 ×3.0"} < {*words(push)}
+    assert {"star vs ring ×2.0", "line vs ring ×3.0"} < {*words(push + pull)}
+
+
+def test_an_unfair_comparison_has_a_footnote_and_no_factor() -> None:
+    total, partial = (row(name, 9, 0.2, traffic=8) for name in ("push", "pull"))
+    text = " ".join(words([total, partial | {"cost_until": "until the runs ended"}]))
+    assert "pull 8.0±0.2*" in text and "×" not in text
+    assert text.count("Not comparable: the count ended after push had stopped") == 1
+
+
+def test_of_many_cells_the_terminal_has_the_largest_size_and_the_page_all() -> None:
+    rows = [timed("push", n + b, nodes=n, fan_out=b) for n in (8, 16) for b in range(1, 22)]
+    text = " ".join(words(rows))
+    assert text.count("±") == 21
+    assert "21 of 42 cells; the report page has all. Means of 9 runs with 16 hosts" in text
+    (table,) = _effects_table.for_template(_answer.of(rows))["effects"]
+    assert "".join(table.headings[0].columns[0].cells).count("±") == 42
+
+
+def test_each_bound_has_a_column_also_without_verdicts_as_in_a_sweep() -> None:
+    bound = {"bound": "rounds_to_half at most 2", "metric": "rounds_to_half", "hosts": None}
+    rows = [
+        row(name, 9, 0.2, rounds_to_all=4, rounds_to_half=half)
+        | {"bounds": [bound | {"verdict": verdict}]}
+        for name, half, verdict in (("push", 1, SUPPORTED), ("pull", 3, REFUTED))
+    ]
+    assert {"push 4.0±0.2 1 kept", "pull 4.0±0.2 (×1.0) 3 broken"} < {*words(rows)}
+    assert words(rows[:1])[-1] == "means: rounds to half 1"
+
+
+def test_a_page_has_the_interval_of_each_factor() -> None:
     answer = _answer.of(grid())
-    (table,) = _effects_table.for_page(answer)
-    assert table.groups[0][1][0][:2] == ["push", "4 to 8, 2 times [1.9, 2.1]"]
+    ((names, times, *_),) = _effects_table.for_template(answer)["all_effects"]
+    assert (names.cells[0], times.cells[0]) == ("push from 0% to 50% loss", "×2.0 [1.9, 2.1]")
     assert answer.title == "The effects of the loss and the protocol"
     first = answer.effects[0]
     assert tuple(first) == _effects.FIELDS
@@ -66,11 +137,3 @@ def test_a_page_has_the_interval_of_each_ratio() -> None:
 def test_a_headline_that_a_caller_gives_is_shown() -> None:
     assert "<strong>Mine &lt;b&gt;</strong>" in notebook.validation("Mine <b>", [], [], None)
     assert _answer.of(grid()).with_headline("Mine.").opening == "Mine."
-
-
-def test_different_footnotes_have_different_marks(monkeypatch: pytest.MonkeyPatch) -> None:
-    heads = [("time", ""), ("load", "(pull only until then)"), ("cost", "until then")]
-    monkeypatch.setattr(_effects.Table, "heads", heads)
-    lines = printed(grid())
-    assert lines[0].split() == ["time", "load*", "cost**"]
-    assert lines[-1] == "* counted for pull only until then. ** counted until then."

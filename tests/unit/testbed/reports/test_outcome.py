@@ -96,8 +96,8 @@ def test_cells_are_told_apart_and_means_have_their_half_width(
     rows = [summary_row(rounds_to_all=mean), summary_row(fan_out=2, voided=3, traffic=mean)]
     Outcome(Path("results"), "latency", 1, {"ok": True, "reasons": []}, rows).show()
     first, second = [line.split() for line in capsys.readouterr().out.splitlines() if "±" in line]
-    assert first == ["push", "(fan_out", "=", "1)", "20", "5.1±0.2"]
-    assert second == ["push", "(fan_out", "=", "2)", "17", "of", "20", "5.1±0.2"]
+    assert first == ["push", "1", "20", "5.1±0.2"]
+    assert second == ["2", "17", "of", "20", "5.1±0.2"]
 
 
 def test_cells_with_faults_are_told_apart_by_the_words_that_differ() -> None:
@@ -152,12 +152,12 @@ def test_void_cells_have_no_table_and_their_remedy_stands_once(capsys) -> None:
     assert "push, 2 nodes" in text and "2 more, in health.json" in text
 
 
-def test_options_in_which_protocols_differ_stand_once_above_the_table(capsys) -> None:
+def test_options_in_which_protocols_differ_stand_once_below_the_table(capsys) -> None:
     mean = {"mean": 5.123, "sd": 1.0, "low": 4.891, "high": 5.355}
     rows = [
         summary_row(protocol=protocol, fan_out=fan_out, nodes=nodes, rounds_to_all=mean)
         for protocol, fan_out in (("push", 2), ("pull", 1))
         for nodes in (8, 16)
     ]
-    above, _, table = of_experiment(capsys, rows).partition("in all rows")
-    assert "settings: fan_out = 2 for push, 1 for pull" in above and "fan_out" not in table
+    table, _, below = of_experiment(capsys, rows).partition("Means of")
+    assert "settings: fan_out = 2 for push, 1 for pull" in below and "fan_out" not in table

@@ -111,7 +111,7 @@ def test_equal_runs_have_no_interval_though_their_mean_is_rounded() -> None:
     assert text_tables.mean(None) == ""
 
 
-def test_a_sweep_says_never_as_a_run_does_and_cuts_no_name(
+def test_a_sweep_leaves_never_to_the_page_and_cuts_no_name(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("COLUMNS", "80")
@@ -134,6 +134,7 @@ def test_a_sweep_says_never_as_a_run_does_and_cuts_no_name(
     ]
     show(Sweep(Path("folder"), "latency", 1, "simulated", 2, 0, rows), [key])
     text = capsys.readouterr().out
-    assert text.count("never") == 2 and "inf " not in text and "…" not in text
-    assert text.count("12.3±0.3") == 8
+    assert ["never"] * 2 in [column.cells for column in text_tables.of_trials(rows, [key])]
+    assert "rounds to all" not in text and "inf " not in text and "topology_aware" in text
+    assert text.count("12.3±0.3") == 4
     assert "4 of 5" in text

@@ -22,7 +22,7 @@ def test_the_load_of_one_protocol_grows_and_that_of_the_other_stays() -> None:
     ]
     assert entries(rows)["push from 16 to 64 hosts"] == ["17 to 65, like N"]
     assert entries(rows)["topology_aware from 16 to 64 hosts"] == ["4, flat"]
-    assert entries(rows)["topology_aware against push, with 64 hosts"] == ["4 vs 65, 1/16"]
+    assert entries(rows)["topology_aware against push, with 64 hosts"] == ["4 vs 65, 0.062 times"]
 
 
 def test_the_growth_of_each_protocol_is_followed_by_the_rivals_at_each_size() -> None:
@@ -44,8 +44,8 @@ def test_a_large_grid_holds_the_other_settings_and_counts_the_further_lines() ->
     ]
     assert headline.of(rows) == (
         "Push from fan_out = 1 to 4, with 16 hosts: the time to reach all hosts fell from 16 to 4 "
-        "rounds (1/4). Push from 4 to 16 hosts, with fan_out = 2: the time to reach all hosts rose "
-        "from 2 to 8 rounds (like N). The report page has 4 more comparisons."
+        "rounds (0.25 times). Push from 4 to 16 hosts, with fan_out = 2: the time to reach all "
+        "hosts rose from 2 to 8 rounds (like N). The report page has 4 more comparisons."
     )
     assert len(entries(rows)) == 6
 
@@ -89,9 +89,9 @@ def test_a_network_is_a_condition_and_no_rival() -> None:
         for load, sizes in zip(loads[name], ("even", "uneven"), strict=True)
     ]
     assert entries(rows) == {
-        "push from sizes = even to uneven, with 8 hosts": ["17 to 3.8, 1/4.5"],
+        "push from sizes = even to uneven, with 8 hosts": ["17 to 3.8, 0.22 times"],
         "aware from sizes = even to uneven, with 8 hosts": ["2, flat"],
-        "aware against push, with 8 hosts and sizes = even": ["2 vs 17, 1/8.5"],
+        "aware against push, with 8 hosts and sizes = even": ["2 vs 17, 0.12 times"],
         "aware against push, with 8 hosts and sizes = uneven": ["2 vs 3.8, 0.53 times"],
     }
 
@@ -132,8 +132,8 @@ def test_a_parameter_of_only_the_first_network_is_in_the_heading() -> None:
         for name, own, x in networks
     ]
     found = entries(rows)
-    assert found["push from topology = star (subnets = 4) to hierarchy"] == ["8 to 4, 1/2"]
-    assert found["push from topology = star (subnets = 8) to hierarchy"] == ["16 to 4, 1/4"]
+    assert found["push from topology = star (subnets = 4) to hierarchy"] == ["8 to 4, 0.5 times"]
+    assert found["push from topology = star (subnets = 8) to hierarchy"] == ["16 to 4, 0.25 times"]
 
 
 def test_a_cost_that_was_cut_short_takes_no_other_comparison_away() -> None:
@@ -160,7 +160,7 @@ def test_an_end_that_scatters_does_not_hide_a_clear_change_before_it() -> None:
 def test_a_number_in_an_impairment_is_an_axis(swept: list[str]) -> None:
     links = {rate: {"access": f"delay_ms=1,rate_mbit={rate}"} for rate in (10, 2, 5)}
     rows = [row("push", rounds_to_all=20 / x) | a | {"parameters": a} for x, a in links.items()]
-    assert entries(rows, swept) == {"push from access rate_mbit = 2 to 10": ["10 to 2, 1/5"]}
+    assert entries(rows, swept) == {"push from access rate_mbit = 2 to 10": ["10 to 2, 0.2 times"]}
 
 
 def test_settings_that_vary_together_are_named_together() -> None:

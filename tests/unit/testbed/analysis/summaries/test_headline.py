@@ -303,7 +303,7 @@ def test_programs_are_compared_by_the_packets_that_a_multicast_adds() -> None:
     fast = row("fast", seconds_to_all=1, added_core_packets=20, core_packets_per_round=20)
     slow = row("slow", seconds_to_all=8, added_core_packets=40, core_packets_per_round=5)
     said = headline.of([each | {"timing": None} for each in (slow, fast)])
-    assert said.endswith("the core's load was 20 against 40 packets a multicast (1/2).")
+    assert said.endswith("the core's load was 20 against 40 packets a multicast (0.5 times).")
 
 
 def test_cells_without_common_conditions_are_not_ranked() -> None:
@@ -320,8 +320,8 @@ def test_a_cell_whose_runs_are_all_void_is_not_said_to_have_reached_all_hosts() 
 def test_a_tie_hides_no_loser() -> None:
     times = {"rumor": 20, "srm": 1.0, "tree": 1.1, "pull": 19}
     assert entries([row(name, half=0.5, rounds_to_all=x) for name, x in times.items()]) == {
-        "srm against rumor": ["1 vs 20, 1/20"],
-        "tree against rumor": ["1.1 vs 20, 1/18"],
+        "srm against rumor": ["1 vs 20, 0.05 times"],
+        "tree against rumor": ["1.1 vs 20, 0.055 times"],
         "pull against rumor": ["19 vs 20, 0.95 times"],
     }
 
@@ -354,7 +354,7 @@ def test_noise_within_one_of_several_series_names_its_protocol() -> None:
 def test_a_protocol_wins_by_the_partition_of_its_rival_only_if_that_is_named() -> None:
     push, pull = row("push", rounds_to_all=16), row("pull", rounds_to_all=3)
     parted = {"faults": "partition [s1] at_round 0; heal at_round 15"}
-    assert entries([push | parted, pull | parted]) == {"pull against push": ["3 vs 16, 1/5.3"]}
+    assert entries([push | parted, pull | parted]) == {"pull against push": ["3 vs 16, 0.19 times"]}
     assert headline.of([push | parted, pull]).startswith(
         f"Pull (no faults) against push ({parted['faults']}): "
     )
@@ -577,7 +577,7 @@ def test_only_given_rounds_are_compared_in_seconds() -> None:
         [push, pull]
     )
     given = pull | {"given_round_s": 0.5}
-    assert " was 2,000 against 4,000 ms (1/2)." in headline.of([push, given])
+    assert " was 2,000 against 4,000 ms (0.5 times)." in headline.of([push, given])
 
 
 def test_a_cell_without_a_healthy_run_is_named() -> None:

@@ -139,12 +139,12 @@ def test_text_of_users_stays_text(stored: Path) -> None:
     assert "\u202e" not in page.text
 
 
-def test_the_heading_is_the_answer(stored: Path) -> None:
+def test_the_page_begins_with_the_answer(stored: Path) -> None:
     text = html.write(stored / SIMULATED).read_text()
-    assert (
-        "<h1>Push from 8 to 16 hosts: the time to reach all hosts went from 2.1 to 2.8 rounds "
-        "(unclear)" in text
-    )
+    assert "<h1>The effects of the size</h1>" in text
+    table = text.partition("<table>")[2].partition("</table>")[0]
+    assert re.search(r"rounds to all.*>2\.1±.*>2\.8±.*>change</td><td>\(×1\.\d\)", table, re.DOTALL)
+    assert "rounds to half" in text and "rounds to half" not in table
 
 
 def _spoilt(value: object) -> object:

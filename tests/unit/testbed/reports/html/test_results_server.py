@@ -76,12 +76,12 @@ def test_an_answer_that_an_earlier_version_kept_is_worded_anew(home: ResultsServ
 
 
 def test_a_run_and_a_comparison_open_from_the_list(home: ResultsServer) -> None:
-    assert "<h1>Push from 8 to 16 hosts: the time" in get(home, f"/run/{RUN}")[1]
+    assert "<h1>The effects of the size" in get(home, f"/run/{RUN}")[1]
     status, text = get(home, f"/compare?run={RUN}&run={OTHER}")
     assert status == 200, text
     # Their rounds last 0.5 s and 0.2 s.
-    assert "<h1>Push (emulated, round_s = 0.2) against push (simulated, round_s = 0.5)" in text
-    assert "the time to reach all hosts was 507 against 1,058 ms (1/2.1)" in text
+    assert "push (emulated, round_s = 0.2) against push (simulated, round_s = 0.5)" in text
+    assert all(each in text for each in ("ms to all", ">507±", ">1058±", "×0.48 [0.38, 0.59]"))
     assert text.count(RUN) == text.count(OTHER) == 1  # in the heads, they would widen the table
 
 

@@ -1,0 +1,45 @@
+"""Chooses the one baseline against which the table of an answer states its factors.
+
+It is a protocol. If only one ran, it is the first value of a setting without an order, or the first
+point of a random search.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+
+from testbed.analysis.summaries import _settings
+from testbed.analysis.summaries._axes import RIVALS, Cell, Grid, group
+
+
+def find_pairs(grid: Grid, cells: Sequence[Cell], lacks: Callable[[Cell], int]) -> list[list[Cell]]:
+    """Each cell after the baseline's cell with the same conditions. Of several protocols, the
+    baseline is the first one that ran most often and `lacks` the fewest measures."""
+    unordered = (
+        axis
+        for axis in grid.axes
+        if axis not in grid.numeric
+        or any(len(own) > 1 for own in group(grid.series(axis, cells), lambda line: line[0]))
+    )
+    axis = RIVALS if len({cell.row["protocol"] for cell in cells}) > 1 else next(unordered, "")
+    if not axis:
+        return []
+    shared = grid.shared_by(axis)
+    variants = group(cells, lambda c: c.values(n for n in (axis, *grid.axes) if n not in shared))
+    if axis == RIVALS:
+        variants.sort(key=lambda own: (-len(own), sum(map(lacks, own))))
+    elif axis in grid.numeric:
+        variants.sort(key=lambda own: own[0].settings.get(axis, 0))
+    bases = {cell.values(shared): cell for cell in reversed(variants[0])}
+    pairs = ([bases.get(cell.values(shared), cell), cell] for cell in cells)
+    return [[base, cell] for base, cell in pairs if base is not cell]
+
+
+def find_settings(pairs: Sequence[Sequence[Cell]]) -> _settings.Settings:
+    """The settings that tell the baseline from the cells that are compared with it."""
+    return {
+        name: value
+        for name, value in (pairs[0][0].settings.items() if pairs else ())
+        if all(base.settings.get(name) == value for base, _ in pairs)
+        and any(cell.settings.get(name, value) != value for _, cell in pairs)
+    }

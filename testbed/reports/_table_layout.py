@@ -1,0 +1,109 @@
+"""Fits the table of an answer into a terminal.
+
+If it is too wide, its heads wrap first. Then the columns move closer, then the longest names
+get lines of their own, and then the measures go into several blocks. No number is ever broken.
+"""
+
+from __future__ import annotations
+
+import textwrap
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from itertools import product
+
+from testbed.reports.text_tables import Column
+
+_GAPS = ("  ", " ")
+_HEAD_WIDTHS = (16, 12, 0)
+"""A head wraps at the first of these that makes the table fit, or at the width of its figures."""
+
+
+@dataclass(frozen=True)
+class Heading:
+    """A measure or a bound, with the columns below it."""
+
+    title: str
+    columns: Sequence[Column]
+
+
+@dataclass(frozen=True)
+class Texts:
+    """A table: the columns that name the rows, the figures, and the text below."""
+
+    keys: Sequence[Column]
+    headings: Sequence[Heading]
+    notes: str
+
+
+def lay_out(texts: Texts, width: int, signs: dict[int, str]) -> list[str]:
+    """The lines of the first layout that fits the width. `signs` replace characters."""
+    names = [texts.keys[0].head, *texts.keys[0].cells]
+    keys, footnotes = _shorten(texts.keys[1:], width // 2)
+    layouts = []
+    for breaks_names, gap, head_width in product((False, True), _GAPS, (width, *_HEAD_WIDTHS)):
+        indent = max(map(len, names)) + len(gap)
+        left = [_pad([*_wrap(key.head, max(key.least, head_width)), *key.cells]) for key in keys]
+        blocks, room = [[*left]], width if breaks_names else width - indent
+        for heading in texts.headings:
+            strip = _align(heading, head_width, signs)
+            is_full = len(gap.join(each[0] for each in (*blocks[-1], strip))) > room
+            if is_full and len(blocks[-1]) > len(left):
+                blocks.append([*left])
+            blocks[-1].append(strip)
+        lines = []
+        for block in filter(None, blocks):
+            lines += ["", *_add_names(_join(block, gap), names, gap, width)]
+        rank = max([width, *map(len, lines)]), len(blocks), breaks_names * len(lines)
+        layouts.append((rank, lines[1:]))
+    _, lines = min(layouts, key=lambda layout: layout[0])
+    return lines + [line for note in footnotes for line in _wrap(note, width)]
+
+
+def _shorten(keys: Sequence[Column], room: int) -> tuple[list[Column], list[str]]:
+    """Replaces the values of the widest settings by the numbers of footnotes, until they fit."""
+    keys = [*keys]
+    marks: dict[str, str] = {}
+    for at in sorted(range(len(keys)), key=lambda at: -keys[at].least):
+        if sum(key.least + 1 for key in keys) > room:
+            cells = [
+                marks.setdefault(text, f"({len(marks) + 1})") if len(text) > room / 3 else text
+                for text in keys[at].cells
+            ]
+            keys[at] = replace(keys[at], cells=cells)
+    return keys, [f"{mark} {text}" for text, mark in marks.items()]
+
+
+def _pad(texts: Sequence[str]) -> list[str]:
+    width = max(map(len, texts))
+    return [text.rjust(width) for text in texts]
+
+
+def _align(heading: Heading, head_width: int, signs: dict[int, str]) -> list[str]:
+    """The lines of a heading and its columns, all of one length."""
+    columns = [[text.translate(signs) for text in (c.head, *c.cells)] for c in heading.columns]
+    lines = [*map(" ".join, zip(*map(_pad, columns), strict=True))]
+    room = max([head_width, len(lines[0]), *map(len, heading.title.split())])
+    return _pad([*_wrap(heading.title, room), *lines])
+
+
+def _join(strips: Sequence[list[str]], gap: str) -> list[str]:
+    """Puts strips side by side, with their last lines level."""
+    height = max(map(len, strips))
+    padded = (_pad([""] * (height - len(strip)) + strip) for strip in strips)
+    return [*map(gap.join, zip(*padded, strict=True))]
+
+
+def _add_names(lines: Sequence[str], names: Sequence[str], gap: str, width: int) -> Iterator[str]:
+    """Writes the names before the last lines, or above them if they have no room."""
+    indent = " " * min(max(map(len, names)) + len(gap), width - len(lines[0]))
+    for at, text in enumerate(lines, len(names) - len(lines)):
+        name, line = names[at] if at >= 0 else "", indent + text
+        if name and line.startswith(" " * len(name + gap)):
+            line = name + gap + line[len(name + gap) :]
+        elif at:  # the names need no head
+            yield from _wrap(name, width)
+        yield line.rstrip()
+
+
+def _wrap(text: str, width: int) -> list[str]:
+    return textwrap.wrap(text, width, break_long_words=False, break_on_hyphens=False)

@@ -1,0 +1,184 @@
+"""Reads the printed table back: each mean, interval and factor must equal the recount."""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from statistics import fmean
+
+from tests.generated import bounds, comparisons, tables
+from tests.generated.comparisons import Effect
+from tests.generated.figures import FAILURES, check_numbers, check_range, is_below
+from tests.generated.recount import Cell
+from tests.generated.screen import NUMBER, Screen, TableRow, Untrue, require
+
+SHARES = {
+    r"(\w+ )?hosts reached": "residue",
+    "multicasts delivered": "delivery_ratio",
+    "replicas with the right data": "outdated",
+    "failure reports made": "noticed",
+    "hosts without wrong data": "misled",
+}
+
+
+def check(
+    screen: Screen, cells: Sequence[Cell], effects: Sequence[Effect], goes_on: tables.GoesOn
+) -> None:
+    if not screen.table:
+        require(len(cells) == 1 or "No multicast was sent" in screen.text, "there is no table")
+        return
+    own = find_cells(screen, cells)
+    texts = [
+        " ".join([*row.keys, *row.keys.values(), "nodes loss_ratio"])
+        + " ".join(tables.fixed_settings(screen, cell))
+        for row, cell in own.items()
+    ]
+    tables.check_differences_named([*own.values()], texts)
+    titles = [title.rstrip("*") for title, _ in screen.table[0].entries]
+    for effect in (each for each in effects if each["first"] is not None):
+        require(effect["unit"] in titles, f"no column has the {effect['unit']}")
+    for title, head in screen.table[0].entries:
+        if head == "mean":
+            errors = []
+            for metric in _find_metrics(title.rstrip("*")):
+                try:
+                    _Column(screen, own, title, metric).check(cells, effects, goes_on)
+                    break
+                except Untrue as error:
+                    errors.append(f"{metric}: {error}")
+            else:
+                raise Untrue(f"column {title!r}: {errors or 'not understood'}")
+    keepers = bounds.keepers(screen, cells)
+    for row, cell in own.items():
+        words = [text for (_, head), text in row.entries.items() if head == "bound"]
+        broken = sum(cell in each for each in bounds.breakers(screen, cells).values())
+        require(words.count("broken") == broken, f"{cell} broke {broken} bounds, not {words}")
+        require(({*words} == {"kept"}) <= (cell in keepers), f"{cell} did not keep the bounds")
+
+
+def find_cells(screen: Screen, cells: Sequence[Cell]) -> dict[TableRow, Cell]:
+    """The cell of each row that is no row of change. Each cell must have one."""
+    found: dict[TableRow, Cell] = {}
+    for row in (row for row in screen.table if not row.change):
+        free = (cell for cell in cells if cell not in found.values())
+        fitting = [cell for cell in free if all(_has(cell, *key) for key in row.keys.items())]
+        require(fitting, f"no cell has {row.keys}")
+        found[row] = fitting[0]
+    require(len(found) == len(cells), f"{len(found)} rows for {len(cells)} cells")
+    return found
+
+
+def _has(cell: Cell, head: str, text: str) -> bool:
+    if head == "protocol":
+        return tables.describes(text, cell)
+    if head == "hosts":
+        return text == str(cell.nodes)
+    if "loss" in head and text.endswith("%"):
+        return math.isclose(float(text[:-1]), 100 * cell.stated["loss_ratio"])
+    is_word = not re.fullmatch(NUMBER, text)
+    return not text or tables.has(cell, f"{head} = {text}") or (is_word and tables.has(cell, text))
+
+
+def _find_metrics(title: str) -> Iterator[str]:
+    """The metrics that a title may mean."""
+    yield from (metric for words, metric in SHARES.items() if re.fullmatch(words, title))
+    yield from (m for words, (m, _) in comparisons.COSTS.items() if re.fullmatch(words, title))
+    yield from ["traffic_to_last"] * (title == "messages a host")
+    if (head := re.sub(" (live|remaining) hosts$", "", title)) in tables.HEADS:
+        yield tables.HEADS[head][0]
+    if load := re.fullmatch(r"packets a (round|multicast) between groups", title):
+        yield from comparisons.LOADS["between groups", load[1]]
+    if load := re.fullmatch(r"(.+) packets a (round|multicast)", title):
+        busiest = comparisons.LOADS["the busiest router", load[2]]
+        yield from comparisons.LOADS.get((f"the {load[1]}", load[2]), busiest)
+
+
+class _Column:
+    """The means of one metric, with their factors and changes."""
+
+    def __init__(self, screen: Screen, own: dict[TableRow, Cell], title: str, metric: str) -> None:
+        self.screen, self.own, self.title, self.metric = screen, own, title, metric
+        self.is_share = any(re.fullmatch(words, title) for words in SHARES)
+        self.values: dict[Cell, Sequence[float]] = {}
+
+    def check(
+        self, cells: Sequence[Cell], effects: Sequence[Effect], goes_on: tables.GoesOn
+    ) -> None:
+        for row, cell in self.own.items():
+            self._check_mean(row.entries[self.title, "mean"], cell, goes_on)
+        verdicts = {
+            tuple(cells[at] for at in each["cells"]): each["verdict"]
+            for each in effects
+            if each["unit"] == self.title.rstrip("*") and each["ratio"] is not None
+        }
+        for text, first, last in self._find_factors():
+            verdict = verdicts.get((first, last))
+            if text:
+                self._check_factor(text, self.values[first], self.values[last])
+            if verdict and text != "flat" and not self.is_share:
+                require(text, f"{last} lacks its factor")
+                is_clear = verdict in ("higher", "lower")
+                require(is_clear != text.startswith("("), f"{text} for {last} is {verdict}")
+
+    def _check_mean(self, text: str, cell: Cell, goes_on: tables.GoesOn) -> None:
+        metric, factor = self.metric, comparisons.FACTORS.get(self.metric, 1)
+        values = self.values[cell] = cell.values(metric)
+        if text == "-":
+            has_missed = any(run.hosts["missed"] for run in cell.runs) or "notice" in metric
+            has_missed |= any(cell.values("outdated"))
+            require(has_missed or not any(values) or math.inf in values, f"{cell} has {values}")
+        elif self.is_share:
+            self.values[cell] = [100 * abs((metric in FAILURES) - value) for value in values]
+            check_range(text, [fmean(self.values[cell])], "the share", 100)
+        elif math.inf in values:
+            tables.check_unfinished(text, metric, factor, cell, goes_on)
+        else:
+            if text and metric in tables.COSTS.split():
+                require(("*" in self.title + text) != cell.has_totals, f"{text}: a wrong mark")
+            kind = "link" if "link" in metric else "router"
+            for label in cell.busiest(kind) if "busiest" in metric else ():
+                with suppress(Untrue):
+                    self.values[cell] = cell.values(metric, label)
+                    return tables.check_mean(text, metric, factor, cell, label)
+            tables.check_mean(text.rstrip("*"), metric, factor, cell)
+
+    def _find_factors(self) -> Iterator[tuple[str, Cell, Cell]]:
+        """Each text with the two cells that a reader takes it to compare."""
+        for row in self.screen.table:
+            if row.change:
+                paired = " ".join(re.findall(r"[\w ]+ paired with nodes", self.screen.text)).lower()
+                outer = [key for key in [*row.keys][:-1] if key not in paired.split()]
+                series = {
+                    [*each.keys.values()][-1]: cell
+                    for each, cell in self.own.items()
+                    if all(each.keys[key] == row.keys[key] for key in outer)
+                }
+                labels = row.change.split(" vs ")[::-1] if " vs " in row.change else [*series]
+                yield row.entries[self.title, "mean"], series[labels[0]], series[labels[-1]]
+                continue
+            for (title, head), text in row.entries.items():
+                if title == self.title and head not in ("mean", "bound"):
+                    yield text, self._find_base(head, self.own[row]), self.own[row]
+
+    def _find_base(self, head: str, cell: Cell) -> Cell:
+        """Of the cells that the baseline's name describes, the most similar one."""
+        named = re.findall(r"Factors are against (.+?)\.(?: |$)", self.screen.text)
+        name = named[0] if head == "factor" else head.removeprefix("vs ")
+        names = name, f"{cell.protocol} ({name})"
+        bases = [c for c in self.own.values() if any(tables.describes(n, c) for n in names)]
+        require(bases, f"no cell is {name!r}")
+        return min(bases, key=lambda base: len(tables.differences(base, cell)))
+
+    def _check_factor(self, text: str, first: Sequence[float], last: Sequence[float]) -> None:
+        low, high = sorted((first, last), key=fmean)
+        if found := re.fullmatch(rf"\(?×({NUMBER})\)?", text):
+            check_numbers([found[1]], [fmean(last) / fmean(first)], "the factor")
+        elif text == "flat":
+            return require(fmean(high) <= 1.1 * fmean(low) + 1e-6, "it is not flat")
+        else:
+            words = "higher|(like|at most).* N" if high is last else "lower"
+            require(re.fullmatch(words, text), f"{first} to {last} is not {text!r}")
+        is_clear = is_below(low, high, alpha=0.2 if self.is_share else 0.05)
+        return require(is_clear or text.startswith("("), f"{text} may be chance")
