@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, get_args, get_origin
 
 
 def nested(kind: type, value: Any) -> Any:
@@ -12,8 +12,20 @@ def nested(kind: type, value: Any) -> Any:
     return kind(nested(kind, each) for each in value)
 
 
+def count_list_levels(declared: Any) -> int:
+    """How deep a hint or a default nests lists: 2 for `list[list[int]]`, 1 for `[(1, 2)]`."""
+    if list not in (type(declared), get_origin(declared)) and declared is not list:
+        return 0
+    items = declared if isinstance(declared, list) else get_args(declared)
+    return 1 + max(map(count_list_levels, items), default=0)
+
+
 def as_declared(parameter: object, value: Any) -> Any:
-    """Returns a checked value as the user's code expects it: as a list, if it has declared one."""
-    return (
-        list(value) if getattr(parameter, "wants_list", False) and type(value) is tuple else value
-    )
+    """Returns a checked value as the user's code expects it: with lists where it declares them."""
+    return _with_lists(value, getattr(parameter, "list_levels", 0))
+
+
+def _with_lists(value: Any, levels: int) -> Any:
+    if not levels or type(value) is not tuple:
+        return value
+    return [_with_lists(each, levels - 1) for each in value]

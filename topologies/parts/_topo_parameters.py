@@ -8,7 +8,7 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from topologies.parts._lists import nested
+from topologies.parts._lists import count_list_levels, nested
 from topologies.parts.errors import GraphError
 from topologies.parts.parameters import Parameter
 
@@ -27,7 +27,7 @@ _MOST_READINGS = 4
 class UntypedParameter(Parameter):
     """A parameter whose default does not tell which values it takes."""
 
-    wants_list: bool = False
+    list_levels: int = 0
 
     def check(self, value: Any) -> Any:
         is_single = self.kind is tuple and not isinstance(value, list | tuple | None)
@@ -56,7 +56,8 @@ def describe_topo(
             make = {int: NumberParameter, tuple: UntypedParameter}.get(kind, Parameter)
             parameters.append(make(name, kind, nested(tuple, default)))
         elif kind is list:
-            parameters.append(UntypedParameter(name, tuple, None, wants_list=True))
+            levels = count_list_levels(each.default)
+            parameters.append(UntypedParameter(name, tuple, None, list_levels=levels))
         else:
             parameters.append(UntypedParameter(name, float, None))
     return parameters

@@ -28,7 +28,7 @@ from typing import (
 )
 
 from agents.options import OptionInfo
-from topologies.parts._lists import nested
+from topologies.parts._lists import count_list_levels, nested
 from topologies.parts.elements import GraphError, suggest_names
 from topologies.parts.impairments import LossKind
 
@@ -167,8 +167,8 @@ class _ListParameter(Parameter):
     """None: the items may be anything."""
     takes_single: bool = False
     """Whether `build` also takes one item without a list. Otherwise it gets a list of one."""
-    wants_list: bool = False
-    """Whether `build` expects a `list`, and not a tuple."""
+    list_levels: int = 0
+    """Down to this depth, `build` expects lists and not tuples."""
 
     @property
     def domain_words(self) -> str:
@@ -249,7 +249,7 @@ def _list_parameter(name: str, hint: Any, default: Any, about: Domain) -> Parame
         help=about.help,
         item=item,
         takes_single=len(by_kind) > 1,
-        wants_list=kind is list,
+        list_levels=max(map(count_list_levels, (by_kind[kind], default))) if kind is list else 0,
     )
 
 

@@ -27,6 +27,8 @@ def make_build(hint, default, received):
         (tuple[float, ...], (), "[0.5]", (0.5,)),
         (float | Sequence[float], (0.1, 0.2), "0.5", 0.5),
         (list[tuple[int, int]], [(1, 2)], "[[3, 4]]", [(3, 4)]),
+        (list[list[int]] | None, None, "[[3, 4]]", [[3, 4]]),
+        (list, [[1, 2]], "[[3], [4]]", [[3], [4]]),
         (list, [1], "2,0.5", [2, 0.5]),
     ],
 )
