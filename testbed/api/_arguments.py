@@ -15,7 +15,7 @@ import random
 import re
 import warnings
 from collections.abc import Iterable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from numbers import Integral, Real
 from pathlib import Path
 from typing import Any
@@ -27,7 +27,7 @@ from testbed.api import _class_source
 from testbed.errors import TestbedError, UsageError, suggest_names
 from testbed.experiment import experiment_file, loader, plugin_index
 from testbed.experiment.files import text
-from testbed.records import run_directory
+from testbed.records import run_directory, schema_checks
 from testbed.runner import _plugin_exit
 from testbed.runner._seeded_loading import choose_seed
 from topologies import catalog
@@ -199,9 +199,12 @@ _MOST_VALUES = 100_000
 class Arguments:
     """Converts the protocols, topologies and settings of one call."""
 
-    def __init__(self, results: Any, seed: int | None = None, *, continues: bool = False) -> None:
+    def __init__(
+        self, results: Any, seed: int | None = None, *, resume: bool = False, extend: Any = None
+    ) -> None:
         self.results = path("results", results)
-        self.seed = choose_seed(seed, continues=continues)
+        self.extend = self.stored_run("extend", extend)
+        self.seed = choose_seed(seed, continues=flag("resume", resume) or extend is not None)
         """It is chosen here, because the class of a Topo may draw from it."""
         self._classes: dict[str, str] = {}
         """The file of each class, by its name."""
@@ -243,6 +246,13 @@ class Arguments:
             return None
         run_dir = getattr(value, "run_dir", value)  # a `Result` has one
         return name_or_path(argument, run_dir, 'give a run directory, or "latest"')
+
+    def _find_network_seed(self) -> int | None:
+        if self.extend is not None:
+            with suppress(schema_checks.RunError):  # the extension says what is wrong with the run
+                run_dir = run_directory.find(self.extend, self.results)
+                return schema_checks.document(run_dir / run_directory.MANIFEST).get("seed")
+        return self.seed
 
     def protocol(self, value: Any, argument: str = "protocol") -> str:
         if isinstance(value, Protocol):
@@ -315,7 +325,7 @@ class Arguments:
         if not isinstance(value, str | os.PathLike):
             from testbed.emulator import topology_files
 
-            with drawing_from(self.seed):
+            with drawing_from(self._find_network_seed()):
                 topo = topology_files.source_of(value)
             if topo:
                 run_directory.check_writable(self.results)

@@ -58,15 +58,13 @@ def run(
     from testbed.runner import tasks
 
     with worded():
-        given = Arguments(
-            results, whole("seed", seed), continues=flag("resume", resume) or extend is not None
-        )
+        given = Arguments(results, whole("seed", seed), resume=resume, extend=extend)
         shown = flag("progress", progress)
         task = tasks.run(
             results=given.results,
             seed=given.seed,
             resume=flag("resume", resume),
-            extend=given.stored_run("extend", extend),
+            extend=given.extend,
             pcap=flag("pcap", pcap),
             plots=flag("plots", plots),
             **given.experiment(experiment, variant, settings, protocols, repeats, keywords),
@@ -100,15 +98,13 @@ def simulate(
     from testbed.runner import simulation, tasks
 
     with worded():
-        given = Arguments(
-            results, whole("seed", seed), continues=flag("resume", resume) or extend is not None
-        )
+        given = Arguments(results, whole("seed", seed), resume=resume, extend=extend)
         shown = flag("progress", progress)
         task = tasks.simulate(
             results=given.results,
             seed=given.seed,
             resume=flag("resume", resume),
-            extend=given.stored_run("extend", extend),
+            extend=given.extend,
             engine=choice("engine", engine, simulation.ENGINES),
             plots=flag("plots", plots),
             **given.experiment(experiment, variant, settings, protocols, repeats, keywords),
@@ -157,7 +153,7 @@ def validate(
     from topologies._hooks import drawing_from, reading_files_once
 
     with worded(), reading_files_once():
-        given = Arguments(results, whole("seed", seed, 0), continues=flag("resume", resume))
+        given = Arguments(results, whole("seed", seed, 0), resume=resume)
         shown = flag("progress", progress)
         if "protocols" in keywords:
             raise wrong("protocols", keywords["protocols"], 'write replace={"push": Mine}')

@@ -1,7 +1,7 @@
-"""Seeds the global generators of `random` and NumPy for a topology file, and notices its draws.
+"""Seeds the generators of `random` and NumPy for a topology file, and notices its draws.
 
 Use it only in the file's own process, so that the caller's generators keep their state.
-Generators that the file makes itself, such as `random.Random()`, are left alone.
+A seed that the file gives is kept. The system's randomness, as in `secrets`, is not seen.
 """
 
 from __future__ import annotations
@@ -10,13 +10,18 @@ import pickle
 import random
 import secrets
 import sys
+import time
+import traceback
 from collections.abc import Callable
 from dataclasses import replace
+from functools import partial
 from importlib.machinery import PathFinder
+from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, TypeVar
 
 from agents.seeds import derive_seed
+from testbed.experiment.programs._user_modules import is_installed
 from topologies import _hooks
 from topologies.formats.wiring import Wiring
 from topologies.graph import Graph
@@ -25,6 +30,15 @@ _Network = TypeVar("_Network", bound=Wiring | Graph)
 
 _PROCESS_SEED = secrets.randbits(32)
 """Without an experiment's seed, all cells must still get the same draws."""
+
+_CLOCK_SEED = (
+    "equal random draws (its seed is the time, so cells may have different networks; "
+    "remove that seed)"
+)
+
+_NOT_THE_USERS = {*sys.stdlib_module_names, "agents", "testbed", "topologies", "mininet"}
+
+_remarks: set[str] = set()
 
 
 class _Generator:
@@ -36,6 +50,7 @@ class _Generator:
         set_seed, seeds = self.ignoring(module.seed), random.Random(seed)
 
         def reseed(*args: Any, **params: Any) -> None:
+            _note_clock_seed(*args, *params.values())
             self.has_own_seed = any(value is not None for value in (*args, *params.values()))
             if not self.has_own_seed:
                 args, params = (seeds.getrandbits(32),), {}
@@ -68,6 +83,8 @@ def seed_generators() -> None:
     generator = _Generator(random, random.getstate, derive_seed(seed, "topology", "random"))
     random.seed()
     _ignore_draws_of_links(generator)
+    draw_seed = partial(_draw_missing_seed, random.Random(derive_seed(seed, "topology", "own")))
+    _seed_instances(draw_seed)
     has_callers_state = "numpy.random" in sys.modules
 
     def seed_numpy(module: Any) -> None:
@@ -75,8 +92,42 @@ def seed_generators() -> None:
         _Generator(module, lambda: pickle.dumps(module.get_state(legacy=False)), own_seed)
         if _hooks.seed is not None or not has_callers_state:
             module.seed()
+        module.bit_generator.randbits = draw_seed  # the entropy of `default_rng()` and its like
 
     _after_import("numpy.random", seed_numpy)  # to import it for every file would take 0.1 s
+
+
+def _seed_instances(draw_seed: Callable[[int], int]) -> None:
+    set_seed = random.Random.seed
+
+    def reseed(self: random.Random, a: Any = None, version: int = 2) -> None:
+        _note_clock_seed(a)
+        set_seed(self, draw_seed(128) if a is None else a, version)
+
+    random.Random.seed = reseed  # type: ignore[method-assign]
+
+
+def _draw_missing_seed(seeds: random.Random, bits: int) -> int:
+    """The seed of a generator that is made without one. Libraries such as `tempfile` get the
+    system's randomness: their generators make no network random."""
+    for frame, _ in traceback.walk_stack(sys._getframe()):
+        module = str(frame.f_globals.get("__name__"))
+        if module in (__name__, "random"):
+            continue
+        package, file = module.partition(".")[0], Path(frame.f_code.co_filename)
+        if package in _NOT_THE_USERS or is_installed(file):
+            break
+        _remarks.add(_hooks.OTHER_DRAWS)
+        return seeds.getrandbits(bits)
+    return secrets.randbits(bits)
+
+
+def _note_clock_seed(*values: object) -> None:
+    """Notices `seed(time.time())`: the time of the last minute in s, ms, µs or ns."""
+    now_s = time.time()
+    numbers = (each for each in values if isinstance(each, int | float))
+    if any((now_s - 60) * k < n < (now_s + 1) * k for n in numbers for k in (1, 1e3, 1e6, 1e9)):
+        _remarks.add(_CLOCK_SEED)
 
 
 def _ignore_draws_of_links(generator: _Generator) -> None:
@@ -110,6 +161,7 @@ def _after_import(name: str, callback: Callable[[Any], object]) -> None:
 
 def mark_if_drawn(network: _Network) -> _Network:
     """Returns the network with a remark, if its file has drawn random numbers."""
-    if not any(generator.has_drawn() for generator in _generators):
+    if not (_remarks or any(generator.has_drawn() for generator in _generators)):
         return network
-    return replace(network, left_out=(*network.left_out, _hooks.OTHER_DRAWS))
+    remark = _CLOCK_SEED if _CLOCK_SEED in _remarks else _hooks.OTHER_DRAWS
+    return replace(network, left_out=(*network.left_out, remark))

@@ -14,7 +14,7 @@ import testbed
 from testbed.records import run_directory
 from testbed.records.checkpoints import Checkpoints
 from topologies import catalog
-from topologies._hooks import OTHER_DRAWS
+from topologies._hooks import OTHER_DRAWS, drawing_from
 
 pytestmark = [
     pytest.mark.network,
@@ -86,13 +86,40 @@ def test_the_class_of_a_topo_draws_from_the_seed():
             for n in range(4):
                 self.addLink(self.addHost(f"h{n}"), switch, delay=f"{random.random()}ms")
 
-    first, again, other = (read_networks(simulate(topology=Star, seed=n)) for n in (1, 1, 2))
-    assert first == again != other
+    first, other = (simulate(topology=Star, seed=n) for n in (1, 2))
+    extended = simulate(topology=Star, extend=first, repeats=3)
+    assert read_networks(first) == read_networks(extended) != read_networks(other)
 
 
-def test_seeding_and_the_macs_of_mininet_are_no_draws():
+def build_with(delay, seed=1, **parameters):
+    text = BUILD.replace("random.random() + numpy.random.rand()", delay)
+    Path("mine.py").write_text(f"import time\n{text}")
+    with drawing_from(seed):
+        return catalog.build("./mine.py", **parameters)
+
+
+@pytest.mark.parametrize("generator", ["random.Random()", "numpy.random.default_rng()"])
+def test_generators_without_a_seed_draw_from_the_experiments(generator):
+    gap = f"abs({generator}.random() - {generator}.random())"
+    first, again, other = build_with(gap), build_with(gap, unused=1), build_with(gap, seed=2)
+    assert first.links == again.links != other.links
+    assert first.left_out == (OTHER_DRAWS,)
+
+
+def test_a_generator_keeps_its_own_seed():
+    graph = build_with("random.Random(7).random() + numpy.random.RandomState(7).rand()")
+    assert graph.links[0].up.delay_ms == random.Random(7).random() + np.random.RandomState(7).rand()
+
+
+def test_a_seed_from_the_clock_is_named():
+    (remark,) = build_with("random.seed(int(time.time())) or random.random()").left_out
+    assert "cells may have different networks" in remark
+
+
+def test_seeding_temporary_files_and_the_macs_of_mininet_are_no_draws():
     Path("plain.py").write_text(
-        "import random, mininet.topo\nrandom.seed(1)\ntopos = {'a': mininet.topo.MinimalTopo}"
+        "import random, tempfile, numpy.random, mininet.topo\ntempfile.NamedTemporaryFile()\n"
+        "random.seed(1)\ntopos = {'a': mininet.topo.MinimalTopo}"
     )
     assert catalog.build("./plain.py").left_out == ()
 
