@@ -6,6 +6,8 @@ loss, a queue or a view lasts longer than a round. Every interval of a load come
 
 from __future__ import annotations
 
+from typing import Any
+
 import numpy as np
 import pandas as pd
 from numpy.typing import ArrayLike
@@ -21,7 +23,7 @@ _TREND_ALPHA = 0.001
 
 
 @cached_frame
-def numbers(tables: RunTables) -> pd.Series[int]:
+def numbers(tables: RunTables) -> pd.Series[Any]:
     """Returns the number of the sample to which each row of `batches` belongs.
 
     A script stores a long count of one rumor as several runs. These have the same seed, so they are
@@ -40,12 +42,13 @@ def numbers(tables: RunTables) -> pd.Series[int]:
 def samples(tables: RunTables, rows: ArrayLike, values: ArrayLike) -> Floats:
     """Returns a value for each independent run, from the `values` at these positions of `batches`.
     Missing values are left out. A single run has nothing but its rounds, so these are returned."""
-    measured = np.asarray(values, float)
+    measured: Floats = np.asarray(values, float)
     is_known = ~np.isnan(measured)
+    measured = measured[is_known]
     runs = numbers(tables).to_numpy()[np.asarray(rows, int)[is_known]]
     if len(np.unique(runs)) in (1, len(runs)) or np.isinf(measured).any():
-        return measured[is_known]
-    return rates_by_run(measured[is_known], np.ones(len(runs)), runs)
+        return measured
+    return rates_by_run(measured, np.ones(len(runs)), runs)
 
 
 def rates_by_run(counts: ArrayLike, lengths: ArrayLike, runs: ArrayLike) -> Floats:
