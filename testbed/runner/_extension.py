@@ -251,10 +251,10 @@ def _size_settings(wanted: Experiment, typed: Arguments) -> set[str]:
 
 def _changes(old: Cell, new: Cell, by_size: Collection[str]) -> list[str]:
     """The settings in which two cells differ, in words. The size and the number of runs may."""
-    was, now = (
-        {**asdict(cell.run), **from_cell(_as_json(asdict(cell))).settings} for cell in (old, new)
-    )
+    both = [from_cell(_as_json(asdict(cell))) for cell in (old, new)]
+    was, now = asdict(old.run) | {**both[0].settings}, asdict(new.run) | {**both[1].settings}
     free = {*_length_settings(new.run.kind), *(by_size if old.nodes != new.nodes else ())}
+    free |= {"warmup_rounds"} if all(each.has_default_warm_up for each in both) else set()
     changed = [name for name in was | now if name not in free and was.get(name) != now.get(name)]
     # Another protocol has other options, and any change of the links gives another network.
     causes = [name for name in changed if name in ("protocol", "topology")]

@@ -71,7 +71,7 @@ _WEATHER = "time_s,link,loss_ratio,burst_packets\n0,core,0.1,5\n0.7,core,0.5,10\
 
 KINDS = {
     "dissemination": "repeats = 10",
-    "saturated": 'kind = "saturated"\nsources = "all"',
+    "saturated": 'kind = "saturated"\nsources = "all"\nrounds = 100',
     "stream": 'kind = "stream"\nmessages = 3\ninterval_s = 0.2\nrepeats = 10\nhorizon_rounds = 20',
     "detector": 'kind = "stream"\nmessages = 0\nduration_s = 12.0\nrepeats = 10',
 }

@@ -714,6 +714,10 @@ class Headline:
         loads = ({row.core_packets for row in c.batches} for c in self.cells if c.periods > 1)
         require(any(len(each) > 1 for each in loads), "all rounds had the same load")
 
+    def _short_runs(self) -> None:
+        lengths = [cell.periods for cell in self.cells if cell.kind == "saturated"]
+        require(any(rounds < 100 for rounds in lengths), f"they lasted {lengths} rounds")
+
     def _shared_faults(self) -> None:
         require(any(cell.faults and len(cell.runs) > 1 for cell in self.cells), "none did")
         require(any(cell.run["concurrent"] != 1 for cell in self.cells), "it is 1 already")
@@ -758,6 +762,7 @@ class Headline:
         "these runs test the load, not delivery: all hosts began with the multicast": _only_load,
         "a load was counted in a single run.*; raise repeats": _lone_run,
         "the load changed during the runs.*; raise warmup_rounds or rounds": _changing_load,
+        "runs lasted under 100 rounds.*; if it has any, set repeats = 10 and .*": _short_runs,
         "runs shared their random faults.*; set concurrent = 1": _shared_faults,
         "runs shared one random field.*": _shared_field,
         "no multicast was sent": _none_sent,

@@ -16,6 +16,7 @@ from testbed.analysis.queries import cell_conditions
 from testbed.analysis.queries.by_run import of_run
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Floats
+from testbed.experiment._saturation import LONG_RUN_ROUNDS
 from testbed.records.tables import RunTables, cached_frame
 
 _TREND_ALPHA = 0.001
@@ -74,9 +75,12 @@ def omissions(tables: RunTables, cell: int, batches: pd.DataFrame) -> list[str]:
         timeline["cell"] == cell and len(timeline["runs"]) > 1
         for timeline in tables.manifest.get("timelines", ())
     )
+    is_divided = conditions.run.kind == "saturated" and len({*runs}) > 1
+    is_short = is_divided and round(batches["rounds"].sum() / len({*runs})) < LONG_RUN_ROUNDS
     is_omitted = {
         "other_runs": len({*runs}) == 1 < len(runs),
-        "later_rounds": 1 < len({*runs}) < len(runs) and _has_trend(batches, runs),
+        "later_rounds": is_divided and _has_trend(batches, runs),
+        "slow_timers": is_short and conditions.may_have_timers,
         "faults": shares_faults and any(fault.is_random for fault in conditions.faults),
         "field": conditions.topology == "random_geometric" and conditions.run.repeats != 1,
         "links": is_concurrent and conditions.counts("concurrent") and conditions.has_bursts,

@@ -22,6 +22,7 @@ from agents._large_messages import MAX_SMALL, packets, wire_bytes
 from testbed.analysis.queries import faults as stored_faults
 from testbed.analysis.queries import networks
 from testbed.analysis.queries._link_use import LinkUse, measure_link_use
+from testbed.experiment._saturation import ROUND_BASED_PROTOCOLS, default_warm_up
 from testbed.experiment.faults import KINDS, Fault
 from testbed.experiment.settings import RunSettings
 from testbed.records.tables import RunTables
@@ -38,8 +39,6 @@ WINDOW = ("warmup_rounds", "horizon_rounds", "linger_rounds")
 in it."""
 UNRECORDED = "unrecorded"
 
-_ROUND_BASED_PROTOCOLS = ("push", "pull", "push_pull", "topology_aware", "rumor")
-"""Protocols that act once a round and have no timers, so that a round may have any length."""
 ENGINES_WITHOUT_NETWORK = ("rounds", "counts")
 """The engines that have no network. Their groups may be too large to build one."""
 _CHOSEN_CORE_MARKER = ', "core_is_chosen": true'
@@ -155,6 +154,19 @@ class Conditions:
                 return self.run.messages > 1
         return setting in self.settings
 
+    @cached_property
+    def has_default_warm_up(self) -> bool:
+        """Returns whether these are saturated runs whose warm-up follows from the network."""
+        if self.run.kind != "saturated":
+            return False
+        rounds = 1 if self._has_plain_links else default_warm_up(self.graph, self.run)
+        return self.run.warmup_rounds == rounds
+
+    @property
+    def may_have_timers(self) -> bool:
+        """Returns whether the protocol may act less often than once a round."""
+        return (self.protocol_source or self.protocol) not in ROUND_BASED_PROTOCOLS
+
     @property
     def is_program(self) -> bool:
         return not self.timing
@@ -178,7 +190,7 @@ class Conditions:
             for each in fields(fault)
         )
         return bool(
-            self.protocol not in _ROUND_BASED_PROTOCOLS
+            self.protocol not in ROUND_BASED_PROTOCOLS
             or self.run._waits()
             or self.over_tcp
             or self.run.sending_s()
@@ -485,6 +497,8 @@ def differences(cells: Sequence[Conditions], but: Collection[str] = ()) -> dict[
         differ = name not in but and any(value != values[0] for value in values)
         if differ and any(cell.counts(name) for cell in cells):
             differing[name] = values
+    if "warmup_rounds" in differing and all(cell.has_default_warm_up for cell in cells):
+        del differing["warmup_rounds"]
     return differing
 
 

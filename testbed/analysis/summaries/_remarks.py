@@ -9,6 +9,7 @@ from testbed.analysis.queries import _added_load
 from testbed.analysis.summaries import _equal_terms, _measures, _results, figures, varied, wording
 from testbed.analysis.summaries._settings import join_words
 from testbed.analysis.summaries.figures import Figures, Row, healthy
+from testbed.experiment._saturation import LONG_RUN_ROUNDS
 from testbed.experiment.faults.kinds import KINDS
 
 _USUAL_LATE_MS, _LATE_SHARE = 10, 0.02
@@ -38,6 +39,8 @@ _OMISSIONS = {
     "alone; {more_runs}",
     "later_rounds": "the load changed during the runs{cells}, so it depends on their length; raise "
     "warmup_rounds or rounds",
+    "slow_timers": f"runs lasted under {LONG_RUN_ROUNDS} rounds{{cells}}, so the load may miss a "
+    f"protocol's slow timers; if it has any, set repeats = 10 and rounds = {10 * LONG_RUN_ROUNDS}",
     "faults": "runs shared their random faults{cells}, so intervals and tests leave out how other "
     "draws would differ; set concurrent = 1",
     "field": "runs shared one random field{cells}, so the intervals leave out how fields differ",

@@ -114,6 +114,7 @@ def all_differences(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[dict
     networks = [key + repr(row.get("parameters")) for key, row in zip(networks, rows, strict=True)]
     shown = {*IN_COLUMNS, *differing(settings)}
     shown -= {name for name in _GRAPHS if not varies_within(settings, name, networks)}
+    shown -= {"warmup_rounds"} if all(row.get("has_default_warm_up") for row in rows) else set()
     # A topology from a file repeats the number of hosts as a parameter.
     shown -= {"size"} if all(own.get("size") == own["nodes"] for own in settings) else set()
     words_in_names = {word for name in shown for word in re.split(r"[. ]", name)}
@@ -194,7 +195,8 @@ def as_row(cell: Conditions) -> Row:
     if "round_s" in settings:  # as it was given, so that hosts and simulator agree on "auto"
         settings["round_s"] = cell.run.round_s or "auto"
     names = (*IN_COLUMNS, "topology", "options", "parameters", "fault_settings")
-    return {"settings": settings, **{name: getattr(cell, name) for name in names}}
+    row = {name: getattr(cell, name) for name in (*names, "has_default_warm_up")}
+    return {"settings": settings, **row}
 
 
 def label(protocol: str, variant: str) -> str:

@@ -101,6 +101,8 @@ def _compute_rows(tables: RunTables) -> list[dict[str, Any]]:
         conditions = cell_conditions.of(tables)[row["cell"]]
         row["clock"] = conditions.run.clock
         row["settings"] = conditions.effective_settings
+        if conditions.has_default_warm_up:
+            row["has_default_warm_up"] = True
         row["given_round_s"] = conditions.run.round_s
         row["has_period"] = bool(conditions.rounds_s)
         row["fault_kinds"] = [*dict.fromkeys(fault.kind for fault in conditions.faults)]

@@ -203,9 +203,20 @@ def _of_mean(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
         p_support=p_support,
         p_refute=p_refute,
         blocks=cell.blocks(least=1),
+        doubts=_doubts_of_short_runs(cell, mean.value, tables) if run.kind == "saturated" else (),
         notes=(*missing.notes, *[_load_samples.SINGLE_RUN] * (len(values) > len(cell.healthy))),
         refutation=f"{place} carried {mean.value:.4g} {unit}",
     )
+
+
+def _doubts_of_short_runs(cell: Arm, load: float, tables: RunTables) -> tuple[str, ...]:
+    """The doubt if short runs show signs of a slow timer: a changing load, or no packet at all."""
+    index, batches = cell.rows["cell"].iloc[0], metrics.per_batch(tables)
+    batches = batches[(batches["cell"] == index) & ~batches["voided"].astype(bool)]
+    omitted = _independent_runs.omissions(tables, index, batches)
+    if "slow_timers" in omitted and ("later_rounds" in omitted or not load):
+        return ("longer runs may have another load; raise rounds",)
+    return ()
 
 
 def _measured_loads(metric: str, cell: Arm, tables: RunTables) -> tuple[list[float], str, int]:

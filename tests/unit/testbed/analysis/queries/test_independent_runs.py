@@ -1,6 +1,6 @@
 """The unit of a load's interval is an independent run, wherever that interval is used."""
 
-from dataclasses import replace
+from dataclasses import asdict, replace
 from itertools import count
 from pathlib import Path
 
@@ -9,11 +9,12 @@ import scipy.stats
 
 import testbed
 from testbed import experiment
-from testbed.analysis.queries import _independent_runs
-from testbed.analysis.summaries import _loads, cell_summary, differences
+from testbed.analysis.queries import _independent_runs, cell_conditions
+from testbed.analysis.summaries import _loads, _settings, cell_summary, differences
 from testbed.analysis.verdicts import bounds, selection
 from testbed.errors import Notice
 from testbed.experiment.batches import batches
+from tests.generated.equal_cells import FIXED_VIEW
 
 LOAD = "core_packets_per_round"
 PUSH = '[grid]\nnodes = 8\n[protocol.push]\nretention = "forever"\n[run]\n'
@@ -75,6 +76,36 @@ def test_the_warm_up_covers_the_delay_or_a_remark_says_that_the_load_changed(tmp
     with pytest.warns(Notice, match="warmup_rounds is raised to 8"):
         assert "changed" not in str(simulate(tmp_path, slow).remarks)
     assert "the load changed" in simulate(tmp_path, slow, warmup_rounds=1).remarks[-1].lower()
+
+
+def test_each_cell_has_its_own_warm_up_which_is_no_varied_setting() -> None:
+    def load(*settings: str) -> list[cell_conditions.Conditions]:
+        settings += ("nodes=16", "protocol=push", "round_s=0.5", "core_delay_ms=10,600")
+        cells = experiment.load("core_load", settings=settings).cells
+        return [cell_conditions.from_cell(asdict(cell)) for cell in cells]
+
+    with pytest.warns(Notice, match="warmup_rounds is raised to 3"):
+        near, far = load()
+    assert (near.run.warmup_rounds, far.run.warmup_rounds) == (1, 3)
+    for other, setting in (near, "core_delay_ms"), (load("warmup_rounds=1")[1], "warmup_rounds"):
+        rows = [*map(_settings.as_row, (other, far))]
+        assert _settings.differing(_settings.of(rows)) == [setting]
+        assert [*cell_conditions.differences([other, far])] == [setting]
+
+
+@pytest.mark.long
+def test_a_slow_timer_is_measured_or_named_as_left_out(tmp_path: Path) -> None:
+    (tmp_path / "slow.py").write_text(FIXED_VIEW.replace("] * 2]", "] * 2 * (k % 20 == 19)]"))
+    text = (
+        '[grid]\nnodes = 8\nprotocol = "./slow.py"\n[run]\nkind = "saturated"\nsources = "all"\n'
+        f"[expect]\n{LOAD} = {{ most = 0.2 }}"
+    )
+    (row,) = simulate(tmp_path, text).summary
+    assert row[LOAD]["mean"] == pytest.approx(2 * 32 / 7 / 20, rel=0.2)
+    assert "slow_timers" not in row.get("interval_omits", ())
+    short = simulate(tmp_path, text, rounds=100)
+    assert "may miss a protocol's slow timers" in short.remarks[-1]
+    assert [bound.verdict for bound in bounds.judge(short.tables)] == ["inconclusive"]
 
 
 def test_runs_that_take_place_alone_draw_their_own_faults(tmp_path: Path) -> None:
