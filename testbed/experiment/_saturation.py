@@ -66,9 +66,20 @@ def announce_long_runs(cells: Sequence[Cell]) -> None:
 def default_warm_up(graph: Graph, settings: RunSettings) -> int:
     """Returns the rounds in which packets cross a network. With a shorter warm-up, the first
     measured rounds of each run would lack packets."""
+    return max(1, ceil(_longest_delay_s(graph) / settings.planned_round_s))
+
+
+def shortest_round_s(cell: Cell) -> float:
+    """Returns how far hosts may shorten the planned round, so that the warm-up still covers the
+    longest delay."""
+    round_s = _longest_delay_s(cell.graph()) / max(1, cell.run.warmup_rounds)
+    return min(round_s, cell.run.planned_round_s)
+
+
+def _longest_delay_s(graph: Graph) -> float:
     from testbed.experiment._path_ranges import DELAY_MS, over_paths  # NumPy is slow to import
 
-    return max(1, ceil(over_paths(graph, DELAY_MS)[1] / 1e3 / settings.planned_round_s))
+    return over_paths(graph, DELAY_MS)[1] / 1e3
 
 
 def extend_warm_up(cells: tuple[Cell, ...]) -> tuple[Cell, ...]:

@@ -12,7 +12,7 @@ import pandas as pd
 from testbed.analysis.queries import loads, program_runs
 from testbed.records.tables import RunTables
 from topologies.graph import Graph
-from topologies.parts._rings import find_possible_backbones
+from topologies.parts._rings import Routers, find_possible_backbones, find_transit_rings
 
 _CLEARLY_MORE = 0.05
 """A rival carries clearly more than the core from this share of the core's packets on."""
@@ -24,7 +24,7 @@ def busier_than_core(tables: RunTables, cell: int, graph: Graph, *, spares_core:
     """The label of the router or ring that carried most packets between subnets, if these are
     clearly more than the core's; otherwise "".
 
-    A core between equal branches has no rival, although the top of each branch may be busier. That
+    A core between equal branches has no rival in them, although the top of each may be busier. That
     router is still named if the core was idle, or if the protocol `spares_core` by design.
     """
     routers, links = (
@@ -36,17 +36,27 @@ def busier_than_core(tables: RunTables, cell: int, graph: Graph, *, spares_core:
     in_use = links[links["packets"] > 0] if graph.has_cycles else links
     used = nx.Graph(zip(in_use["source"], in_use["target"], strict=True))
     rivals = [*_count_at_routers(graph, routers, links)]
+    with_hosts = frozenset(subnet.router for subnet in graph.subnets)
+    rings = _join_rings_at_core(graph, find_transit_rings(used, with_hosts))
     if not _has_equal_branches(graph, used):
-        for ring in find_possible_backbones(used, frozenset(s.router for s in graph.subnets)):
-            if not ring <= graph.cores:
-                packets = _count_at_ring(graph, ring, routers, links, core_packets)
-                rivals.append((_label_ring(graph, used.subgraph(ring)), packets))
+        rings = find_possible_backbones(used, with_hosts) + rings
     elif core_packets and not spares_core:
-        return ""
+        rivals = []
+    for ring in rings:
+        if not ring <= graph.cores:
+            packets = _count_at_ring(graph, ring, routers, links, core_packets)
+            rivals.append((_label_ring(graph, used.subgraph(ring)), packets))
     label, most = max(rivals, key=lambda rival: rival[1], default=("", 0))
     # Counts of a few packets differ by chance: by about the root of their sum.
     margin = max(_CLEARLY_MORE * core_packets, 2 * (most + core_packets) ** 0.5)
     return label if most > core_packets + margin else ""
+
+
+def _join_rings_at_core(graph: Graph, rings: list[Routers]) -> list[Routers]:
+    """The backbone of several rings that the core only connects, if there is one."""
+    own = [ring for ring in rings if ring & graph.cores]
+    is_joint = len(own) > 1 and not any(ring <= graph.cores for ring in own)
+    return [frozenset(graph.cores).union(*own)] if is_joint else []
 
 
 def _has_equal_branches(graph: Graph, used: nx.Graph) -> bool:

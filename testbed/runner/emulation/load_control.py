@@ -22,7 +22,7 @@ from math import ceil, inf
 
 import pandas as pd
 
-from testbed.experiment import Cell
+from testbed.experiment import Cell, _saturation
 from testbed.experiment.link_state import fixed_concurrency
 from testbed.experiment.replicates import spacing_s
 from testbed.records.fidelity import health
@@ -157,6 +157,8 @@ class LoadController:
         # The time for sending one round's datagrams, times a safety factor (`CALM`).
         sending_with_margin_s = CALM * datagrams_per_round / assumed_rate
         round_s = max(self.round_s, sending_with_margin_s)
+        if cell.run.kind == "saturated":
+            round_s = max(round_s, _saturation.shortest_round_s(cell))
         if cell.run.kind != "saturated" or fixed_concurrency(cell):
             return round_s
         # A round holds a whole number of multicasts. If it has time for 2.9, it grows to hold 3.

@@ -78,6 +78,9 @@ def test_a_router_that_carries_more_than_the_chosen_core_is_named(
     assert f"in doubt: {busiest['label']} carried more" in _loads.notes(cut.summary)[0]
 
 
+TWO_TRIANGLES = "d1,d2 c,d3 c,d4 d3,d4 d3,a5 d3,a6 d4,a7 d4,a8"
+
+
 @pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
 @pytest.mark.parametrize(
     ("more_links", "weights", "nodes", "rival"),
@@ -85,6 +88,7 @@ def test_a_router_that_carries_more_than_the_chosen_core_is_named(
         ("", "*=0,a*=1", [3, 8, 10], ""),
         ("", "*=0,a1=2,a2=1,a3=2,a4=1", 13, ""),
         ("a1,a2 a3,a4", "*=0,a*=1", 8, ""),
+        (TWO_TRIANGLES, "*=0,a*=1", 8, "the mesh c, d1, d2, d3, d4"),
         ("d1,a5", "*=0,a*=1", 10, "d1"),
         ("", "*=0,a1=4,a2=4,a3=1,a4=1", 10, "d1"),
         ("c,d3 d3,a5 d3,a6 d1,d2", "*=0,a*=1", 12, "the ring c, d1, d2"),

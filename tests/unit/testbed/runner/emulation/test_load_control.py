@@ -158,6 +158,12 @@ def test_a_saturated_cell_sends_as_many_datagrams_as_the_pace_allows(nodes, rate
     assert concurrency(paced, round_s) * nodes * 2 / round_s == pytest.approx(rate)
 
 
+def test_an_automatic_round_lets_packets_arrive_within_the_warm_up():
+    settings = ["protocol=push", "nodes=16", "core_delay_ms=200", "concurrent=1"]
+    (slow,) = experiment.load("core_load", settings=settings).cells
+    assert LoadController().round_of(slow) * slow.run.warmup_rounds == pytest.approx(0.4)
+
+
 def test_too_much_for_disseminations_is_no_limit_for_saturated_cells():
     pace = LoadController()
     pace.set(cell())
