@@ -7,10 +7,10 @@ as a burst of loss or a view. So the interval of a load comes from the scatter b
 from __future__ import annotations
 
 import warnings
-from collections.abc import Sequence
 from dataclasses import replace
-from math import ceil
+from math import ceil, inf
 
+from agents._large_messages import wire_bytes
 from testbed.errors import Notice
 from testbed.experiment.cells import Cell
 from testbed.experiment.settings import RunSettings
@@ -23,14 +23,15 @@ DEFAULT_RUNS = 10
 """With ten runs, Student's interval is 15% wider than with a known scatter. More runs would be
 shorter, and each needs its own warm-up."""
 
-ROUND_BASED_PROTOCOLS = ("push", "pull", "push_pull", "topology_aware", "rumor")
-"""Protocols that act once a round and have no timers, so that a round may have any length."""
+MEMORYLESS_PROTOCOLS = ("push", "topology_aware")
+"""They draw new targets in each round, and have no timers."""
 
 LONG_RUN_ROUNDS = 100
 """A saturated run of this length sees the usual timers of a protocol several times."""
 
-_MAX_LONG_RUN_NODES = 256
-"""Ten long runs of push take about a megabyte a host, so larger groups get them only on request."""
+_MAX_NODE_ROUNDS = 500_000
+"""Hosts times rounds up to which a cell gets further runs of full length. Their events take about
+500 MB."""
 
 
 def count_runs(settings: RunSettings, concurrent_runs: int = 1) -> int:
@@ -39,28 +40,30 @@ def count_runs(settings: RunSettings, concurrent_runs: int = 1) -> int:
     return settings.repeats or min(max(DEFAULT_RUNS, concurrent_runs), settings.rounds)
 
 
-def lengthen_runs(cell: Cell) -> Cell:
-    """Returns a cell without a setting of `rounds`, with long runs if its protocol may have slow
-    timers. All runs measure the same rounds, so ten short ones would all miss a rare message."""
-    has_timers = cell.protocol_source not in ROUND_BASED_PROTOCOLS
-    if cell.run.kind != "saturated" or not has_timers or cell.nodes > _MAX_LONG_RUN_NODES:
-        return cell
-    rounds = LONG_RUN_ROUNDS * min(count_runs(cell.run), DEFAULT_RUNS)
-    return replace(cell, run=replace(cell.run, rounds=rounds))
+def plan_virtual_runs(cell: Cell, concurrent_runs: int) -> tuple[int, int]:
+    """Returns the number of runs and the rounds of each, in the simulator or with a skipping clock.
+
+    All runs measure the same rounds after their start, so short ones would all miss a slow timer
+    or a full queue. If a cell may have either and sets no `repeats`, only concurrent runs divide
+    its rounds, and further runs are just as long.
+    """
+    runs = count_runs(cell.run, concurrent_runs)
+    if cell.run.repeats or runs <= concurrent_runs or _is_steady(cell):
+        return runs, ceil(cell.run.rounds / runs)
+    periods = ceil(cell.run.rounds / concurrent_runs)
+    affordable_runs = max(2, concurrent_runs, _MAX_NODE_ROUNDS // (cell.nodes * periods))
+    return min(runs, affordable_runs), periods
 
 
-def announce_long_runs(cells: Sequence[Cell]) -> None:
-    """Says once why a saturated cell takes minutes on hosts."""
-    for cell in cells:
-        run = cell.run
-        is_long = run.kind == "saturated" and run.rounds >= DEFAULT_RUNS * LONG_RUN_ROUNDS
-        if is_long and run.concurrent == 1 and run.clock != "skip":
-            text = (
-                f"{cell.protocol} is measured for {run.rounds} rounds, one run at a time; "
-                'fewer rounds or clock = "skip" are faster'
-            )
-            warnings.warn(text, Notice, stacklevel=2)
-            return
+def _is_steady(cell: Cell) -> bool:
+    """Returns whether the first rounds have the same mean load as later ones: the protocol has no
+    memory, and even the slowest link could carry all its packets."""
+    if cell.protocol_source not in MEMORYLESS_PROTOCOLS or cell.run.transport == "tcp":
+        return False
+    message_bytes = 2 * wire_bytes(cell.run.payload_bytes) + 100  # ample room for all headers
+    messages = cell.nodes * int(cell.options["fan_out"]) * cell.run.messages
+    sent_mbit = 8e-6 * messages * message_bytes / cell.run.planned_round_s
+    return all(sent_mbit < (each.rate_mbit or inf) for each in cell.graph().impairments())
 
 
 def default_warm_up(graph: Graph, settings: RunSettings) -> int:

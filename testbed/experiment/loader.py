@@ -104,8 +104,6 @@ def load(
         cells = _program_settings.with_their_period([*_make_cells(document, network)])
         if not cells:
             raise UsageError(f"{name}: [run] repeats: 0 for every protocol and size; raise one")
-        if "rounds" not in document.run:
-            cells = tuple(map(_saturation.lengthen_runs, cells))
         if network and "warmup_rounds" not in document.run:
             cells = _saturation.extend_warm_up(cells)
         _check_protocol_names(cells)

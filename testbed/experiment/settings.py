@@ -125,7 +125,7 @@ class RunSettings:
         100,
         unit="multicasts x periods",
         low=1,
-        help="saturated: rounds measured, of all runs together; more by default with timers",
+        help="saturated: rounds measured, of all runs together; with timers or queues, of each",
         honoured_by=_AGENTS,
     )
     horizon_rounds: int = option(

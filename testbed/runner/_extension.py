@@ -125,6 +125,10 @@ class Extension:
         if more_rounds < more_runs:
             more_rounds = more_runs * math.ceil(rounds / runs)
         total = {"repeats": runs + more_runs, "rounds": rounds + more_rounds}
+        batches = schema_checks.table(self._run_dir / "batches.parquet", "batches")
+        measured = (batches["rounds"] * batches["runs"])[batches["cell"] == stored["index"]].sum()
+        if (periods := round(measured / runs)) > math.ceil(rounds / runs):  # runs of full length
+            more_rounds = more_runs * periods
         return _Addition(rounds, {"repeats": more_runs, "rounds": more_rounds}, total)
 
     def _check_addition(self, added: Experiment, whole: Experiment) -> None:

@@ -67,11 +67,14 @@ class FixedView(Protocol):
         return [Send(self.rng.choice(self.peers), rumor) for rumor in [*self.rumors.values()] * 2]
 """
 
+SLOW_TIMER = FIXED_VIEW.replace("] * 2]", "] * 2 * (k % 20 == 0)]")
+"""It sends only in every 20th round."""
+
 _WEATHER = "time_s,link,loss_ratio,burst_packets\n0,core,0.1,5\n0.7,core,0.5,10\n2,core,0.1,5\n"
 
 KINDS = {
     "dissemination": "repeats = 10",
-    "saturated": 'kind = "saturated"\nsources = "all"\nrounds = 100',
+    "saturated": 'kind = "saturated"\nsources = "all"',
     "stream": 'kind = "stream"\nmessages = 3\ninterval_s = 0.2\nrepeats = 10\nhorizon_rounds = 20',
     "detector": 'kind = "stream"\nmessages = 0\nduration_s = 12.0\nrepeats = 10',
 }
@@ -87,6 +90,7 @@ _MEMORIES = {
     "timed faults": _KILL.format(2, "between_rounds = [0, 3]"),
     "shared faults": "concurrent = 10\n" + _KILL.format(4, "at_s = 0"),
     "fixed views": "",
+    "slow timer": "",
     "queues": '[topology.default]\ncore = "rate_mbit=0.01,queue_packets=5"',
     "long delays": "[topology.default]\ncore_delay_ms = 900",
     "random field": "",
@@ -109,15 +113,18 @@ class Case:
         is_radio, is_detector = self.memory == "random field", self.kind == "detector"
         name = "flood_gossip" if is_radio else "swim" if is_detector else "push"
         code, options = _COLOURED.format(name=name), 'retention = "forever"' * (name == "push")
-        if self.memory == "fixed views":
-            code, options = FIXED_VIEW, ""
+        if own_code := {"fixed views": FIXED_VIEW, "slow timer": SLOW_TIMER}.get(self.memory):
+            code, options = own_code, ""
         (folder / "mine.py").write_text(code)
         (folder / "weather.csv").write_text(_WEATHER)
         lines = [
             '[grid]\nprotocol = "./mine.py"',
             'nodes = 20\ntopology = "random_geometric"' if is_radio else "nodes = 8",
             f"[protocol.mine]\ncolour = {[*range(cells)]}\n{options}",
-            f"[run]\n{KINDS[self.kind]}\n{_MEMORIES[self.memory]}",
+            "[run]",
+            # The subclass stands for push, whose runs divide the rounds.
+            "repeats = 10" * (self.kind == "saturated" and not own_code),
+            f"{KINDS[self.kind]}\n{_MEMORIES[self.memory]}",
             _KILL.format([7], "at_s = 1.0") * (is_detector and "faults" not in self.memory),
         ]
         (folder / "equal.toml").write_text("\n".join(lines))
@@ -134,6 +141,7 @@ CASES = (
     Case("saturated", "queues"),
     *(Case("stream", memory) for memory in (*_COMMON, "fixed views")),
     *(Case("detector", memory) for memory in _COMMON),
+    Case("saturated", "slow timer", _UNIFORM_LOAD / 20),
 )
 """Saturated runs allow no weather and no random faults."""
 

@@ -22,7 +22,7 @@ from agents._large_messages import MAX_SMALL, packets, wire_bytes
 from testbed.analysis.queries import faults as stored_faults
 from testbed.analysis.queries import networks
 from testbed.analysis.queries._link_use import LinkUse, measure_link_use
-from testbed.experiment._saturation import ROUND_BASED_PROTOCOLS, default_warm_up
+from testbed.experiment._saturation import default_warm_up
 from testbed.experiment.faults import KINDS, Fault
 from testbed.experiment.settings import RunSettings
 from testbed.records.tables import RunTables
@@ -39,6 +39,8 @@ WINDOW = ("warmup_rounds", "horizon_rounds", "linger_rounds")
 in it."""
 UNRECORDED = "unrecorded"
 
+_ROUND_BASED_PROTOCOLS = ("push", "pull", "push_pull", "topology_aware", "rumor")
+"""Protocols that act once a round and have no timers, so that a round may have any length."""
 ENGINES_WITHOUT_NETWORK = ("rounds", "counts")
 """The engines that have no network. Their groups may be too large to build one."""
 _CHOSEN_CORE_MARKER = ', "core_is_chosen": true'
@@ -165,7 +167,7 @@ class Conditions:
     @property
     def may_have_timers(self) -> bool:
         """Returns whether the protocol may act less often than once a round."""
-        return (self.protocol_source or self.protocol) not in ROUND_BASED_PROTOCOLS
+        return (self.protocol_source or self.protocol) not in _ROUND_BASED_PROTOCOLS
 
     @property
     def is_program(self) -> bool:
@@ -190,7 +192,7 @@ class Conditions:
             for each in fields(fault)
         )
         return bool(
-            self.protocol not in ROUND_BASED_PROTOCOLS
+            self.protocol not in _ROUND_BASED_PROTOCOLS
             or self.run._waits()
             or self.over_tcp
             or self.run.sending_s()

@@ -14,14 +14,13 @@ from testbed.analysis import metrics
 from testbed.analysis.queries import _independent_runs, cell_conditions
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate
+from testbed.experiment._saturation import MEMORYLESS_PROTOCOLS
 from testbed.records.tables import RunTables, cached_frame
 
 COLUMNS = ["sample", "has_memory"]
 """The number of a row's independent run, and whether that run's rounds may depend on each other."""
 
 SINGLE_RUN = "the interval of a single run describes that run alone"
-
-_MEMORYLESS_PROTOCOLS = ("push", "topology_aware")
 
 
 @cached_frame
@@ -32,7 +31,7 @@ def batches(tables: RunTables) -> pd.DataFrame:
         for index, cell in cell_conditions.of(tables).items()
         if cell.run.kind == "saturated"
         and (
-            (cell.protocol_source or cell.protocol) not in _MEMORYLESS_PROTOCOLS
+            (cell.protocol_source or cell.protocol) not in MEMORYLESS_PROTOCOLS
             or cell.has_bursts
             or cell.has_queues
         )

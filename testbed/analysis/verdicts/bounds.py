@@ -186,6 +186,10 @@ def _of_mean(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
         doubts=(),
     )
     if len(values) < 2:
+        has_core = len(tables.batches) and not _between_groups.lacks_core(tables)
+        if has_core and bound.metric.startswith("between_groups"):
+            remedy = "the network has a core; bound core_packets_per_round or core_mbit_per_second"
+            return replace(missing, blocks=(remedy,))
         once = "the load was measured only once; lower run.concurrent, or add repeats or rounds"
         return replace(missing, blocks=(once,)) if values else missing
     mean = estimates.mean(values)
@@ -203,17 +207,20 @@ def _of_mean(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
         p_support=p_support,
         p_refute=p_refute,
         blocks=cell.blocks(least=1),
-        doubts=_doubts_of_short_runs(cell, mean.value, tables) if run.kind == "saturated" else (),
+        doubts=_saturated_doubts(cell, mean.value, tables) if run.kind == "saturated" else (),
         notes=(*missing.notes, *[_load_samples.SINGLE_RUN] * (len(values) > len(cell.healthy))),
         refutation=f"{place} carried {mean.value:.4g} {unit}",
     )
 
 
-def _doubts_of_short_runs(cell: Arm, load: float, tables: RunTables) -> tuple[str, ...]:
-    """The doubt if short runs show signs of a slow timer: a changing load, or no packet at all."""
-    index, batches = cell.rows["cell"].iloc[0], metrics.per_batch(tables)
+def _saturated_doubts(cell: Arm, load: float, tables: RunTables) -> tuple[str, ...]:
+    """The doubt about a single run with a memory, or about short runs that show signs of a slow
+    timer: a changing load, or no packet at all."""
+    index, batches = cell.rows["cell"].iloc[0], _load_samples.batches(tables)
     batches = batches[(batches["cell"] == index) & ~batches["voided"].astype(bool)]
     omitted = _independent_runs.omissions(tables, index, batches)
+    if "other_runs" in omitted and batches["has_memory"].any():
+        return ("other runs may have another load; raise repeats",)
     if "slow_timers" in omitted and ("later_rounds" in omitted or not load):
         return ("longer runs may have another load; raise rounds",)
     return ()

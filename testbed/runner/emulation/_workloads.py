@@ -255,17 +255,18 @@ class Workloads:
         """Runs a saturated cell, in groups of as many runs as can take place at once."""
         round_s = cell.run.planned_round_s if skips(cell) else self._load_controller.round_of(cell)
         concurrent_runs = concurrency(cell, round_s)
-        total_runs = _saturation.count_runs(cell.run, concurrent_runs)
+        # In real time, the cell is a part that has its `repeats` already.
+        total_runs, periods = _saturation.plan_virtual_runs(cell, concurrent_runs)
         for first in range(0, total_runs, concurrent_runs):
             group = self._make_replicates(cell, min(concurrent_runs, total_runs - first), round_s)
-            self._run_saturated_group([*group], total_runs)
+            self._run_saturated_group([*group], total_runs, periods)
 
-    def _run_saturated_group(self, replicates: list[Replicate], total_runs: int) -> None:
+    def _run_saturated_group(
+        self, replicates: list[Replicate], total_runs: int, periods: int
+    ) -> None:
         """Lets every node gossip the multicasts of these runs in each round, while the routers
-        count the packets. Their cell divides its rounds among `total_runs`."""
+        count the packets for `periods` rounds. Their cell has `total_runs`."""
         cell, round_s = replicates[0].cell, replicates[0].order.round_s
-        # Each period is one round, in which all concurrent runs are measured.
-        periods = math.ceil(cell.run.rounds / total_runs)
         planned_group_s = planned_s(self._experiment, cell) * len(replicates) / total_runs
         self._session.wait_until_idle()  # earlier runs must leave no queue or burst behind
         self._session.shaping.redraw_states()

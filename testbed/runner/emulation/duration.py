@@ -59,7 +59,8 @@ def _estimate_datagrams(cell: Cell) -> float:
     """Estimates the number of datagrams that the runs of a cell send."""
     run, datagrams_per_round = cell.run, cell.nodes * int(cell.options.get("fan_out", 1))
     if run.kind == "saturated":
-        return run.rounds * datagrams_per_round
+        runs, periods = _saturation.plan_virtual_runs(cell, concurrency(cell, run.planned_round_s))
+        return runs * periods * datagrams_per_round
     if run.kind == "stream":
         seconds = warm_up_s(cell) + run.sending_s()
         rounds = seconds / run.planned_round_s + EXPECTED_ROUNDS + run.linger_rounds

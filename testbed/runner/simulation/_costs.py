@@ -36,10 +36,15 @@ PART_EVENTS = 500_000
 """So many events are written to the disk at a time. With their tables they take 100 MB."""
 
 
+def plan_saturated_runs(cell: Cell) -> tuple[int, int]:
+    """The number of runs, and the rounds of each."""
+    return _saturation.plan_virtual_runs(cell, concurrency(cell, cell.run.planned_round_s))
+
+
 def count_runs(cell: Cell) -> int:
     if cell.run.kind != "saturated":
         return cell.run.repeats
-    return _saturation.count_runs(cell.run, concurrency(cell, cell.run.planned_round_s))
+    return plan_saturated_runs(cell)[0]
 
 
 def expected_events(cell: Cell) -> float:
@@ -47,7 +52,8 @@ def expected_events(cell: Cell) -> float:
     datagram."""
     a_round = cell.nodes * (1 + 2 * int(cell.options.get("fan_out", 1)))
     if cell.run.kind == "saturated":
-        return a_round * (cell.run.rounds + count_runs(cell) * cell.run.warmup_rounds)
+        runs, periods = plan_saturated_runs(cell)
+        return a_round * runs * (periods + cell.run.warmup_rounds)
     if cell.run.kind == "stream":
         run, round_s = cell.run, cell.run.planned_round_s
         rounds = (warm_up_s(cell) + run.sending_s()) / round_s

@@ -26,6 +26,7 @@ from testbed.records import loads
 from testbed.records.checkpoints import Checkpoints
 from testbed.records.fidelity.packet_counts import Count
 from testbed.runner._run_tables import RunTableBuffer, crossing_time_s
+from testbed.runner.simulation._costs import plan_saturated_runs
 from testbed.simulator.events.engine import Simulation
 from testbed.simulator.events.fault_injector import SimulatedFaultInjector
 from testbed.simulator.events.trace_recorder import DUPLICATE, RECEIVE, SEND, Recorder
@@ -182,7 +183,7 @@ class Workloads(RunTableBuffer):
         """Samples the core's counts at the end of the warm-up and of each period after it."""
         cell, batch = planned.cell, planned.shared
         runs, round_s = batch.replicates, cell.run.planned_round_s
-        periods = -(-cell.run.rounds // len(runs))
+        _, periods = plan_saturated_runs(cell)
         everywhere = loads.boundaries(periods, runs=len(runs))
         at_core = loads.core_reading_periods(cell, everywhere)
         times_ns = [round((cell.run.warmup_rounds + period) * round_s * 1e9) for period in at_core]

@@ -13,8 +13,9 @@ from testbed.analysis.queries import _independent_runs, cell_conditions
 from testbed.analysis.summaries import _loads, _settings, cell_summary, differences
 from testbed.analysis.verdicts import bounds, selection
 from testbed.errors import Notice
+from testbed.experiment import _saturation
 from testbed.experiment.batches import batches
-from tests.generated.equal_cells import FIXED_VIEW
+from tests.generated.equal_cells import SLOW_TIMER
 
 LOAD = "core_packets_per_round"
 PUSH = '[grid]\nnodes = 8\n[protocol.push]\nretention = "forever"\n[run]\n'
@@ -95,17 +96,40 @@ def test_each_cell_has_its_own_warm_up_which_is_no_varied_setting() -> None:
 
 @pytest.mark.long
 def test_a_slow_timer_is_measured_or_named_as_left_out(tmp_path: Path) -> None:
-    (tmp_path / "slow.py").write_text(FIXED_VIEW.replace("] * 2]", "] * 2 * (k % 20 == 19)]"))
+    (tmp_path / "slow.py").write_text(SLOW_TIMER)
     text = (
         '[grid]\nnodes = 8\nprotocol = "./slow.py"\n[run]\nkind = "saturated"\nsources = "all"\n'
         f"[expect]\n{LOAD} = {{ most = 0.2 }}"
     )
-    (row,) = simulate(tmp_path, text).summary
+    result = simulate(tmp_path, text, extend=simulate(tmp_path, text), repeats=12)
+    assert [*result.tables.batches.groupby("first_run").size()] == [100] * 12
+    (row,) = result.summary
     assert row[LOAD]["mean"] == pytest.approx(2 * 32 / 7 / 20, rel=0.2)
     assert "slow_timers" not in row.get("interval_omits", ())
-    short = simulate(tmp_path, text, rounds=100)
+    short = simulate(tmp_path, text, repeats=10)
     assert "may miss a protocol's slow timers" in short.remarks[-1]
     assert [bound.verdict for bound in bounds.judge(short.tables)] == ["inconclusive"]
+
+
+@pytest.mark.parametrize(
+    ("settings", "plan"),
+    [
+        ("core=rate_mbit=10", (10, 10)),
+        ("core=rate_mbit=0.02", (10, 100)),
+        ("core=rate_mbit=0.02 repeats=5", (5, 20)),
+        ("core=rate_mbit=0.02 rounds=20000", (3, 20000)),
+    ],
+)
+def test_runs_keep_their_full_length_if_a_queue_may_grow(tmp_path, settings, plan) -> None:
+    (cell,) = experiment.load(write(tmp_path, SATURATED), settings=settings.split()).cells
+    assert _saturation.plan_virtual_runs(cell, 1) == plan
+
+
+@pytest.mark.long
+def test_a_single_run_with_bursts_keeps_no_bound(tmp_path: Path) -> None:
+    result = simulate(tmp_path, f"{BURSTS}[expect]\n{LOAD} = {{ most = 6 }}", seed=3, repeats=1)
+    assert result.summary[0][LOAD]["high"] < 6  # the load is 6.4
+    assert [bound.verdict for bound in bounds.judge(result.tables)] == ["inconclusive"]
 
 
 def test_runs_that_take_place_alone_draw_their_own_faults(tmp_path: Path) -> None:
