@@ -30,8 +30,7 @@ class UntypedParameter(Parameter):
     list_levels: int = 0
 
     def check(self, value: Any) -> Any:
-        is_single = self.kind is tuple and not isinstance(value, list | tuple | None)
-        return nested(tuple, [value] if is_single else value)
+        return nested(tuple, value)
 
 
 @dataclass(frozen=True, slots=True)
