@@ -15,7 +15,7 @@ from testbed.analysis.summaries import _cheapest, _settings, figures
 from testbed.analysis.summaries._answer import Answer, sentences
 from testbed.analysis.summaries._axes import Cell, group
 from testbed.analysis.summaries._effects import Line, Table
-from testbed.analysis.summaries._measures import COVERAGE, Measure
+from testbed.analysis.summaries._measures import COVERAGE, UNTESTED, Measure
 from testbed.analysis.summaries.differences import Comparison
 from testbed.analysis.verdicts.verdict import REFUTED, SUPPORTED, VERIFIED
 from testbed.reports import _table_layout, text_tables
@@ -119,10 +119,22 @@ def tabulate(table: Table, closing: str, max_cells: int | None = None) -> Texts:
         f"{'single' if runs == '1' else f'means of {runs}'} runs {conditions}".strip()
         + ", and their 95% intervals" * ("±" in entries),
         f"factors are against {base}" * any(column.head == "factor" for column in columns),
-        "a factor in parentheses may be chance" * ("(×" in entries),
+        _explain_parentheses(table, rows),
         text_tables.explained(columns),
     ]
     return Texts(_name_rows(rows, names, keys), headings, " ".join(sentences([*notes, *remarks])))
+
+
+def _explain_parentheses(table: Table, rows: Rows) -> str:
+    """Only a factor that was tested can be said to lie within chance."""
+    lines = (row.line if isinstance(row, Change) else table.rivals.get(row) for row in rows)
+    reasons = {
+        "has no test" if effect.result == UNTESTED else "may be chance"
+        for line in filter(None, lines)
+        for at, effect in enumerate(line.effects)
+        if line.factor(at).startswith("(")
+    }
+    return f"a factor in parentheses {' or '.join(sorted(reasons))}" if reasons else ""
 
 
 def _select(table: Table, count: int) -> list[Cell]:

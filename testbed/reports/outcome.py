@@ -51,7 +51,7 @@ class Outcome:
     plots: dict[str, Path] = field(default_factory=dict)
     """The file of each plot, by the plot's name."""
     brief: bool = False
-    """Whether this is the result of a validation. Then `show` leaves out the table of cells."""
+    """Whether this is the result of a validation. Then `show` leaves out the table."""
     tables: dict[str, list[list[str]]] = field(default_factory=dict)
     """Extra tables that claims provide, by title. The first row of each is its heading."""
     notes: tuple[str, ...] = ()
@@ -76,7 +76,7 @@ class Outcome:
 
     @property
     def remarks(self) -> list[str]:
-        """Returns the remarks on the runs. They are printed below the table of cells."""
+        """Returns the remarks on the runs. They are printed below the table."""
         return [*self._answer.remarks]
 
     @property

@@ -67,8 +67,8 @@ def of_terms(
     shown: Figures,
     swept: Sequence[str],
 ) -> Iterator[str]:
-    """What limits the figures of the `answered` rows. Runs are counted in all rows. The answer has
-    already said why the `explained` rows missed hosts."""
+    """What limits the figures of the `answered` rows. Runs and queued bytes are counted in all
+    rows. The answer has already said why the `explained` rows missed hosts."""
     names = varied.labels(rows, swept)
     yield from _stopped(rows, names, explained)
     yield from _endings(rows, names, explained, shown)
@@ -78,11 +78,11 @@ def of_terms(
     if shown.topic is figures.SINGLE and figures.has_programs(rows):
         yield from _program_counts(rows, names)
     if answered:
-        yield from (*_rounds(answered, shown), *_lateness(answered, shown), *_backlog(answered))
+        yield from (*_rounds(answered, shown), *_lateness(answered, shown), *_backlog(rows))
 
 
 def of_runs(rows: Sequence[Row], shown: Figures) -> Iterator[str]:
-    """The remarks below the table of cells."""
+    """The remarks below the table."""
     silent = [row["protocol"] for row in rows if row.get("only_detects") and row["messages"]]
     for name in dict.fromkeys(silent):
         yield f"{name} reported no delivery, so it counts only as a failure detector"

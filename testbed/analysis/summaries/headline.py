@@ -1,7 +1,7 @@
 """The answer to the question for which a run was made, as one text.
 
 It is made from the rows of a summary, so the terminal, `--json` and the pages say the same. Each
-line of the table of effects is a sentence in one fixed wording:
+main comparison of the effects is a sentence in one fixed wording:
 
     Push from 0% to 30% loss: the time to reach all hosts rose from 4.6 to 6.9 rounds (1.5 times),
     the core's load went from 17 to 16 packets a round (unclear), and the cost rose from ...

@@ -97,6 +97,23 @@ def test_values_without_an_order_are_compared_with_the_first() -> None:
     assert {"star vs ring ×2.0", "line vs ring ×3.0"} < {*words(push + pull)}
 
 
+def test_a_factor_without_a_test_is_not_said_to_be_chance() -> None:
+    push, near = timed("push", 4), timed("pull", 4.1)
+    single = row("tree", 1, rounds_to_all=40)
+    single["rounds_to_all"] |= {"low": None, "high": None}
+    assert "in parentheses may be chance." in " ".join(words([push, near]))
+    assert "in parentheses has no test." in " ".join(words([push, single]))
+    assert "in parentheses has no test or may be chance." in " ".join(words([push, near, single]))
+
+
+def test_queued_bytes_are_named_for_a_cell_that_the_headline_leaves_out() -> None:
+    rows = [timed("push", 4, nodes=n, fan_out=b) for n in (8, 16, 32) for b in (1, 2, 3)]
+    queued = row("push", backlog_bytes=80_000, sent_bytes=100, multicasts_sent=1)
+    rows[0] = queued | rows[0]
+    assert rows[0] not in _answer.of(rows).rows
+    assert "up to 10 kB a host still waited for a link" in " ".join(words(rows))
+
+
 def test_an_unfair_comparison_has_a_footnote_and_no_factor() -> None:
     total, partial = (row(name, 9, 0.2, traffic=8) for name in ("push", "pull"))
     text = " ".join(words([total, partial | {"cost_until": "until the runs ended"}]))
