@@ -25,4 +25,4 @@ def test_the_protocol_of_the_lecture_runs_on_hosts(
     assert main(shlex.split(command)) == 0
     said = capfd.readouterr().out
     assert "Means of 5 runs with 16 hosts" in said
-    assert re.search(r"^ whisper +\d", said, re.M)
+    assert re.search(r"^whisper +[-\d]", said, re.M)
