@@ -227,7 +227,7 @@ class Result(_Judged):
 
     @property
     def remarks(self) -> list[str]:
-        """Sentences on the runs, which the terminal prints below the table of cells."""
+        """Sentences on the runs, which the terminal prints below the table."""
         return [*self._answer.remarks]
 
     @property
