@@ -58,6 +58,9 @@ def show(console: Terminal, answer: Answer) -> None:
     for table in answer.tables:
         texts = tabulate(table, answer.closing, MAX_CELLS)
         lines = _table_layout.lay_out(texts, console.width, signs)
+        if "" in lines:  # it took several blocks
+            narrow = tabulate(table, answer.closing, MAX_CELLS, narrow=True)
+            lines = min(lines, _table_layout.lay_out(narrow, console.width, signs), key=len)
         console.unbroken("\n".join([""] * bool(answer.opening or table.kind) + [*lines, ""]))
         console.say(f"{texts.notes} {answer.closing * (table is answer.tables[-1])}")
 
@@ -90,10 +93,15 @@ def _list_comparisons(table: Table) -> list[Column]:
     ]
 
 
-def tabulate(table: Table, closing: str, max_cells: int | None = None) -> Texts:
-    """The texts of a table. Its notes leave out what the `closing` below them says."""
+def tabulate(
+    table: Table, closing: str, max_cells: int | None = None, *, narrow: bool = False
+) -> Texts:
+    """The texts of a table. Its notes leave out what the `closing` below them says. In a
+    `narrow` one, settings that are no numbers join the names, which may stand above their rows."""
     cells = _select(table, max_cells or len(table.grid.cells))
     keys, inner = _choose_keys(table, cells)
+    if narrow:
+        keys = [key for key in keys if key in (inner, *table.grid.numeric, *_settings.IN_COLUMNS)]
     names = dict(zip(cells, table.grid.names(cells, but=keys), strict=True))
     rows = [*_arrange(table, names, keys, inner)]
     summaries = [cell.row for cell in cells]

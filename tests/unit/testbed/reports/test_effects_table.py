@@ -63,6 +63,15 @@ def test_long_names_and_four_measures_fit_without_losing_a_word(name: str, width
     assert lost.keys() <= {"protocol"}
 
 
+def test_long_values_stand_above_their_rows_if_that_saves_a_block() -> None:
+    rows = [
+        each | {"protocol": "push", "options": {"policy": each["protocol"]}}
+        for each in grid("highest_priority")
+    ]
+    lines = printed(rows, 60)
+    assert "push (highest_priority)" in lines and lines.count("") == 1
+
+
 def test_a_terminal_without_utf_8_gets_ascii(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Terminal, "encoding", "ascii")
     assert "".join(printed(grid())).isascii()
