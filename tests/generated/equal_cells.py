@@ -73,10 +73,10 @@ SLOW_TIMER = FIXED_VIEW.replace("] * 2]", "] * 2 * (k % 20 == 0)]")
 _WEATHER = "time_s,link,loss_ratio,burst_packets\n0,core,0.1,5\n0.7,core,0.5,10\n2,core,0.1,5\n"
 
 KINDS = {
-    "dissemination": "repeats = 10",
+    "dissemination": "",
     "saturated": 'kind = "saturated"\nsources = "all"',
-    "stream": 'kind = "stream"\nmessages = 3\ninterval_s = 0.2\nrepeats = 10\nhorizon_rounds = 20',
-    "detector": 'kind = "stream"\nmessages = 0\nduration_s = 12.0\nrepeats = 10',
+    "stream": 'kind = "stream"\nmessages = 3\ninterval_s = 0.2\nhorizon_rounds = 20',
+    "detector": 'kind = "stream"\nmessages = 0\nduration_s = 12.0',
 }
 """The table `[run]` of each kind of run."""
 
