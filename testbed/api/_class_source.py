@@ -111,12 +111,18 @@ class _Module:
         text = _definition(value)
         scope = _scope(value)
         for used, at_once in dict.fromkeys(_names(symtable.symtable(text, name, "exec"))):
-            if used in scope and used != name:
+            if used in scope and used != name and not _is_ipythons_open(used, scope[used]):
                 if at_once:
                     self._add(used, scope[used])
                 else:
                     self._waiting.append((used, scope[used]))
         self._definitions.append(text)
+
+
+def _is_ipythons_open(name: str, value: Any) -> bool:
+    """Whether it is the wrapper of `open` that IPython puts among a notebook's variables."""
+    module = getattr(value, "__globals__", {}).get("__name__", "") if name == "open" else ""
+    return bool(module.startswith("IPython."))
 
 
 def _is_users(value: Any) -> bool:
@@ -161,6 +167,8 @@ def _literal(value: Any) -> str | None:
         return f'float("{value}")'
     if value is None or kind in (bool, int, float, str, bytes, range):
         return repr(value)
+    if kind is type(Path()):
+        return f'__import__("pathlib").Path({str(value)!r})'
     if kind is struct.Struct:
         return f'__import__("struct").Struct({value.format!r})'
     if kind not in (tuple, list, set, frozenset, dict):

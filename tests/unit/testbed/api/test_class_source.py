@@ -7,6 +7,7 @@ from types import ModuleType
 import pytest
 
 import testbed
+from agents._user_code import run_as_module
 from agents.api import Deliver, Send
 from agents.protocols.push import Push
 from testbed.api import _class_source
@@ -128,3 +129,12 @@ def test_options_that_were_defined_again_do_not_replace_those_of_the_class(cell)
 def test_a_class_that_its_source_does_not_describe_is_refused(cell, change, message):
     with pytest.raises(testbed.UsageError, match=message):
         _class_source.source(cell(change).Few)
+
+
+def test_a_class_in_ipython_opens_a_file_by_a_path_of_the_notebook(cell, tmp_path):
+    cell("from IPython.core.interactiveshell import _modified_open as open").DATA = tmp_path / "k"
+    (tmp_path / "k").write_text("3")
+    text = "class Reader(Few):\n    def read():\n        with open(DATA) as f: return f.read()"
+    written = ModuleType("written")
+    run_as_module(written, _class_source.source(cell(text).Reader).encode(), "written.py")
+    assert written.Reader.read() == "3"
