@@ -18,7 +18,7 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import cache
 from importlib.util import source_from_cache
-from types import FrameType
+from types import CodeType, FrameType
 from typing import Any, NamedTuple
 
 _VARIABLE = "TESTBED_OPENED_FILES"
@@ -60,6 +60,7 @@ _written: set[tuple[str, str]] = set()
 """The readers and the paths that they have written. Reading such a file is no input."""
 _accesses: dict[str, dict[Access, int]] = {}
 """By reader, each access with the modification time that the path last had then, in ns."""
+_reloaded: dict[str, CodeType] = {}
 
 _real_path: Callable[[str], str] = cache(os.path.realpath)
 
@@ -132,6 +133,11 @@ def log_again() -> None:
     _written.clear()
 
 
+def pop_reloaded_code(file: str | os.PathLike[str]) -> CodeType | None:
+    """Returns the code that `importlib.reload` has run for a watched file since the last call."""
+    return _reloaded.pop(os.path.realpath(file), None)
+
+
 def _read_log() -> None:
     global _read_bytes
     if _log < 0:
@@ -149,6 +155,12 @@ def _audit(event: str, arguments: tuple[Any, ...]) -> None:
             frame = _find_reader(sys._getframe(1), event)
             if frame and (read := _classify_read(frame)):
                 _record_event(_real_path(frame.f_code.co_filename), read, event, arguments)
+    elif event == "exec" and isinstance(code := arguments[0], CodeType):
+        frame = sys._getframe().f_back
+        while frame and frame.f_code.co_filename.startswith("<frozen importlib"):
+            frame = frame.f_back
+        if frame and (_get_package(frame), frame.f_code.co_name) == ("importlib", "reload"):
+            _reloaded[os.path.realpath(code.co_filename)] = code
 
 
 def _get_package(frame: FrameType) -> str:

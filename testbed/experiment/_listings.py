@@ -13,9 +13,6 @@ from collections.abc import Collection
 from pathlib import Path
 from typing import TypedDict
 
-OUTPUTS = {"results", "__pycache__"}
-"""The folders that each command changes."""
-
 
 class Listing(TypedDict):
     """The entries of a folder that match a pattern, as the manifest has them."""
@@ -27,10 +24,16 @@ class Listing(TypedDict):
     """The SHA-256 of their names."""
 
 
+def is_output(name: str) -> bool:
+    """Whether a relative path lies in a folder that each command changes."""
+    parts = Path(name).parts
+    return parts[:1] == ("results",) or "__pycache__" in parts
+
+
 def list_folder(folder: str | Path, pattern: str) -> Listing:
     """Returns the present fingerprint. A missing folder counts as empty."""
     matches = glob.glob(pattern, root_dir=folder, recursive=True)
-    names = sorted(name for name in matches if OUTPUTS.isdisjoint(Path(name).parts))
+    names = sorted(name for name in matches if not is_output(name))
     digest = hashlib.sha256(os.fsencode("\0".join(names))).hexdigest()
     return Listing(folder=str(folder), pattern=pattern, files=len(names), digest=digest)
 

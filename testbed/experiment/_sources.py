@@ -80,6 +80,8 @@ class Sources:
     """The digests of the originals whose copies have other paths inside, by name."""
     stale_data: set[str] = field(default_factory=set)
     """The data files that were edited after a module had read them."""
+    variables: dict[str, str] = field(default_factory=dict)
+    """The digests of the variables that were set in a protocol's modules before the runs."""
 
     def digests(self) -> dict[str, str]:
         """The SHA-256 of each file, by its name."""
@@ -106,6 +108,7 @@ class Sources:
             "written": sorted(self.written),
             "rewritten": dict(self.rewritten),
             "stale_data": sorted(self.stale_data),
+            "variables": dict(self.variables),
         }
 
     def add(
@@ -151,6 +154,7 @@ class Sources:
         self.written |= {os.path.join(folder, name) for name in other.written}
         self.rewritten |= moved(other.rewritten)
         self.stale_data |= other.stale_data
+        self.variables |= other.variables
         self.environments |= other.environments
         self.has_modules |= other.has_modules
         return folder
@@ -181,6 +185,7 @@ class Sources:
         self.add_modules(protocol, modules, known)
         self.note_folders([protocol, *modules])
         self.note_stale_data(modules, only_of_import=False)
+        _user_modules.ignore_run_state(modules, self.variables)
 
     def add_modules(
         self, protocol: Path, modules: list[Path], known: Collection[Path] = ()
@@ -208,7 +213,7 @@ class Sources:
             if access.kind == _opened_files.WRITE:
                 if not os.path.isabs(name) and made.isdisjoint((folder, *folder.parents)):
                     self.written.add(name)
-            elif os.path.isabs(name) or _listings.OUTPUTS.isdisjoint(Path(name).parts):
+            elif not _listings.is_output(name):
                 patterns, data = {access.pattern}, self.list_opened()
                 if only_with_data or os.path.isabs(name) or folder in homes | written | made:
                     patterns = _listings.choose_patterns(folder.resolve(), access.pattern, data)
@@ -349,6 +354,7 @@ def _add_protocol(sources: Sources, protocol: Path) -> None:
     sources.add_modules(protocol, modules)
     sources.note_folders([protocol, *modules])
     sources.note_stale_data(modules, only_of_import=True)
+    sources.variables |= _user_modules.hash_variables(modules)
 
 
 def _find_top(protocol: Path) -> Path:

@@ -83,6 +83,7 @@ class Extension:
         for each in earlier:
             self.stored.check_loaded(each.sources, each.cells)
         self._check_protocols(earlier, wanted)
+        self.stored.warn_of_variables(wanted.sources)
         cells = [cell for each in (*earlier, wanted) for cell in self._runnable(each)]
         # An original and its copy may have other files beside them, so all cells use the same one.
         code = {cell.protocol: cell.protocol_source for cell in cells}

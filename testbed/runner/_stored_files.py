@@ -34,7 +34,7 @@ class Originals:
 
     def list_data_changes(self) -> Iterator[str]:
         """Yields a clause for each data file or listed folder that has changed."""
-        yield from self._list_edits(self._manifest.get("opened", {}))
+        yield from self.list_edits(self._manifest.get("opened", {}))
         for name, old in self._manifest.get("listed", {}).items():
             new = list_folder(self._move(old["folder"]), old["pattern"])
             if change := describe_change(name, old, new):
@@ -42,9 +42,10 @@ class Originals:
 
     def list_code_changes(self, exempt: str = "") -> Iterator[str]:
         """The same for all other files, except the one named `exempt`."""
-        return self._list_edits(self.paths.keys() - {exempt, *self._manifest.get("opened", ())})
+        return self.list_edits(self.paths.keys() - {exempt, *self._manifest.get("opened", ())})
 
-    def _list_edits(self, names: Iterable[str]) -> Iterator[str]:
+    def list_edits(self, names: Iterable[str]) -> Iterator[str]:
+        """The same for the files with these names."""
         digests = self._manifest.get("sources", {}) | self._manifest.get("rewritten", {})
         for name in sorted(self.paths.keys() & names):
             if not os.path.isfile(self.paths[name]):

@@ -94,6 +94,7 @@ class StoredResult:
     def as_repeat(self, loaded: Experiment, evidence: str) -> Experiment:
         """Checks the experiment of a repeat, and returns it with the stored values of "auto"."""
         self.check_loaded(loaded.sources, loaded.cells)
+        self.warn_of_variables(loaded.sources)
         cells = [*loaded.cells]
         # An extension may have put further sizes between the cells, but keeps their order.
         stored = iter(self.manifest["experiment"]["cells"] if evidence == "emulated" else ())
@@ -144,6 +145,18 @@ class StoredResult:
             warnings.warn(
                 f"{self._option}: {self._why_copies}, so your code runs in {self._copies}, and "
                 "finds only the files that the stored runs read",
+                Notice,
+                stacklevel=1,
+            )
+
+    def warn_of_variables(self, sources: Sources) -> None:
+        """Warns if a module's variables differ from those of the stored runs. This is no refusal,
+        because a variable may also be a script's own table of results."""
+        stored = self.manifest.get("variables", sources.variables)
+        if names := sorted({name for name, _ in stored.items() ^ sources.variables.items()}):
+            warnings.warn(
+                f"warning: the stored runs began with another value of {', '.join(names)}; if that "
+                "is a setting, these runs are another experiment, so set it as it was",
                 Notice,
                 stacklevel=1,
             )

@@ -7,13 +7,14 @@ import ast
 import hashlib
 import sys
 import warnings
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from importlib.util import cache_from_source, find_spec, resolve_name
 from pathlib import Path
 
 from agents import _opened_files, registry
 from testbed.errors import Notice
+from testbed.experiment.programs._module_variables import hash_set_variables
 
 _NOT_THE_USERS = {*sys.stdlib_module_names, "agents", "testbed", "topologies", "__main__"}
 _INSTALLED = {"site-packages", "dist-packages"}
@@ -27,6 +28,9 @@ same data again, which is no edit."""
 
 _protocols: set[Path] = set()
 """The files of the user's protocols that were loaded."""
+
+_run_state: set[tuple[Path, str]] = set()
+"""The files and names of the variables that runs have changed, such as counters and caches."""
 
 
 def watch(protocol: Path) -> None:
@@ -47,26 +51,63 @@ def files(protocol: Path) -> list[str]:
             if name not in paths and (module := _locate(name)):
                 paths[name] = module[0]
                 waiting.append(module)
-    for name, path in paths.items():
+    for name, path in (_find_imported([protocol, *paths.values()]) | paths).items():
         _first_read.setdefault(name, (path, _text(path)))
         _opened_files.watch(path)
     return sorted(map(str, paths.values()))
 
 
+def _find_imported(readers: Collection[Path]) -> dict[str, Path]:
+    """Returns the modules that these files have imported so far, also by `import_module`."""
+    opened = {path for reader in readers for path in _opened_files.opened_by(reader)}
+    stems = {Path(path.removesuffix("/__init__.py")).stem for path in opened}
+    names = [name for name in [*sys.modules] if name.rpartition(".")[2] in stems] if stems else []
+    found = {name: _locate(name) for name in names if name.partition(".")[0] not in _NOT_THE_USERS}
+    return {name: each[0] for name, each in found.items() if each and str(each[0]) in opened}
+
+
+def hash_variables(modules: Collection[Path]) -> dict[str, str]:
+    """Returns the hashes of the variables that a script has set in these modules."""
+    return {
+        variable: digest
+        for name, (path, text) in _first_read.items()
+        if path in modules
+        for variable, digest in hash_set_variables(name, text).items()
+        if (path, variable) not in _run_state
+    }
+
+
+def ignore_run_state(modules: Collection[Path], before_runs: Mapping[str, str]) -> None:
+    """From now on, `hash_variables` leaves out the variables that the runs have changed."""
+    for path in modules:
+        changed = hash_variables([path]).items() - before_runs.items()
+        _run_state.update((path, variable) for variable, _ in changed)
+
+
 def forget_edited() -> None:
     """Lets edited modules be imported again, and the modules that import them. All others stay,
-    because a script may have set their variables. No script holds a protocol's own file, so that is
-    loaded again if it has read data."""
+    because a script may have set their variables. So does a module that the user has reloaded. No
+    script holds a protocol's own file, so that is loaded again if it has read data."""
     _opened_files.log_again()
     edited = {name for name, (path, text) in _first_read.items() if _text(path) != text}
     has_new_data = any(find_stale_data(path) for path, _ in _first_read.values())
     readers = [*filter(_opened_files.has_read_data, _protocols)]
-    for name in sorted(_with_importers(edited)):
+    reloaded = {name: path for name, (path, _) in _first_read.items() if _is_reloaded(path)}
+    _first_read.update({name: (path, _text(path)) for name, path in reloaded.items()})
+    for name in sorted(_with_importers(_with_importers(edited) - reloaded.keys())):
         _unload(name, edited)
     for protocol in readers:
         _opened_files.forget(protocol)
-    if edited or has_new_data or readers:
+    if edited or reloaded or has_new_data or readers:
         registry.forget_edited(everything=True)
+
+
+def _is_reloaded(path: Path) -> bool:
+    """Whether the user has reloaded a module since the last call, and after its last edit."""
+    if code := _opened_files.pop_reloaded_code(path):
+        with suppress(SyntaxError, ValueError):
+            return code == compile(_text(path), code.co_filename, "exec", dont_inherit=True)
+    return False
 
 
 def _with_importers(edited: set[str]) -> set[str]:
@@ -80,6 +121,7 @@ def _with_importers(edited: set[str]) -> set[str]:
 
 
 def _unload(name: str, edited: set[str]) -> None:
+    variables = hash_variables([_first_read[name][0]])
     path, _ = _first_read.pop(name)
     _opened_files.forget(path)
     with suppress(OSError):  # bytecode hides an edit of the same size within one second
@@ -89,7 +131,7 @@ def _unload(name: str, edited: set[str]) -> None:
     package, _, attribute = name.rpartition(".")
     if getattr(sys.modules.get(package), attribute, None) is module:
         delattr(sys.modules[package], attribute)  # or `from package import module` would find it
-    if any(value is module for value in vars(sys.modules["__main__"]).values()):
+    if variables or any(value is module for value in vars(sys.modules["__main__"]).values()):
         warnings.warn(
             f"warning: {name} is imported anew after an edit of {', '.join(sorted(edited))}, "
             f"without any variables that you have set in it; to set some, import {name} again",

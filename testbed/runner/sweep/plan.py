@@ -12,7 +12,7 @@ import fcntl
 import hashlib
 import json
 import os
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import asdict, dataclass
 from functools import cache
@@ -21,6 +21,7 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
+from agents import _opened_files
 from testbed import _spelling
 from testbed.errors import UsageError
 from testbed.experiment import Experiment
@@ -70,11 +71,14 @@ class Plan:
     """Whether the points were drawn at random."""
 
     def digest(self) -> str:
-        """The digest of the request. It does not depend on the code."""
+        """The digest of the request. It does not depend on the code, but on the variables that a
+        script has set in a protocol's modules."""
         question = [
             [trial.seed, canonical(trial.point), trial.experiment.manifest()]
             for trial in self.trials
         ]
+        variables = (trial.experiment.sources.variables for trial in self.trials)
+        question += [[each] for each in variables if each]
         text = json.dumps([self.seed, self.evidence, question], sort_keys=True, default=str)
         return hashlib.sha256(text.encode()).hexdigest()[:12]
 
@@ -129,7 +133,18 @@ def make(loaded: Sequence[tuple[Point, Experiment]], *, seed: int, evidence: str
     name = loaded[0][1].name
     kept = (experiment.sources for _, experiment in loaded)
     data = frozenset(str(path) for each in kept for path in each.list_opened())
+    protocols = {cell.protocol_source for _, experiment in loaded for cell in experiment.cells}
+    # A module keeps the records of earlier runs in this process. `_check_data` compares such files.
+    data -= _list_late_reads(frozenset().union(*sources) - protocols)
     return Plan(name, seed, evidence, code(data.union(*sources)), tuple(trials))
+
+
+def _list_late_reads(modules: Iterable[str]) -> set[str]:
+    """Returns the real paths of the files that these modules have read only after their import."""
+    accesses = chain.from_iterable(map(_opened_files.list_accesses, modules))
+    reads = {(each.kind, os.path.realpath(each.path)) for each in accesses}
+    late = (path for kind, path in reads if kind == _opened_files.READ)
+    return {path for path in late if (_opened_files.READ_AT_IMPORT, path) not in reads}
 
 
 @contextmanager
@@ -190,11 +205,18 @@ def _check_data(document: Mapping[str, Any], place: Path) -> None:
             continue  # it ran on another machine, with the data that the plan names
         if any(not os.path.isabs(n) and os.path.isfile(n) for n in manifest.get("opened", ())):
             originals = Originals(manifest, os.getcwd())
-        for change in originals.list_data_changes():
+        # The plan's hash lacks the modules that the runs import by their names.
+        added = originals.paths.keys() - document.get("sources", ())
+        modules = [name for name in added if _is_module(originals.paths[name])]
+        if change := next(chain(originals.list_data_changes(), originals.list_edits(modules)), ""):
             raise UsageError(
                 f"{place}: started with other data: {change}; undo that change, remove the "
                 f"folder, or name another {_spelling.results()}"
             )
+
+
+def _is_module(path: str) -> bool:
+    return path.endswith(".py") and os.path.isfile(path)
 
 
 def _check_machine(document: Mapping[str, Any], machine: Mapping[str, Any], place: Path) -> None:

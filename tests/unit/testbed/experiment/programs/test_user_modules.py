@@ -5,6 +5,7 @@ import os
 import sys
 from pathlib import Path
 
+import numpy as np
 import pytest
 
 import testbed
@@ -89,6 +90,86 @@ def test_an_edit_renews_only_the_module_and_its_importers(monkeypatch):
     with pytest.warns(Notice, match=r"shapes is imported anew after an edit of kit.sizes"):
         load()
     assert sys.modules["shapes"].sizes.SIZE == 2 and sys.modules["knobs"] is knobs
+
+
+def test_a_module_that_the_user_has_reloaded_keeps_its_variables_until_the_next_edit():
+    load()
+    Path("shapes.py").write_text("SIDES = 3")
+    importlib.reload(sys.modules["shapes"]).SIDES = 4
+    load()
+    assert sys.modules["shapes"].SIDES == 4
+    importlib.reload(sys.modules["shapes"]).SIDES = 5
+    Path("shapes.py").write_text("SIDES = 6")
+    with pytest.warns(Notice, match="shapes is imported anew"):
+        load()
+    assert sys.modules["shapes"].SIDES == 6
+
+
+def test_only_variables_that_differ_from_their_literals_count_as_set():
+    Path("shapes.py").write_text("import time\nA, B = 1, 2\nC: dict = {}\nD = time.time()\nE = {1}")
+    assert not load().variables
+    shapes = sys.modules["shapes"]
+    shapes.A, shapes.B, shapes.C["sides"] = np.int64(1), np.int64(3), 4
+    assert load().variables.keys() == {"shapes.B", "shapes.C"}
+
+
+def sweep():
+    """Returns the number of sweeps that are then stored."""
+    options = {"protocols": "./mine.py", "repeats": 1, "plots": False, "progress": False}
+    testbed.sweep("latency", {"nodes": [4]}, simulate=True, workers=1, **options)
+    return len([*Path("results/sweeps").glob("latency-*")])
+
+
+@pytest.mark.long
+def test_a_set_variable_makes_another_sweep_and_a_counter_does_not():
+    Path("knobs.py").write_text(
+        "KEEP, CALLS = 1, []\ndef read_once(): CALLS.append(0); return KEEP"
+    )
+    assert (sweep(), sweep()) == (1, 1)
+    sys.modules["knobs"].KEEP = 2
+    assert sweep() == 2
+
+
+@pytest.mark.long
+def test_one_process_continues_a_sweep_until_its_modules_data_are_edited():
+    assert (sweep(), sweep()) == (1, 1)
+    Path("late.txt").write_text("2")
+    with pytest.raises(UsageError, match=r"late.txt has changed"):
+        sweep()
+
+
+@pytest.mark.long
+def test_an_extension_names_a_variable_with_another_value():
+    options = {"protocols": "./mine.py", "nodes": 4, "plots": False, "progress": False}
+    testbed.simulate("latency", repeats=1, **options)
+    sys.modules["kit.sizes"].SIZE = 2
+    with pytest.warns(Notice, match=r"another value of kit.sizes.SIZE;"):
+        testbed.simulate("latency", repeats=2, extend="latest", **options)
+
+
+def test_an_edit_renews_a_module_that_is_imported_by_its_name():
+    Path("shapes.py").write_text("")
+    Path("mine.py").write_text(f"{PROTOCOL}__import__('kit.sizes')")
+    load()
+    Path("kit/sizes.py").write_text("SIZE = 2")
+    load()
+    assert sys.modules["kit.sizes"].SIZE == 2
+
+
+@pytest.mark.long
+def test_a_sweep_refuses_an_edit_of_a_module_that_is_imported_by_its_name():
+    Path("shapes.py").write_text("")
+    Path("knobs.py").write_text("def read_once(): return __import__('kit.sizes').sizes.SIZE")
+    assert (sweep(), sweep()) == (1, 1)
+    Path("kit/sizes.py").write_text("SIZE = 2")
+    with pytest.raises(UsageError, match=r"kit/sizes.py has changed"):
+        sweep()
+
+
+def test_a_users_data_folder_may_be_named_results():
+    Path("data/results").mkdir(parents=True)
+    Path("shapes.py").write_text("import os\nos.listdir('data/results')")
+    assert load().listed.keys() == {"data/results/*"}
 
 
 def test_a_users_files_inside_a_package_of_a_clone_are_kept(tmp_path, monkeypatch):
