@@ -12,7 +12,6 @@ import json
 import os
 import re
 import shlex
-import sys
 import warnings
 from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
@@ -340,9 +339,7 @@ def _add_topology_script(sources: Sources, script: Path) -> None:
     if any(script.resolve().parent in Path(f).parents for f in _opened_files.opened_by(script)):
         script = script.resolve()  # the modules of a symbolic link lie beside its target
     # A module that this process has imported is not opened again for the script.
-    loaded = (sys.modules.get(name) for name in _user_modules.imported_names(script, ""))
-    files = (Path(file) for module in loaded if (file := getattr(module, "__file__", None)))
-    modules = [f for f in files if script.parent in f.parents and not _user_modules.is_installed(f)]
+    modules = _user_modules.follow_loaded(script)
     beside, relative = _divide_opened(script, modules)
     sources.add_script(script, [*beside, *modules], relative, script.parent)
     sources.note_folders([script, *modules], only_with_data=True)  # scripts clear their old logs

@@ -57,6 +57,18 @@ def files(protocol: Path) -> list[str]:
     return sorted(map(str, paths.values()))
 
 
+def follow_loaded(script: Path) -> list[Path]:
+    """Returns the modules beside a topology script that both it and this process import. From now
+    on, `forget_edited` notices their edits."""
+    paths = []
+    for name in imported_names(script, ""):
+        path = Path(getattr(sys.modules.get(name), "__file__", None) or "")
+        if script.parent in path.parents and not is_installed(path):
+            _first_read.setdefault(name, (path, _text(path)))
+            paths.append(path)
+    return paths
+
+
 def _find_imported(readers: Collection[Path]) -> dict[str, Path]:
     """Returns the modules that these files have imported so far, also by `import_module`."""
     opened = {path for reader in readers for path in _opened_files.opened_by(reader)}

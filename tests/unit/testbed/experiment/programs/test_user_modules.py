@@ -166,6 +166,20 @@ def test_a_sweep_refuses_an_edit_of_a_module_that_is_imported_by_its_name():
         sweep()
 
 
+@pytest.mark.long
+def test_an_edit_reaches_a_topology_whose_module_the_caller_has_imported():
+    Path("net.py").write_text(
+        "from kit import sizes\nfrom mininet.topo import SingleSwitchTopo\n"
+        "topos = {'net': lambda: SingleSwitchTopo(2 + sizes.SIZE)}"
+    )
+    importlib.import_module("kit.sizes")
+    for size in 1, 2:
+        Path("kit/sizes.py").write_text(f"SIZE = {size}")
+        with pytest.warns(Notice, match="net.py"):
+            loaded = experiment.load("latency", protocols=["push"], settings=["topology=./net.py"])
+        assert {cell.nodes for cell in loaded.cells} == {2 + size}
+
+
 def test_a_users_data_folder_may_be_named_results():
     Path("data/results").mkdir(parents=True)
     Path("shapes.py").write_text("import os\nos.listdir('data/results')")
