@@ -249,10 +249,13 @@ def _make_headings(table: Table, rows: Rows, versus: str) -> Iterator[Heading]:
             for own in bounds
         ]
         verdicts = spread(Column("", words), "bound")
+        if {*words} == {"open"} and not any(metric in row for row in summaries):
+            verdicts = replace(verdicts, note=f"these runs have no {metric}")
         if metric in stated or metric not in of_bounds:
             yield Heading(bound["bound"], [verdicts])
         else:
             means = text_tables.of_figure(of_bounds[metric], summaries, narrow=True)
+            verdicts = replace(verdicts, note=f'"{means.head}" has the bound {bound["bound"]}')
             yield Heading(means.head, [spread(means, "mean"), verdicts])
 
 

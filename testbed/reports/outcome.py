@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import re
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
@@ -186,6 +187,8 @@ class Outcome:
         for row in judged_rows:
             of_claim = HOSTS if row.evidence == "emulated" else MODEL
             rows_by_title[BOUNDS if row.claim == BOUND else of_claim].append(row)
+        if len(self.summary) > _effects_table.MAX_CELLS and not self.brief:
+            del rows_by_title[BOUNDS]  # it would list all the cells that the answer has left out
         for title, rows in rows_by_title.items():
             if rows:
                 columns = text_tables.of_verdicts(title, rows)
@@ -229,9 +232,8 @@ def _drop_repeated_checks(rows: Sequence[Verdict]) -> list[Verdict]:
 
 def _list_verdict_names(claim_by_name: Mapping[str, str]) -> list[str]:
     """Returns the names of verdicts for a message. If there are more than four, returns the ids of
-    their claims instead, to keep the message short."""
-    return (
-        list(claim_by_name)
-        if len(claim_by_name) <= 4
-        else list(dict.fromkeys(claim_by_name.values()))
-    )
+    their claims and the number of bounds instead, to keep the message short."""
+    if len(claim_by_name) <= 4:
+        return list(claim_by_name)
+    counts = Counter(claim_by_name.values())
+    return [f"{counts[claim]} of the bounds" if claim == BOUND else claim for claim in counts]

@@ -7,7 +7,7 @@ from collections import Counter
 import pytest
 
 from testbed.analysis.summaries import _answer, _effects
-from testbed.analysis.verdicts.verdict import REFUTED, SUPPORTED
+from testbed.analysis.verdicts.verdict import INCONCLUSIVE, REFUTED, SUPPORTED
 from testbed.reports import _effects_table
 from testbed.reports.html import notebook
 from testbed.reports.terminal import Terminal
@@ -148,6 +148,13 @@ def test_each_bound_has_a_column_also_without_verdicts_as_in_a_sweep() -> None:
     ]
     assert {"push 4.0±0.2 1 kept", "pull 4.0±0.2 (×1.0) 3 broken"} < {*words(rows)}
     assert words(rows[:1])[-1] == "means: rounds to half 1"
+    assert '"rounds to half" has the bound rounds_to_half at most 2' in " ".join(words(rows))
+
+
+def test_a_bound_on_a_metric_that_the_runs_lack_is_explained() -> None:
+    bound = {"bound": "atomicity at least 1", "metric": "atomicity", "hosts": None}
+    rows = [timed(name, 4, bounds=[bound | {"verdict": INCONCLUSIVE}]) for name in ("push", "pull")]
+    assert "These runs have no atomicity." in " ".join(words(rows))
 
 
 def test_a_page_has_the_interval_of_each_factor() -> None:

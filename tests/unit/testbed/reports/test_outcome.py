@@ -161,3 +161,16 @@ def test_options_in_which_protocols_differ_stand_once_below_the_table(capsys) ->
     ]
     table, _, below = of_experiment(capsys, rows).partition("Means of")
     assert "settings: fan_out = 2 for push, 1 for pull" in below and "fan_out" not in table
+
+
+@pytest.mark.parametrize("cells", [40, 41])
+def test_a_shortened_table_is_not_followed_by_the_bounds_of_all_cells(capsys, cells) -> None:
+    mean = {"mean": 5.123, "sd": 1.0, "low": 4.891, "high": 5.355}
+    rows = [summary_row(fan_out=n, rounds_to_all=mean) for n in range(cells)]
+    undecided = {"claim": "expect", "verdict": INCONCLUSIVE, "reasons": ("too few runs",)}
+    undecided |= {"evidence": "simulated"}
+    bounds = [verdict(conditions={"fan_out": n}, **undecided) for n in range(cells)]
+    Outcome(Path("results"), "mine", 1, {"ok": True, "reasons": []}, rows, bounds).show_verdicts()
+    text = capsys.readouterr().out
+    assert ("holds if" in text) == (cells == 40)
+    assert f"{cells} of the bounds: too few runs" in text
