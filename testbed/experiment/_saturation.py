@@ -12,9 +12,9 @@ from math import ceil, inf
 
 from agents._large_messages import wire_bytes
 from testbed.errors import Notice
+from testbed.experiment._steady_state import MEMORYLESS_PROTOCOLS, default_warm_up, longest_delay_s
 from testbed.experiment.cells import Cell
 from testbed.experiment.settings import RunSettings
-from topologies.graph import Graph
 
 AUTO_REPEATS = 0
 """The `repeats` of a saturated cell whose experiment does not set them."""
@@ -22,12 +22,6 @@ AUTO_REPEATS = 0
 DEFAULT_RUNS = 10
 """With ten runs, Student's interval is 15% wider than with a known scatter. More runs would be
 shorter, and each needs its own warm-up."""
-
-MEMORYLESS_PROTOCOLS = ("push", "topology_aware")
-"""They draw new targets in each round, and have no timers."""
-
-LONG_RUN_ROUNDS = 100
-"""A saturated run of this length sees the usual timers of a protocol several times."""
 
 _MAX_NODE_ROUNDS = 500_000
 """Hosts times rounds up to which a cell gets further runs of full length. Their events take about
@@ -66,23 +60,11 @@ def _is_steady(cell: Cell) -> bool:
     return all(sent_mbit < (each.rate_mbit or inf) for each in cell.graph().impairments())
 
 
-def default_warm_up(graph: Graph, settings: RunSettings) -> int:
-    """Returns the rounds in which packets cross a network. With a shorter warm-up, the first
-    measured rounds of each run would lack packets."""
-    return max(1, ceil(_longest_delay_s(graph) / settings.planned_round_s))
-
-
 def shortest_round_s(cell: Cell) -> float:
     """Returns how far hosts may shorten the planned round, so that the warm-up still covers the
     longest delay."""
-    round_s = _longest_delay_s(cell.graph()) / max(1, cell.run.warmup_rounds)
+    round_s = longest_delay_s(cell.graph()) / max(1, cell.run.warmup_rounds)
     return min(round_s, cell.run.planned_round_s)
-
-
-def _longest_delay_s(graph: Graph) -> float:
-    from testbed.experiment._path_ranges import DELAY_MS, over_paths  # NumPy is slow to import
-
-    return over_paths(graph, DELAY_MS)[1] / 1e3
 
 
 def extend_warm_up(cells: tuple[Cell, ...]) -> tuple[Cell, ...]:

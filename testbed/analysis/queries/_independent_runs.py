@@ -16,7 +16,7 @@ from testbed.analysis.queries import cell_conditions
 from testbed.analysis.queries.by_run import of_run
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Floats
-from testbed.experiment._saturation import LONG_RUN_ROUNDS
+from testbed.experiment._steady_state import LONG_RUN_ROUNDS
 from testbed.records.tables import RunTables, cached_frame
 
 _TREND_ALPHA = 0.001

@@ -22,7 +22,7 @@ from agents._large_messages import MAX_SMALL, packets, wire_bytes
 from testbed.analysis.queries import faults as stored_faults
 from testbed.analysis.queries import networks
 from testbed.analysis.queries._link_use import LinkUse, measure_link_use
-from testbed.experiment._saturation import default_warm_up
+from testbed.experiment._steady_state import default_warm_up
 from testbed.experiment.faults import KINDS, Fault
 from testbed.experiment.settings import RunSettings
 from testbed.records.tables import RunTables

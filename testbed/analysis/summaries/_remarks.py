@@ -9,7 +9,7 @@ from testbed.analysis.queries import _added_load
 from testbed.analysis.summaries import _equal_terms, _measures, _results, figures, varied, wording
 from testbed.analysis.summaries._settings import join_words
 from testbed.analysis.summaries.figures import Figures, Row, healthy
-from testbed.experiment._saturation import LONG_RUN_ROUNDS
+from testbed.experiment._steady_state import LONG_RUN_ROUNDS
 from testbed.experiment.faults.kinds import KINDS
 
 _USUAL_LATE_MS, _LATE_SHARE = 10, 0.02

@@ -14,7 +14,7 @@ from testbed.analysis import metrics
 from testbed.analysis.queries import _independent_runs, cell_conditions
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate
-from testbed.experiment._saturation import MEMORYLESS_PROTOCOLS
+from testbed.experiment._steady_state import MEMORYLESS_PROTOCOLS
 from testbed.records.tables import RunTables, cached_frame
 
 COLUMNS = ["sample", "has_memory"]
