@@ -8,7 +8,7 @@ routes, so it does not move the top. The core is the first of these that fits:
 1. A backbone ring, whatever hangs below it; or the root of a tree that has rings in its branches.
 2. A ring or a full mesh that has most of the routers with hosts, as a triangle of routers has.
 3. A backbone switch: it joins three routers or more, and none has most subnets behind it.
-4. The top, if the network has levels below it.
+4. The top, if the network has levels below it. Of a link between unequal routers, the busier end.
 5. The busiest router, with the routers that are parallel to it, if they divide the network.
 6. A ring or a full mesh with the busiest router, if most of the traffic crosses it.
 7. The busiest router and its busiest neighbour, if they divide the network.
@@ -24,10 +24,11 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property, lru_cache
 from itertools import chain
+from statistics import median
 
 import networkx as nx
 
@@ -131,13 +132,17 @@ class Hierarchy:
             return core
         rings = find_rings(self.graph)
         for ring in rings:
-            if ring <= self.subnets.keys() and 2 * len(ring) > len(self.subnets):
+            has_most = ring <= self.subnets.keys() and 2 * len(ring) > len(self.subnets)
+            if has_most and not self._is_below_hub(ring):
                 return ring
         if backbone := self._backbone_switch():
             return frozenset({backbone})
         first = min(self.graph, key=self._rank)
         busiest, (top, on_link) = frozenset({first}), self._top
-        if top and (not on_link or self._are_twins(top)) and self._has_levels_below(top, busiest):
+        if on_link and not self._are_twins(top):
+            forks = sorted((end for end in top if len(self.graph[end]) > 2), key=self._rank)
+            top = frozenset(forks[:1])
+        if top and self._has_levels_below(top, busiest):
             return top
         hubs = filter(self._divides, (self._with_parallel_routers(first), busiest))
         central = (ring for ring in rings if first in ring and self._share(ring) > 1 / 2)
@@ -186,7 +191,9 @@ class Hierarchy:
         heights, fan_outs = self._heights, [*map(self._fan_out, ends)]
         arms = [sum(heights[other] >= heights[end] for other in self.graph[end]) for end in ends]
         is_even = fan_outs[0] - fan_outs[1] in (0, arms[0] - arms[1]) and min(fan_outs) > 2
-        is_even &= len(ends.difference(*self._transit_rings)) != 1
+        forked = [b for b in self._branches(self.graph, ends) if len(b & self._edge_routers) > 1]
+        one, other = (sum(not b.isdisjoint(self.graph[end]) for b in forked) for end in ends)
+        is_even &= one == other and len(ends.difference(*self._transit_rings)) != 1
         return is_even and len(ends - {*self.switches}) != 1 and self._is_trunk(ends)
 
     def _is_trunk(self, ends: Routers) -> bool:
@@ -271,25 +278,28 @@ class Hierarchy:
             ring
             for ring in self._transit_rings
             if len(find_exits(self.graph, ring)) > 2
-            if ring == self.graph.nodes - self.subnets.keys()
-            or (self._has_long_links(ring) and self._share(ring) > 1 / 2)
+            if (ring == self.graph.nodes - self.subnets.keys() and not self._is_below_hub(ring))
+            or (self._has_long_links(ring, max) and self._share(ring) > 1 / 2)
         ]
         return rings[0] if len(rings) == 1 else frozenset()
 
-    def _has_long_links(self, ring: Routers) -> bool:
-        """Whether each link of a ring has over twice the delay of any link that leaves it."""
+    def _has_long_links(self, ring: Routers, statistic: Callable[[list[float]], float]) -> bool:
+        """Whether each link of a ring has over twice this statistic of the delays that leave it."""
         inner = (self.delays_ms.get((a, b), 0) for a in ring for b in self.graph[a] if b in ring)
         outer = (self.delays_ms.get(hop, 0) for hop in nx.edge_boundary(self.graph, ring))
-        return min(inner) > 2 * max(outer)
+        return min(inner) > 2 * statistic([*outer])
 
     def _root_above_rings(self) -> Routers:
         """Routes turn off-centre in a tree whose rings differ in size, so `_top` misses its root.
         A triangle at the root is a link between two branches; a larger ring may be a backbone."""
-        if not (root := find_root(self.graph)) or self._share(core := frozenset({root})) <= 1 / 2:
+        if not (root := find_root(self.graph)):
             return frozenset()
+        core = frozenset({root})
+        joins_rings = not {*self.graph[root]}.difference(*self._transit_rings)
         own = [ring for ring in self._transit_rings if root in ring]
         is_on_backbone = len(own) < 3 and any(len(ring) > 3 for ring in own)
-        return frozenset() if is_on_backbone else core
+        is_central = self._share(core) > 1 / 2 or (joins_rings and not own)
+        return core if is_central and not is_on_backbone else frozenset()
 
     def _central_ring(self) -> Routers:
         """Of two rings that share a router, the one with more rings at it, or the busier one."""
@@ -304,7 +314,7 @@ class Hierarchy:
         """Whether a ring joins three parts or more, and no branch below it outweighs the rest.
         A router with most subnets behind it must be no higher than the others, and on one ring."""
         exits = find_exits(self.graph, ring)
-        if len(exits | (ring & self.subnets.keys())) < 3:
+        if len(exits | (ring & self.subnets.keys())) < 3 or self._is_below_hub(ring):
             return False
         behind = Counter({router: self.subnets.get(router, 0) for router in sorted(ring)})
         for branch in self._branches(self.graph, ring):
@@ -317,6 +327,17 @@ class Hierarchy:
         is_peer = self._heights[largest] <= max(self._heights[each] for each in ring - {largest})
         is_on_one_ring = sum(largest in other for other in self._transit_rings) == 1
         return 2 * subnets <= self._total or (exits == ring and is_peer and is_on_one_ring)
+
+    def _is_below_hub(self, ring: Routers) -> bool:
+        """Whether a ring is one branch among several of a router with half of the subnets or more.
+        Unlike a capital on a backbone, a hub is the ring's only router with more than a star."""
+        branches = self._branches(self.graph, ring)
+        large = (branch for branch in branches if self._count_subnets(branch) > 1)
+        if len(hub := nx.node_boundary(self.graph, chain(*large))) != 1:
+            return False
+        own = [branch for branch in branches if nx.node_boundary(self.graph, branch) == hub]
+        is_hub = len(own) > 1 and 2 * self._count_subnets(chain(hub, *own)) >= self._total
+        return is_hub and not self._has_long_links(ring, median)  # one office may be distant
 
     def _spans_levels(self, ring: Routers) -> bool:
         """Whether a ring is only two cores above two buildings, or a shortcut in an even tree."""
@@ -344,6 +365,8 @@ class Hierarchy:
             if all(degree[other] >= degree[each] for each in alike for other in with_hosts[each])
             for router in alike
         )
+        # A router with a single branch has few links, too.
+        edge -= {*nx.articulation_points(with_hosts)} & {*nx.articulation_points(self.graph)}
         return edge if len(edge) > 1 else frozenset(self.subnets)
 
     @cached_property

@@ -174,6 +174,7 @@ FAMILIES: dict[str, Callable[[Network], None]] = {
     "hub, access rings": partial(hub, below=access_ring),
     "hub, rings of stars": partial(hub, below=ring_of_stars),
     "hub, stars and rings": partial(hub, below=star_or_ring),
+    "hub, anything below": partial(hub, below=anything),
     "fabric, leaf-spine": leaf_spine,
     "fabric, fat-tree": fat_tree,
     "far office, campus": partial(far_office, near=campus),

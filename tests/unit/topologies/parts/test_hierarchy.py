@@ -26,6 +26,7 @@ pytestmark = pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
 
 TREE = "top-d1 top-d2 d1-a1 d1-a2 d2-a3 d2-a4"
 CITIES = "c1-a1 c1-a2 c2-a3 c2-a4 c3-a5 c3-a6"
+HUB = "d1-a1 d2-a2 c-a3 c-a4 c-a5 c-a6 a5-a6"
 
 
 def check_generated(seed: int, write: Callable[..., Any], folder: Path) -> None:
@@ -99,6 +100,10 @@ def group_sizes(graph: Graph) -> set[tuple[int, ...]]:
         (f"c1-c2 c2-c3 c3-c1 {CITIES} a1-a2 a3-a4 a5-a6", "*=0,a*=1", "c1 c2 c3"),
         (f"top-c1 top-c2 top-c3 c1-c2 {CITIES}", "*=0,a*=1", "top"),
         (f"top-c1:5 top-c2:5 top-c3 c1-c2:5 {CITIES}", "*=0,a*=1", "top c1 c2"),
+        (f"c-d1 c-d2 d1-d2 {HUB}", "*=0,a*=1", "c"),
+        (f"c-d1:5 c-d2:5 d1-d2:5 {HUB} c-a7:9", "*=0,a*=1", "c d1 d2"),
+        ("c-d1 d1-a1 d1-a2 d1-a3 c-a4 c-a5 c-a6 c-d2 d2-a7 d2-a8", "", "c"),
+        ("c-d1 d1-a1 c-d2 d2-a2 d2-a3 d2-a4 d2-a5 c-d3 d3-x x-a6 x-a7", "*=0,a*=1", "c"),
         ("c-a1 c-x x-a2 c-y y-z z-a3", "*=0,a*=1", "c"),
         ("hub-t1 hub-t2 hub-t3 hub-t4 hub-t5 hub-a a-b b-c c-d d-e", "", "hub"),
         ("x-y x-a1 a1-a2 a2-y x-b1 b1-b2 b2-y x-c1 c1-c2 c2-c3 c3-y", "", "x y"),

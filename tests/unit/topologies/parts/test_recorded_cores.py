@@ -5,6 +5,7 @@ Each network gets the core around which it was built, or the one in `tests/recor
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from pathlib import Path
 
 import pytest
@@ -17,9 +18,9 @@ pytestmark = [pytest.mark.long, pytest.mark.filterwarnings("ignore::testbed.erro
 RECORD = (Path(__file__).parents[3] / "recorded" / "cores.txt").read_text().splitlines()
 
 
-def find_other_cores(family: str) -> list[str]:
+def find_other_cores(family: str, seeds: Iterable[int] = range(8)) -> list[str]:
     lines = []
-    for seed in range(8):
+    for seed in seeds:
         network, with_hosts, core = families.generate(family, seed)
         graph = of_networkx(network)(weights="*=0" + "".join(f",{name}=1" for name in with_hosts))
         assert not graph.left_out
@@ -31,3 +32,10 @@ def find_other_cores(family: str) -> list[str]:
 @pytest.mark.parametrize("family", families.FAMILIES)
 def test_a_family_keeps_its_cores(family: str) -> None:
     assert find_other_cores(family) == [line for line in RECORD if line.startswith(f"{family}:")]
+
+
+@pytest.mark.parametrize(
+    ("family", "seed"), [("tree, uneven", 1075), ("campus, two rings of stars", 1034)]
+)
+def test_a_root_stays_the_core_above_one_much_larger_branch(family: str, seed: int) -> None:
+    assert find_other_cores(family, [seed]) == []
