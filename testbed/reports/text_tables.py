@@ -527,7 +527,7 @@ def mean(cell: Mapping[str, float | None] | None, decimals: int = 0) -> str:
 def explained(columns: Sequence[Column]) -> str:
     """Returns a legend for the symbols in these columns, with their notes; "" if there are none."""
     meanings = {
-        _MORE_THAN: "stands for more than: runs were stopped at that point",
+        _MORE_THAN: "marks a lower bound: runs were stopped at that point",
         _NOT_YET: "means that runs ended before it happened",
     }
     cells = [cell for column in columns for cell in column.cells]
