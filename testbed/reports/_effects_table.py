@@ -130,7 +130,10 @@ def tabulate(
         _explain_parentheses(table, rows),
         text_tables.explained(columns),
     ]
-    return Texts(_name_rows(rows, names, keys), headings, " ".join(sentences([*notes, *remarks])))
+    labels = _name_rows(rows, names, keys)
+    if narrow:  # lets a head wrap after an underscore
+        labels = [replace(column, head=column.head.replace("_", "_ ")) for column in labels]
+    return Texts(labels, headings, " ".join(sentences([*notes, *remarks])))
 
 
 def _explain_parentheses(table: Table, rows: Rows) -> str:

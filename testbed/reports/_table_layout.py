@@ -42,7 +42,7 @@ def lay_out(texts: Texts, width: int, signs: dict[int, str]) -> list[str]:
     layouts = []
     for breaks_names, gap, head_width in product((False, True), _GAPS, (width, *_HEAD_WIDTHS)):
         indent = max(map(len, names)) + len(gap)
-        left = [_pad([*_wrap(key.head, max(key.least, head_width)), *key.cells]) for key in keys]
+        left = [_align_key(key, head_width) for key in keys]
         blocks, room = [[*left]], width if breaks_names else width - indent
         for heading in texts.headings:
             strip = _align(heading, head_width, signs)
@@ -76,6 +76,12 @@ def _shorten(keys: Sequence[Column], room: int) -> tuple[list[Column], list[str]
 def _pad(texts: Sequence[str]) -> list[str]:
     width = max(map(len, texts))
     return [text.rjust(width) for text in texts]
+
+
+def _align_key(key: Column, head_width: int) -> list[str]:
+    """The lines of a setting's column. A space after an underscore only allows a line break."""
+    head = _wrap(key.head, max(key.least, head_width))
+    return _pad([*(line.replace("_ ", "_") for line in head), *key.cells])
 
 
 def _align(heading: Heading, head_width: int, signs: dict[int, str]) -> list[str]:

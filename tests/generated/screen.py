@@ -102,6 +102,7 @@ def _add_block(screen: Screen, block: Sequence[str], footnotes: dict[str, str]) 
 
     heads = [("protocol",), *[*zip(*map(split, block[:height]), strict=True)][1:]]
     count = sum(not re.match(r" *(mean|bound)\b", head[-1]) for head in heads)
+    settings = [_joined(head).replace("_ ", "_") for head in heads]
     rows, names, above = [], [], [""] * count
     for line in block[height:]:
         if BAR not in line and line[0] != " ":  # a long name
@@ -113,7 +114,7 @@ def _add_block(screen: Screen, block: Sequence[str], footnotes: dict[str, str]) 
         start = next(at for at, key in enumerate(keys) if key)
         above = above[:start] + keys[start:]
         change = keys[-1] if re.fullmatch("change|.+ vs .+", keys[-1]) else ""
-        rows.append(TableRow(dict(zip(map(_joined, heads), above, strict=False)), change))
+        rows.append(TableRow(dict(zip(settings, above, strict=False)), change))
         for (*title, head), text in zip(heads[count:], texts[count:], strict=True):
             end = re.match(r" *\w+", head).end()
             for part in (slice(end), slice(end, None)):

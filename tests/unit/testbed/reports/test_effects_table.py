@@ -72,6 +72,11 @@ def test_long_values_stand_above_their_rows_if_that_saves_a_block() -> None:
     assert "push (highest_priority)" in lines and lines.count("") == 1
 
 
+def test_a_long_name_of_a_setting_wraps_if_that_saves_a_block() -> None:
+    rows = [grid()[0] | {"options": {"most_packets_that_a_node_may_send": n}} for n in (1, 2)]
+    assert sum("change" in line for line in printed(rows, 50)) == 1
+
+
 def test_a_terminal_without_utf_8_gets_ascii(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Terminal, "encoding", "ascii")
     assert "".join(printed(grid())).isascii()
