@@ -397,12 +397,13 @@ def _explain_missing_tests(lines: Sequence[Line]) -> Iterator[str]:
 
 def _name_by_end_of_count(rows: Sequence[Row]) -> tuple[str, str]:
     """The protocols, or else the variants, that have totals; and those with partial counts."""
-    for names in ([row["protocol"] for row in rows], cell_summary.names(rows)):
+    protocols = [row["protocol"] for row in rows]
+    for noun, names in (("protocols", protocols), ("variants", cell_summary.names(rows))):
         sides = dict.fromkeys(zip(names, (bool(r.get("cost_until")) for r in rows), strict=True))
         if len(sides) == len({*names}):
             whole = [name for name, is_partial in sides if not is_partial]
             partial = [name for name, is_partial in sides if is_partial]
-            return wording.listed(whole, "protocols"), wording.listed(partial, "protocols")
+            return wording.listed(whole, noun), wording.listed(partial, noun)
     return "some cells", "others"
 
 

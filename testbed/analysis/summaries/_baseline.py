@@ -22,7 +22,7 @@ def find_pairs(grid: Grid, cells: Sequence[Cell], lacks: Callable[[Cell], int]) 
         or any(len(own) > 1 for own in group(grid.series(axis, cells), lambda line: line[0]))
     )
     axis = RIVALS if len({cell.row["protocol"] for cell in cells}) > 1 else next(unordered, "")
-    if not axis:
+    if not axis or not cells:
         return []
     shared = grid.shared_by(axis)
     variants = group(cells, lambda c: c.values(n for n in (axis, *grid.axes) if n not in shared))
