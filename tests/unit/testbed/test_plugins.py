@@ -33,6 +33,7 @@ from testbed.experiment.programs.note_names import MEMORY, PROCESSOR, TRANSIT
 from testbed.records.tables import RunTables
 from testbed.reports import plots
 from tests import synthetic
+from tests.unit.testbed.reports.plots.small_runs import Runs
 
 SAID = {"kill": ((3.0, FAILED), (9.0, JOINED)), "leave": ((3.0, LEFT), (9.0, JOINED))}
 """What nodes say of one that dies, or leaves, and comes back."""
@@ -201,9 +202,12 @@ def for_maelstrom(tables: RunTables) -> RunTables:
 
 
 @pytest.fixture(scope="module")
-def made() -> dict[str, list[RunTables]]:
+def made(tmp_path_factory) -> dict[str, list[RunTables]]:
     """Tables of all kinds, for the metrics of runs and of batches."""
     members = synthetic.members([(3.0, 0, "failed", 3)])
+    sites = tmp_path_factory.mktemp("sites") / "sites.csv"
+    sites.write_text("rtt_ms,eu,us,ap\neu,1,20,50\nus,20,1,40\nap,50,40,1\n")
+    without_core = f"topology={sites}", "nodes=6", "protocol=push", "repeats=1", "round_s=0.2"
     return {
         "run": [
             *(synthetic.latency((8,), 3), synthetic.recovery(), synthetic.reporting()),
@@ -229,6 +233,7 @@ def made() -> dict[str, list[RunTables]]:
         "batch": [
             with_loads(synthetic.core_load((16,), 100)),
             with_loads(synthetic.stream()),
+            *(Runs(sites.parent)(name, *without_core) for name in ("latency", "several_at_once")),
             only(synthetic.program((8,), 2), idle=True),
             only(synthetic.program((8,), 2), idle=False),
             replace(synthetic.latency((8,), 2), batches=synthetic.program((8,), 2).batches[1:]),
