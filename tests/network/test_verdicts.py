@@ -86,11 +86,11 @@ def test_the_parts_of_a_long_cell_are_independent_runs(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("testbed.runner.emulation._retries.PART_S", 1.0)
-    settings = ("nodes=16", "run.rounds=30", "run.concurrent=2", "run.round_s=0.2")
+    settings = ("nodes=16", "run.rounds=60", "run.concurrent=2", "run.round_s=0.2")
     tables = run(tmp_path, "core_load", *settings)
     batches = tables.batches.groupby("batch")
-    assert len(batches) == 3 * 2  # two multicasts at once need 15 rounds, which take 3 s
-    assert (batches["runs"].first() * batches.size()).sum() == 30
+    assert len(batches) == 6 * 2  # two multicasts at once need 30 rounds, which take 6 s
+    assert (batches["runs"].first() * batches.size()).sum() == 60
     assert tables.runs["seed"].is_unique
 
 

@@ -119,6 +119,7 @@ class Retries:
         min_runs = _saturation.count_runs(cell.run)
         max_periods = ceil(cell.run.rounds / min_runs)
         rounds_left = min_runs * max_periods
+        planned_round_s = planned_s(self._experiment, cell) / rounds_left
         while rounds_left > 0:
             limited_cell = self._load_controller.set(cell)
             round_s = self._load_controller.round_of(limited_cell)
@@ -129,7 +130,11 @@ class Retries:
                     runs = min(concurrent_runs, rounds_left)
                 parts_left = ceil(rounds_left / runs / max(PART_S / round_s, PART_ROUNDS))
                 periods = min(max_periods, ceil(rounds_left / runs / parts_left))
-            yield replace(cell, run=replace(cell.run, repeats=runs, rounds=runs * periods))
+            part = replace(cell, run=replace(cell.run, repeats=runs, rounds=runs * periods))
+            # Each part has its own warm-up, so it may take more than its share of the plan.
+            share_s = planned_round_s * min(runs * periods, rounds_left)
+            self._progress.expect(planned_s(self._experiment, part) - share_s)
+            yield part
             rounds_left -= runs * periods
 
     def _run_until_on_time(self, cell: Cell) -> None:
