@@ -85,6 +85,7 @@ def _find_metrics(title: str) -> Iterator[str]:
     """The metrics that a title may mean."""
     yield from (metric for words, metric in SHARES.items() if re.fullmatch(words, title))
     yield from (m for words, (m, _) in comparisons.COSTS.items() if re.fullmatch(words, title))
+    title = re.sub(f"^hosts {tables.DEAD}$", "hosts dead", title)
     yield from ["traffic_to_last"] * (title == "messages a host")
     if (head := re.sub(" (live|remaining) hosts$", "", title)) in tables.HEADS:
         yield tables.HEADS[head][0]
@@ -100,7 +101,9 @@ class _Column:
 
     def __init__(self, screen: Screen, own: dict[TableRow, Cell], title: str, metric: str) -> None:
         self.screen, self.own, self.title, self.metric = screen, own, title, metric
-        self.is_share = any(re.fullmatch(words, title) for words in SHARES)
+        self.is_share = any(
+            re.fullmatch(words, title) and metric == share for words, share in SHARES.items()
+        )
         self.values: dict[Cell, Sequence[float]] = {}
 
     def check(
@@ -130,6 +133,7 @@ class _Column:
             has_missed |= any(cell.values("outdated"))
             require(has_missed or not any(values) or math.inf in values, f"{cell} has {values}")
         elif self.is_share:
+            require(values, f"no run of {cell} has this share")
             self.values[cell] = [100 * abs((metric in FAILURES) - value) for value in values]
             check_range(text, [fmean(self.values[cell])], "the share", 100)
         elif math.inf in values:
