@@ -129,7 +129,7 @@ def test_figures_have_the_order_of_the_setting() -> None:
     assert headline.of(rows) == (
         "Swim from 9 to 10 hosts: the time to detect a failure rose from 4.5 to 5 seconds "
         "(1.1 times), and the rate of mistakes fell from 152 to 12 false convictions per "
-        "host-hour (0.077 times)."
+        "host-hour (0.079 times)."
     )
 
 

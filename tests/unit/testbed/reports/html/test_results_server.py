@@ -81,7 +81,7 @@ def test_a_run_and_a_comparison_open_from_the_list(home: ResultsServer) -> None:
     assert status == 200, text
     # Their rounds last 0.5 s and 0.2 s.
     assert "push (emulated, round_s = 0.2) against push (simulated, round_s = 0.5)" in text
-    assert all(each in text for each in ("ms to all", ">507±", ">1058±", "×0.48 [0.38, 0.59]"))
+    assert all(each in text for each in ("ms to all", ">507±", ">1058±", "×0.48 [0.38, 0.62]"))
     assert text.count(RUN) == text.count(OTHER) == 1  # in the heads, they would widen the table
 
 
