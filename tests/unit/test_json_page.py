@@ -120,8 +120,10 @@ def test_the_page_names_the_fields_that_are_printed(tmp_path, capfd, monkeypatch
     load = ["core_load", "--protocol", "push", "--set", "nodes=8", "--set", "rounds=400"]
     (tmp_path / "campus.py").write_text(CAMPUS)
     campus = ["latency", "--set", f"topology={tmp_path / 'campus.py'}", "--set", "nodes=36"]
-    lossless = ["latency", "--protocol", "push", "--set", "nodes=8"]
-    aside = ["--repeats", "5", "--seed", "1", "--no-plots", "--results", str(tmp_path / "aside")]
+    campus += ["--repeats", "5"]
+    lossless = ["latency", "--protocol", "push", "--set", "nodes=8", "--repeats", "5"]
+    single = [*load, "--set", "repeats=1"]  # its interval leaves out other runs
+    aside = ["--seed", "1", "--no-plots", "--results", str(tmp_path / "aside")]
 
     def printed(*arguments):
         assert main([*arguments, "--json"]) in (0, 1, 3)
@@ -139,7 +141,7 @@ def test_the_page_names_the_fields_that_are_printed(tmp_path, capfd, monkeypatch
         ("doctor", printed("doctor")),
         ("results", simulated),
         ("results", printed("simulate", *load, "--no-plots", "--results", str(tmp_path / "load"))),
-        *(("results", printed("simulate", *each, *aside)) for each in (campus, lossless)),
+        *(("results", printed("simulate", *each, *aside)) for each in (campus, lossless, single)),
         ("list-of-results", printed("list", "results", *at)),
         ("fetched-runs", printed("remote", "fetch", "lab1", *at)),
         ("machines", printed("remote", "list")),
@@ -150,7 +152,7 @@ def test_the_page_names_the_fields_that_are_printed(tmp_path, capfd, monkeypatch
         ("sweep", printed("sweep", *load, "--simulate", "--over", f"{SWEPT}=1", *at)),
         *(
             ("sweep", printed("sweep", *each, *aside, "--simulate", "--over", f"{SWEPT}=1"))
-            for each in (campus, lossless)
+            for each in (campus, lossless, single)
         ),
     ]
     assert unlike(documents, tables(PAGE)) == (set(), set())

@@ -211,7 +211,7 @@ def test_a_bound_is_decided_only_by_what_the_runs_show(
 
 def test_rounds_of_different_lengths_are_not_compared(simulate: Simulate) -> None:
     result = simulate("round_s = { push_pull = 2.0, pull = 0.1 }", protocols=["push_pull", "pull"])
-    assert re.match(r"Pull against push_pull: the time .+ ms \(1/\d", result.headline)
+    assert re.match(r"Pull against push_pull: the time .+ ms \(0\.\d+ times", result.headline)
     assert "Rounds differ (2 s for push_pull, 0.1 s for pull)" in result.headline
 
 

@@ -50,7 +50,7 @@ def sends(tables: RunTables, **cell: object) -> int:
 
 
 def times(ratio: float) -> str:
-    return f"1/{1 / ratio:.2g}" if ratio <= 0.5 else f"{ratio:.2g} times"
+    return f"{ratio:.2g} times"
 
 
 def push_or_pull(tables: RunTables) -> str:
