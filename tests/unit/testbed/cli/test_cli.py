@@ -279,7 +279,7 @@ HEAVY = ("matplotlib", "mininet", "numba", "numpy", "pandas", "rich", "scipy")
         # The reference of a small group needs no compiler.
         (
             "command('simulate', 'latency', '--set', 'nodes=8', '--repeats', '1', '--seed', '1')",
-            "the time to reach all hosts was",
+            "rounds to all",
             [name for name in HEAVY if name not in ("mininet", "numba")],
         ),
         (
