@@ -185,6 +185,38 @@ def test_overview_draws_means_intervals_and_predictions(tmp_path) -> None:
     assert lines(time)[1][:, 1] == approx([1 / 2 + 1 / 9, 1 / 2 + 1 / 4], abs=SAMPLED)
 
 
+def test_overview_predicts_the_load_while_the_rumor_spreads(tmp_path) -> None:
+    """Of two hosts, the source loses k packets with the chance (1 - p) p^k. It then has sent k + 1
+    in k to k + 1 rounds, so (k + 1) ln(1 + 1/k) a round. For k = 0, the run counts as one round."""
+    settings = "nodes=2", "repeats=10", "fan_out=1", "loss_ratio=0.5,0.6"
+    *_, load = panels(overview, Runs(tmp_path)("latency", *settings))
+    lost = np.arange(1, 100)
+    per_round = (lost + 1) * np.log1p(1 / lost)
+    expected = [(1 - p) * (1 + p**lost @ per_round) for p in (0.5, 0.6)]
+    _, push, _, topology_aware = lines(load)
+    assert push[:, 1] == approx(expected, abs=SAMPLED)
+    assert topology_aware[:, 1] == approx(expected, abs=SAMPLED)
+
+
+def test_topology_aware_gossip_is_drawn_with_its_own_prediction(tmp_path) -> None:
+    """Its time has no formula, so the protocol's own runs give the expected values. Push would
+    take 0.6 rounds less."""
+    settings = "nodes=4,8,32", "repeats=3,3,150", "protocol=topology_aware"
+    tables = Runs(tmp_path)("latency", *settings)
+    *_, rounds = last_deliveries(tables)
+    mean = approx(rounds.mean(), abs=4 * rounds.sem())
+    (axes,) = panels(dissemination_time, tables)
+    assert lines(axes)[-1][-1, 1] == mean
+    time, *_ = panels(overview, tables)
+    assert lines(time)[-1][-1, 1] == mean
+
+    (axes,) = panels(infection_curve, tables)
+    _, predicted = lines(axes)
+    all_infected_at = predicted[predicted[:, 1] == 1, 0].min()
+    median_sem = math.sqrt(math.pi / 2) * rounds.sem()
+    assert all_infected_at == approx(rounds.median(), abs=4 * median_sem)
+
+
 def test_core_load_draws_the_means_of_runs_and_the_loads_of_theory(tmp_path) -> None:
     """Push sends 2 packets a host, N/2 of N - 1 through the core; topology-aware gossip 2 x 2."""
     tables = Runs(tmp_path)("core_load", "nodes=8,16", "rounds=30", "repeats=3")
