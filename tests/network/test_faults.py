@@ -177,7 +177,8 @@ def test_weather_delays_what_is_sent_from_then_on(tmp_path: Path) -> None:
                 after.append(in_ns - out_ns)
             elif out_ns < changed_ns:
                 before.append(in_ns - out_ns)
-    assert min(before) > 49e6 and sorted(before)[len(before) // 2] < 240e6
+    assert min(before) > 49e6
+    assert_in_time(sorted(before)[len(before) // 2] / 1e9, 0.24, planned_s=0.05)
     assert len(after) > 20 and min(after) > 249e6
 
 

@@ -41,9 +41,10 @@ def test_a_sweep_that_is_killed_again_and_again_ends_as_if_it_had_not_been(tmp_p
     more = ("--simulate", "--workers", "2", "--repeats", "20", "--over", "loss_ratio=0,0.2")
     undisturbed = sweep(tmp_path / "undisturbed", *more)
     folder = tmp_path / "killed"
-    first, second = (kill_after(trials, folder, *more) for trials in (1, 3))
-    again = sweep(folder, *more)
+    first = kill_after(1, folder, *more)
     assert len(first) < 6, "the sweep was killed before its end"
+    second = kill_after(len(first) + 1, folder, *more)
+    again = sweep(folder, *more)
     assert first <= second <= whole(folder)
     assert answers(again) == answers(undisturbed)
     found = Path(again["sweep_dir"])
@@ -67,12 +68,12 @@ def kill_after(trials: int, folder: Path, *more: str) -> set[Path]:
     with subprocess.Popen(command(folder, *more), cwd=ROOT, stdout=subprocess.DEVNULL) as process:
         deadline = time.monotonic() + 60
         try:
-            while len(found := whole(folder)) < trials:
+            while len(whole(folder)) < trials:
                 assert process.poll() is None and time.monotonic() < deadline
                 select.select([], [], [], 0.01)
         finally:
             process.kill()
-    return found
+    return whole(folder)
 
 
 def whole(folder: Path) -> set[Path]:
