@@ -149,7 +149,8 @@ def _explain_parentheses(table: Table, rows: Rows) -> str:
 
 
 def _select(table: Table, count: int) -> list[Cell]:
-    """At most so many cells: those of the largest size, and of these first the headline's."""
+    """At most `count` cells. A larger grid is cut to its largest size, and the headline's cells
+    are kept first."""
     cells = table.grid.cells
     if len(cells) <= count:
         return cells

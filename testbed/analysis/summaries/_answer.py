@@ -46,7 +46,7 @@ class Answer:
     caveats: list[str] = field(default_factory=list)
     """Sentences that change the meaning of the effects, such as those on faults."""
     footnotes: list[str] = field(default_factory=list)
-    """The same for the comparisons of the tables, which differ from those of the headline."""
+    """The caveats of the tables, which compare other cells than the headline does."""
     remarks: list[str] = field(default_factory=list)
     rows: list[Row] = field(default_factory=list)
     """The rows that the statements and the main lines are about."""

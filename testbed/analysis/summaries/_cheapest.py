@@ -83,7 +83,7 @@ def _choose_load(rows: Sequence[Row], shown: Figures) -> Measure | None:
 
 
 def _choose_cost(rows: Sequence[Row], shown: Figures) -> Measure | None:
-    """The total cost, if the protocols stop. Those that never stop are compared by their load,
+    """The total cost, if the protocols stop. Endless protocols are compared by their load,
     because push needs about N ln N messages to reach all hosts with any fan-out."""
     candidates = []
     if shown.cost and shown.topic is not figures.MEMBERS:

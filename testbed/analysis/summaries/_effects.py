@@ -247,8 +247,8 @@ class Table:
 
     @cached_property
     def main_lines(self) -> Sequence[Line]:
-        """The headline's lines. Of a large grid, each setting and protocol has those that are
-        held. If these lack a clear rise or fall of a measure, the largest one is added."""
+        """The headline's lines. In a large grid, each setting and protocol keeps its held lines.
+        If these lack a clear rise or fall of a measure, the largest one is added."""
         if len(self.lines) + len({line.heading for line in self.lines}) <= _MOST_PRINTED:
             return self.lines
         chosen: set[Line] = set()

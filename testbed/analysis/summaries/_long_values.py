@@ -29,7 +29,7 @@ def without_digests(
     settings: Sequence[Mapping[str, Any]], parameters: Sequence[Mapping[str, Any]]
 ) -> list[dict[str, Any]]:
     """Copies of the settings of some cells, with words for their long values. Equal values get
-    equal words. `parameters` are those of each cell's topology, with their whole texts."""
+    equal words. `parameters` has the whole texts of each cell's topology parameters."""
     copies = [{**own} for own in settings]
     for name in {name for own in settings for name in own if _has_digest(own[name])}:
         texts = {

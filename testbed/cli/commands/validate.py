@@ -69,7 +69,7 @@ def validate(
 
     CLAIM is a number or a name of `testbed list claims`; C1 to C23 by default.
 
-    --quick takes 1 to 2 minutes, the default some 15, and --full hours. --full also judges
+    --quick takes about 2 minutes, the default some 20, and --full hours. --full also judges
     claims without a number, such as `twins`, which compares runs on hosts with simulated ones.
 
     With --quick, hosts skip their idle time. By default they do so for claims about counts, and
