@@ -1,9 +1,10 @@
-"""The line that names the core and the groups of a network."""
+"""The lines that name the core and the groups of a network."""
 
 from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
+from itertools import groupby, product
 
 from testbed import _spelling
 from topologies.graph import Graph
@@ -11,12 +12,37 @@ from topologies.parts.elements import LISTED
 
 
 def hierarchy_lines(networks: Iterable[tuple[str, Graph]]) -> list[str]:
-    """A line for each name of a network and each of its cores. A radio field gets none."""
+    """A line for each name of a network and each of its cores, and another one if the core counts
+    some packets more than once. A radio field gets none."""
     graphs = defaultdict(list)
     for name, graph in networks:
         if not graph.near:
             graphs[name, _core_in_words(graph)].append(graph)
-    return [f"{name}: {core}; {_groups_in_words(own)}" for (name, core), own in graphs.items()]
+    lines = []
+    for (name, core), own in graphs.items():
+        lines.append(f"{name}: {core}; {_groups_in_words(own)}")
+        if route := next(filter(None, map(_find_reentering_route, own)), None):
+            lines.append(
+                f"{name}: some routes leave the core and enter it again, such as "
+                f"{', '.join(route)}; the load counts their packets each time. To count them once, "
+                f"add the routers between to the core: {_spelling.setting('core', 'NAME,NAME')}"
+            )
+    return lines
+
+
+def _find_reentering_route(graph: Graph) -> tuple[str, ...]:
+    """A route between two hosts that leaves the core and enters it again; () if there is none."""
+    # Walking all routes takes time, and most networks can be ruled out without it.
+    if graph.follows_tree:
+        if sum(graph.router(name).parent not in graph.cores for name in graph.cores) < 2:
+            return ()
+    elif not (graph.static_paths or graph.next_hops().twice):
+        return ()
+    for senders, receivers in product(graph.sender_groups, graph.receiver_groups):
+        route = graph.path(senders[0], receivers[0])
+        if sum(is_core for is_core, _ in groupby(name in graph.cores for name in route)) > 1:
+            return route
+    return ()
 
 
 def _core_in_words(graph: Graph) -> str:

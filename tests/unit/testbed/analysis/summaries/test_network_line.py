@@ -15,6 +15,7 @@ from topologies import catalog, fat_tree, hierarchy, ring
 from topologies.formats import manifest_json
 from topologies.graph import Impairment
 from topologies.parts import _rule_version
+from topologies.parts._static_paths import StaticPath
 
 pytestmark = pytest.mark.long
 
@@ -104,3 +105,35 @@ def test_each_core_of_a_network_is_named():
         "mine: core router r1, with the packets within the core's subnets (without them: --set "
         "lan=switched); groups: the 4 subnets",
     ]
+
+
+def reentry_lines(graph, *core):
+    chosen = replace(graph, core_routers=core, chosen_core=frozenset(core))
+    cell = {"topology": "mine", "nodes": graph.nodes, "loss_ratio": 0.0, "parameters": {}}
+    return network_line.of_cells([{**cell, "network": manifest_json.to_text(chosen)}])[2:]
+
+
+@pytest.mark.parametrize(
+    ("graph", "core", "route"),
+    [
+        (ring.build(10, subnets=5), ("r0", "r2"), "r0, r1, r2"),
+        (ring.build(10, subnets=5), ("r0", "r1", "r2"), ""),
+        (catalog.build("star"), ("r1", "r2"), "r1, r0, r2"),
+        (catalog.build("star"), ("r0", "r2"), ""),
+    ],
+)
+def test_a_route_that_counts_twice_for_the_core_is_named(graph, core, route):
+    line = (
+        f"mine: some routes leave the core and enter it again, such as {route}; the load counts "
+        "their packets each time. To count them once, add the routers between to the core: "
+        "--set core=NAME,NAME"
+    )
+    assert reentry_lines(graph, *core) == [line] * bool(route)
+
+
+def test_a_static_route_that_counts_twice_for_the_core_is_named():
+    graph = ring.build(5, subnets=5)
+    detour = StaticPath((0,), (1,), ("r0", "r4", "r3", "r2", "r1"))
+    assert reentry_lines(graph, "r0", "r1") == []
+    (line,) = reentry_lines(replace(graph, static_paths=(detour,)), "r0", "r1")
+    assert "such as r0, r4, r3, r2, r1;" in line
