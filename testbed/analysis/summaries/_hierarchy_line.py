@@ -24,8 +24,7 @@ def hierarchy_lines(networks: Iterable[tuple[str, Graph]]) -> list[str]:
         if route := next(filter(None, map(_find_reentering_route, own)), None):
             lines.append(
                 f"{name}: some routes leave the core and enter it again, such as "
-                f"{', '.join(route)}; the load counts their packets each time. To count them once, "
-                f"add the routers between to the core: {_spelling.setting('core', 'NAME,NAME')}"
+                f"{', '.join(route)}; the load counts their packets each time"
             )
     return lines
 

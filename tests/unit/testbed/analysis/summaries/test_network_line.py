@@ -125,8 +125,7 @@ def reentry_lines(graph, *core):
 def test_a_route_that_counts_twice_for_the_core_is_named(graph, core, route):
     line = (
         f"mine: some routes leave the core and enter it again, such as {route}; the load counts "
-        "their packets each time. To count them once, add the routers between to the core: "
-        "--set core=NAME,NAME"
+        "their packets each time"
     )
     assert reentry_lines(graph, *core) == [line] * bool(route)
 
