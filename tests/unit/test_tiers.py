@@ -11,7 +11,7 @@ pytest_plugins = "pytester"
 TESTS = """
 import pytest
 from tests import packages
-from tests.tiers import short_if
+from tests.tiers import first_seeds, short_if
 def test_plain(): pass
 def test_package(): packages.need("sh", "dash")
 @pytest.mark.long
@@ -24,6 +24,9 @@ def test_browser(): pass
 @pytest.mark.long
 @pytest.mark.vm
 def test_vm(): pass
+@pytest.mark.long
+@pytest.mark.parametrize("seed", first_seeds(1, of=2))
+def test_seed(seed): pass
 """
 
 
@@ -31,9 +34,10 @@ def test_vm(): pass
     ("argument", "passed", "skipped", "failed"),
     [
         ("--tier=short", "plain long[0]", "", "package"),
-        ("--tier=long", "long[1] quiet browser", "", ""),
+        ("--tier=long", "long[1] quiet browser seed[0]", "", ""),
         ("-mvm", "vm", "", ""),
-        ("-q", "plain package long[0] long[1] quiet", "browser vm", ""),
+        ("-mseeds", "seed[1]", "", ""),
+        ("-q", "plain package long[0] long[1] quiet seed[0]", "browser vm seed[1]", ""),
     ],
 )
 def test_markers_decide_the_tier(pytester, monkeypatch, argument, passed, skipped, failed) -> None:
@@ -75,3 +79,23 @@ def test_the_end_of_a_tier(
     monkeypatch.setattr(kernel_features, "namespaces_problem", lambda: problem)
     assert run_tier.main(["short", *flags]) == status
     assert capsys.readouterr().out.splitlines()[-1].startswith(last_line)
+
+
+def test_each_file_is_in_exactly_one_part(pytester, monkeypatch) -> None:
+    monkeypatch.setattr(packages, "allowed", packages.allowed)
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+    files = [f"test_part_{letter}" for letter in "abcdefghijkl"]
+    pytester.makepyfile(**dict.fromkeys(files, "def test_one(): pass"))
+    parts = []
+    for part in ("1/3", "2/3", "3/3"):
+        run = pytester.inline_run("-p", "tests.tiers", "-Wignore", f"--part={part}")
+        parts.append([each.fspath.removesuffix(".py") for each in run.listoutcomes()[0]])
+    assert all(parts)
+    assert sorted(file for part in parts for file in part) == files
+
+
+@pytest.mark.parametrize("part", ["0/4", "5/4", "2", "half"])
+def test_a_part_that_does_not_exist_is_refused(capsys, part) -> None:
+    with pytest.raises(SystemExit, match="2"):
+        run_tier.main(["long", f"--part={part}"])
+    assert f"'{part}' is no part; write 2/4" in capsys.readouterr().err
