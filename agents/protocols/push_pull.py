@@ -131,8 +131,8 @@ class PushPull(Protocol):
             )
         if options.counter_limit and not counted:
             raise OptionError(
-                f"counter_limit={options.counter_limit}: nothing is counted; choose "
-                "termination=median_counter (defaults 0, none)"
+                f"counter_limit={options.counter_limit}: this limit has no effect without "
+                "termination=median_counter; set that, or remove the limit"
             )
         if options.termination != "none" and options.exchange != "two_way":
             raise OptionError(

@@ -114,7 +114,8 @@ class Refdbms(Protocol):
     def check(cls, options: RefdbmsOptions, nodes: int) -> None:
         if nodes > MOST_NODES:
             raise OptionError(
-                f"nodes={nodes}: the vectors of a session have room for {MOST_NODES}; choose fewer"
+                f"nodes={nodes}: refdbms supports at most {MOST_NODES} nodes, because its version "
+                "vectors must fit into one datagram; choose fewer"
             )
 
     # Over a restart

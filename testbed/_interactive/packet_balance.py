@@ -93,7 +93,8 @@ class PacketBalance:
         """The next check speaks for the runs from this time on."""
 
     def begin(self) -> None:
-        """Keeps earlier losses and changes out of the balance of the runs that start now."""
+        """Starts a new accounting period, so that earlier losses and changes do not count against
+        new runs."""
         if not self._monitor.running:
             self._restart(None)
         elif self._list_changes() or (self._first and self._first.shapers != self._net._shapers()):

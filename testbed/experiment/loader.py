@@ -511,8 +511,8 @@ def _make_cell(
     _defaults.warn_of_misfits(plugin.name, plugin.protocol, options, cell.run.planned_round_s)
     if cell.overlay and not plugin.protocol.OVERLAY:
         raise UsageError(
-            f"{plugin.name} cannot keep to overlay = {settings.overlay!r}; give the overlay to "
-            f'single protocols: overlay = {{ gossipsub = "{settings.overlay}", default = "" }}'
+            f"{plugin.name} does not support a fixed overlay; set it only for protocols that "
+            f'do, as in overlay = {{ gossipsub = "{settings.overlay}", default = "" }}'
         )
     if cell.run.held and plugin.protocol.hold is Protocol.hold:
         raise UsageError(

@@ -52,7 +52,9 @@ def parse_graphml(text: str) -> nx.Graph:
             edge.set("id", f"e{at}")
         graph = nx.parse_graphml(ElementTree.tostring(root, "unicode"), force_multigraph=True)
     if (graphs := len(root.findall(".//{*}graph"))) > 1:
-        raise GraphError(f"has {graphs} graphs; keep one, without groups")
+        raise GraphError(
+            f"has {graphs} <graph> elements; export a single graph, and ungroup nested nodes first"
+        )
     declared = Counter(node.get("id") for node in root.iterfind(".//{*}node"))
     for key in graph:
         if declared[key] != 1:

@@ -153,7 +153,8 @@ class Hierarchy:
         """The share of the packets between subnets that leave these routers."""
         border: float = sum(n for _, end, n in self.graph.edges(core, "packets") if end not in core)
         own = self._count_subnets(core) * (self._total - 1)
-        return round((border / 2 + own) / (self._total**2 - self._total), 9)  # equal shares tie
+        # Rounded, so that floating-point errors do not break a tie.
+        return round((border / 2 + own) / (self._total**2 - self._total), 9)
 
     def _rank(self, router: str) -> tuple[object, ...]:
         """The busiest first, then the top, then routers before switches, then more branches."""

@@ -53,7 +53,8 @@ def declared(cls: type[Any]) -> dict[str, Declaration]:
         about = each.metadata.get("declaration")
         if not (about and (about.words if about.effects else about.refines)):
             raise TypeError(
-                f"{cls.__name__}.{each.name}: declare its effects and words, or what it refines"
+                f"{cls.__name__}.{each.name}: define this field with declare(...), and give either "
+                "its effects and its label (words=), or the field that it modifies (refines=)"
             )
         by_name[each.name] = replace(about, domain=replace(about.domain, name=each.name))
     return by_name

@@ -58,8 +58,8 @@ def experiments(tables: Sequence[RunTables] = ()) -> dict[str, tuple[str, ...]]:
 
 
 def _experiments_of(claim: Claim, tables: Sequence[RunTables]) -> tuple[str, ...]:
-    """The claim's own experiments and their larger sizes, or its baseline if their undisturbed
-    cells were left out."""
+    """Returns the experiments that judge a claim. Adds the one with larger groups if it ran, or
+    else the baseline if only that has runs without loss and faults."""
     if claim.id in _larger_sizes.PROTOCOLS and len(_larger_sizes.without(tables)) < len(tables):
         return (*claim.experiments, _larger_sizes.EXPERIMENT)
     undisturbed = {

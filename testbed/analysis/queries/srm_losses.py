@@ -74,8 +74,9 @@ def losses(tables: RunTables) -> pd.DataFrame:
 
 
 def multicasts(tables: RunTables) -> pd.DataFrame:
-    """A row for each multicast: `NAME`, whether a node requested it, how many copies of requests
-    and repairs nodes heard, and how many `listeners` each of them had (NaN if none was sent)."""
+    """Returns a row for each multicast. Its columns are those of `NAME`; `asked`, 1 if a node
+    requested a repair; `heard`, how often any node received a request or a repair; and `listeners`,
+    the mean number of receivers of one request or repair (NaN if none was sent)."""
     events = _of_srm(tables)
     if events.empty:
         return pd.DataFrame(columns=[*NAME, "asked", "heard", "listeners"], dtype=float)

@@ -153,7 +153,8 @@ class Grid:
         return f"{settings} {loss} {_settings.total_loss(rows)}".strip()
 
     def names(self, cells: Sequence[Cell], but: Sequence[str] = ()) -> list[str]:
-        """Their names in the table, without what their `conditions` say."""
+        """Returns the cells' names in the table. The settings in `but` are left out, and so are
+        those in which the cells agree, because `conditions` names them."""
         left_out = frozenset([*but, *self._agreed(cells)])
         if left_out not in self._names:
             everywhere = _settings.names([cell.settings for cell in self.cells], left_out)
@@ -161,8 +162,8 @@ class Grid:
         return [self._names[left_out][cell] for cell in cells]
 
     def describe(self, axis: str, cells: Sequence[Cell]) -> tuple[str, str]:
-        """The subject of a comparison, and its span: `push` and `from 8 to 64 hosts`, or `pull` and
-        `against push`."""
+        """Returns two phrases for a comparison of `cells`: its subject, and what was varied or
+        compared. Examples: ("push", "from 8 to 64 hosts"), and ("pull", "against push")."""
         if axis != RIVALS:
             changed = [*dict.fromkeys([axis, *_differ(cells, self.varied)])]
             # A parameter that only the first of two networks has is in no name.

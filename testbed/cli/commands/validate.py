@@ -84,7 +84,7 @@ def validate(
     from testbed.runner import tasks
 
     if simulate and hosts:
-        raise UsageError("--simulate judges without hosts, on this machine; leave out --hosts")
+        raise UsageError("--simulate cannot be combined with --hosts; remove one")
     if sudo and not (simulate or cluster or remote):
         from testbed.cli import _sudo
 

@@ -215,7 +215,7 @@ def set_mtu(index: int, mtu: int, name: str) -> Request:
 
 
 def set_alias(index: int, alias: str, name: str) -> Request:
-    """Gives an interface a text that means nothing to the kernel."""
+    """Sets an interface's alias, a free-form label."""
     return Request(
         _RTM_SETLINK, 0, _link(index) + text(_IFLA_IFALIAS, alias), f"give {name} an alias"
     )

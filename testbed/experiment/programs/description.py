@@ -445,7 +445,9 @@ def read(path: Path, source: str = "") -> Program:
         raise UsageError(f"{source}: no start; write {KINDS['start'][1]}")
     ways = [key for key in ("speaks", "multicast", "tell") if key in tables]
     if len(ways) > 1:
-        raise UsageError(f"{source}: {' and '.join(ways)}; keep only one of them")
+        raise UsageError(
+            f"{source}: {' and '.join(ways)} cannot be combined; keep only one of them"
+        )
     values = {key: _frozen(value) for key, value in tables.items()}
     if "base_port" in values:
         values.setdefault("ports", ())
@@ -468,7 +470,7 @@ def read(path: Path, source: str = "") -> Program:
     excluded = [key for key in _NOT_WITH_SPEAKS if tables.get(key)]
     if program.speaks and (excluded or "sent" in program.patterns):
         key = excluded[0] if excluded else "[patterns] sent"
-        raise UsageError(f"{source}: speaks and {key}; keep only one of them")
+        raise UsageError(f"{source}: the keys speaks and {key} cannot be combined; remove one")
     for key, pattern in program.events.items():
         if key in GROUPS or not 0 < len(key.encode()) <= LONGEST_NAME:
             raise UsageError(

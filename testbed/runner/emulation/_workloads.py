@@ -218,7 +218,8 @@ class Workloads:
 
         def on_end(ended_runs: int) -> None:
             self._progress.advance(planned_run_s * ended_runs)
-            # Rates are measured up to here. Waiting for a missed host would lower them.
+            # Read the counters for the rates as soon as a run ends. The wait for a host that
+            # the multicast has missed would add idle time, and so lower the rates.
             if ended_runs and group[-1].start_ns and len(readings) == 1:
                 readings.append(self._meter.read())
 
@@ -255,7 +256,7 @@ class Workloads:
         """Runs a saturated cell, in groups of as many runs as can take place at once."""
         round_s = cell.run.planned_round_s if skips(cell) else self._load_controller.round_of(cell)
         concurrent_runs = concurrency(cell, round_s)
-        # In real time, the cell is a part that has its `repeats` already.
+        # In real time, the caller has already split the cell and set `repeats`.
         total_runs, periods = _saturation.plan_virtual_runs(cell, concurrent_runs)
         for first in range(0, total_runs, concurrent_runs):
             group = self._make_replicates(cell, min(concurrent_runs, total_runs - first), round_s)

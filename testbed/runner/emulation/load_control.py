@@ -138,7 +138,8 @@ class LoadController:
         """Returns a copy of the cell whose sending rate is limited to the rate that the machine can
         sustain."""
         if self._last_run_kind not in (None, cell.run.kind):
-            self.most = inf  # a datagram of a saturated cell takes less work than others
+            # Forget the limit on the rate: the cost of a datagram depends on the kind of run.
+            self.most = inf
         self._last_run_kind = cell.run.kind
         requested_rate = cell.run.datagrams_per_s * self.datagram_cost
         self.datagrams_per_s = min(self.datagrams_per_s, requested_rate)

@@ -96,7 +96,9 @@ class DatagramTransport:
     def send(self, node: SimulatedNode, to: NodeId, message: Message, now_ns: int) -> None:
         """Sends to one node."""
         if not 0 <= to < len(self._home):
-            raise ProtocolError(f"Send to {to!r}; there are 0..{len(self._home) - 1}")
+            raise ProtocolError(
+                f"cannot send to node {to!r}: the nodes are 0 to {len(self._home) - 1}"
+            )
         if message is not self._validated:
             self._validate(node, message)
         me = node.me

@@ -173,7 +173,7 @@ class Sender:
         return segments
 
     def on_ack(self, now_ns: int, ack: Ack, segments: Sequence[Segment]) -> None:
-        """`segments` are the ACK's news, at least one."""
+        """Handles an ACK. `segments` are the newly acknowledged segments, at least one."""
         advanced = ack.cumulative > self._ack.cumulative
         limited = self._ack.cumulative < self._limited_end
         self._ack = ack

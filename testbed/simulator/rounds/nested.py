@@ -51,7 +51,10 @@ class NestedParameters:
             raise UsageError(f"levels = {self.levels}: sizes must be positive, with equal sums")
         for inner, outer in pairwise(self.levels):
             if not set(np.cumsum(outer)) <= set(np.cumsum(inner)):
-                raise UsageError(f"levels = {self.levels}: a group is cut by one of a higher level")
+                raise UsageError(
+                    f"levels = {self.levels}: each group must lie inside one group of the next "
+                    "level"
+                )
         for name, low, high in (
             ("fan_out", 1, 2**16),
             ("loss_ratio", 0.0, 1.0),

@@ -61,7 +61,10 @@ class EpidemicParameters:
         self._between("max_rounds", 1, LAST_ROUND)
         if self.own_rounds is not None:
             if self.protocol != "push":
-                raise UsageError(f"own_rounds = {self.own_rounds}: only push stops; leave it out")
+                raise UsageError(
+                    f"own_rounds = {self.own_rounds}: this limit applies only to the protocol "
+                    "push; remove it"
+                )
             self._between("own_rounds", 1, LAST_ROUND)
         endless = self.own_rounds is None and not self.crash_ratio and self.alive > self.sources
         if self.loss_ratio == 1.0 and endless and self.max_rounds == LAST_ROUND:

@@ -80,7 +80,8 @@ class RumorParameters:
                 raise UsageError(f"{name} = {value} is not within {low}..{high}")
         if self.minimization and (self.protocol != "push_pull" or self.coin or not self.feedback):
             raise UsageError(
-                "minimization compares counters: it needs push_pull, feedback, counter"
+                "minimization works only with push_pull, with feedback, and with a counter "
+                "instead of a coin"
             )
         if self.feedback and self.loss_ratio == 1.0:
             raise UsageError("loss_ratio = 1: with feedback nobody would ever lose interest")

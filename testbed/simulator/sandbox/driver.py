@@ -254,7 +254,7 @@ class Sandbox:
         view, to = self._views[me], action.to
         if isinstance(to, int):
             if not 0 <= to < len(self.nodes):
-                raise ValueError(f"Send to {to}; nodes are 0..{view.nodes - 1}")
+                raise ValueError(f"cannot send to node {to}: the nodes are 0 to {view.nodes - 1}")
             return (to,)
         if to == "all":
             group = view.everyone

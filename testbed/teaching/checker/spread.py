@@ -114,7 +114,8 @@ class Life(NamedTuple):
 
 
 def stops(task: Task) -> Iterator[Finding]:
-    """Compares how long hosts tell a multicast, and how many never hear of it."""
+    """Compares the protocol with the shipped one that it should behave like: how long nodes keep
+    sending a multicast, and how many nodes never receive it."""
     assert task.like is not None
     actual = _lives(task.plugin)
     theirs = usual_lives(task.like.name, tuple(task.values.items()))

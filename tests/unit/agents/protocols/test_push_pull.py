@@ -170,7 +170,7 @@ def test_under_the_median_counter_both_tell_what_they_spread() -> None:
         ({"termination": "median_counter", "exchange": "three_way"}, r"two_way .default"),
         ({"exchange": "three_way", "retention": "age"}, r"^retention=age: .*two_way.*, forever\)"),
         ({"termination": "median_counter", "retention": "coin"}, r"^retention=coin: .*=none.*"),
-        ({"counter_limit": 3}, r"^counter_limit=3: .*median_counter .defaults 0"),
+        ({"counter_limit": 3}, r"^counter_limit=3: .*median_counter; set that"),
     ],
 )
 def test_what_the_exchange_has_no_use_for_is_refused(options: dict[str, Any], words: str) -> None:

@@ -60,5 +60,5 @@ def test_a_replica_never_dates_an_update_before_what_it_promised() -> None:
 
 
 def test_a_group_whose_vectors_fit_no_datagram_is_refused() -> None:
-    with pytest.raises(OptionError, match=f"room for {MOST_NODES}; choose fewer"):
+    with pytest.raises(OptionError, match=f"at most {MOST_NODES} nodes.*; choose fewer"):
         Refdbms.check(make(Refdbms.Options, {}), MOST_NODES + 1)

@@ -264,7 +264,7 @@ def divide_by_zero() -> Actions:
     [
         (divide_by_zero, "ZeroDivisionError"),
         (sys.exit, "SystemExit"),
-        ([Send(5, Word(2, 1))], r"Send to 5; there are 0\.\.4"),
+        ([Send(5, Word(2, 1))], "cannot send to node 5: the nodes are 0 to 4"),
         ([Send("group", Word(2, 1))], r"group 'group'; choose \"all\", or \"subnet:0\""),
         ([Send("all", Word(2, 1), ttl=0)], r"ttl=0; choose 1\.\.255"),
         ([Send(1, Message(2, 1))], "TYPE"),

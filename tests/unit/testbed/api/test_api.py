@@ -190,7 +190,7 @@ WRONG = [
     ("validate", {"claims": "C99"}, "unknown claim C99"),
     ("validate", {"replace": "push=pull"}, "give a dict"),
     ("validate", {"protocols": "pull"}, "write replace="),
-    ("validate", {"simulate": True, "remote": "far"}, "simulate=True judges without hosts"),
+    ("validate", {"simulate": True, "remote": "far"}, "simulate=True runs locally"),
     ("load", {"run": "latency"}, "no such run directory"),
     ("compare", {"first": 1, "second": 2}, "first=1: give a Result"),
 ]

@@ -48,7 +48,7 @@ def test_a_field_without_effects_or_words_is_refused(field):
     class Extended(Impairment):
         gap_ratio: float = field
 
-    with pytest.raises(TypeError, match="gap_ratio: declare its effects"):
+    with pytest.raises(TypeError, match="gap_ratio: define this field with declare"):
         declared(Extended)
 
 

@@ -261,7 +261,7 @@ def test_a_command_with_a_slip_is_refused(source, said) -> None:
     ("line", "said"),
     [
         ('speaks = "malestrom"', "did you mean maelstrom?"),
-        ('speaks = "maelstrom"\ntell = "{id}"', "speaks and tell; keep only one"),
+        ('speaks = "maelstrom"\ntell = "{id}"', "speaks and tell cannot be combined"),
         ('speaks = "maelstrom"\nwires = "sctp"', "wires = 'sctp': "),
     ],
 )

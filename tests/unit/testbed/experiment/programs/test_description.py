@@ -89,7 +89,7 @@ def test_a_shipped_program_is_described_and_names_its_package(name: str) -> None
         (START + "[once_up]\nh1 = []", "[once_up] h1 has no words"),
         (START + 'ask = "http://example.org/"', "write an address of the host itself"),
         (START + "ask = 3", "ask = 3: write ask = "),
-        (START + "speaks = 'maelstrom'\npatterns.sent = '(?P<id>x)'", "keep only one"),
+        (START + "speaks = 'maelstrom'\npatterns.sent = '(?P<id>x)'", "remove one"),
         (START + "join = ['{peer}']", "or each_peer = "),
         (START + "terminal = 'no'", "write terminal = false"),
         (START + "[events]\nfailed = 'x'", "[events] 'failed': give another name"),

@@ -89,7 +89,7 @@ def test_a_flood_keeps_to_an_edge_list(tmp_path: Path, protocol: str) -> None:
         ("0 1 2\n1 0 2\n2 0 1", "gossipsub", "lists the neighbours"),
         ("3 3", "gossipsub", "has no edge between two nodes"),
         ("0 1", "gossipsub", "join 2 nodes, but nodes = 8"),
-        (TWO_SQUARES, "push", "push cannot keep to overlay"),
+        (TWO_SQUARES, "push", "push does not support a fixed overlay"),
     ],
 )
 def test_an_edge_list_that_cannot_be_used_is_refused(

@@ -196,7 +196,7 @@ def test_nothing_is_heard_while_the_radio_is_off() -> None:
 @pytest.mark.parametrize(
     ("action", "words"),
     [
-        (Send(9, Word(1, 1)), "Send to 9; there are 0..3"),
+        (Send(9, Word(1, 1)), "cannot send to node 9: the nodes are 0 to 3"),
         (Send("all", Word(1, 1)), "Scripted sends to groups"),
         (Broadcast(Word(1, 1)), "Scripted sends to groups; set GROUPS = True in its class"),
         (Send(0, Unlisted(1, 1)), "Unlisted is not listed in MESSAGES"),

@@ -277,7 +277,7 @@ def test_a_group_in_many_blocks_still_gives_every_run() -> None:
         ({"nodes": 8, "crashed": 4, "sources": 5}, r"sources = 5 is not within 1\.\.4"),
         ({"nodes": 8, "legs": 3}, "legs = 3"),
         ({"nodes": 8, "own_rounds": 0}, "own_rounds = 0"),
-        ({"nodes": 8, "own_rounds": 2, "protocol": "pull"}, "only push stops"),
+        ({"nodes": 8, "own_rounds": 2, "protocol": "pull"}, "only to the protocol push"),
     ],
 )
 def test_a_setting_outside_its_domain_is_refused(setting: dict[str, Any], message: str) -> None:

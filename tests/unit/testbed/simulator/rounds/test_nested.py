@@ -161,7 +161,7 @@ def test_the_same_seed_gives_the_same_runs_bit_for_bit() -> None:
         ({"levels": ()}, "two groups or more"),
         ({"levels": ((4, 4), (4, 5))}, "equal sums"),
         ({"levels": ((4, 0),)}, "positive"),
-        ({"levels": ((4, 4, 4), (6, 6))}, "cut by"),
+        ({"levels": ((4, 4, 4), (6, 6))}, "inside one group of the next level"),
         ({"levels": ((4, 4),), "fan_out": 0}, "fan_out = 0"),
         ({"levels": ((4, 4),), "saturated": True}, "max_rounds"),
     ],
