@@ -28,7 +28,7 @@ PAGE = markdown.REFERENCE / "claims.md"
 
 HEAD = f"""{markdown.head("Claims", "testbed/analysis/claims/")}
 What each claim predicts, and the rule that decides it. [Verdicts](verdicts.md) says what was found.
-Rules are fixed before each validation; [Upgrading](../guides/upgrading.md#verdicts) lists changes.
+Rules are fixed before each validation; [Upgrading](../guides/upgrading.md) lists changes.
 
 The *lecture* is a set of slides on epidemic multicast, from a university course on distributed
 systems. Some sentences are not from the lecture; then the source names the paper or book.
