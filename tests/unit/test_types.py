@@ -1,4 +1,4 @@
-"""The type checker runs among the tests, because most of them leave a processor idle."""
+"""The type checker runs among the tests, so that it does not keep a second processor waiting."""
 
 from __future__ import annotations
 

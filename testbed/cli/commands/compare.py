@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     "--run",
     metavar="RUN",
     shell_complete=runs,
-    help="Compare A and B within this run: two protocols, or two of SETTING=VALUE.",
+    help="Compare A and B within this result: two protocols, or two of SETTING=VALUE.",
 )
 @click.option(
     "--metric",
@@ -50,14 +50,14 @@ def compare(
     results: Path,
     as_json: bool,
 ) -> int:
-    """Says what differs between two runs.
+    """Says what differs between two results.
 
     It prints the means and their factors. With --metric, and on the page of --output, each ratio
     has its interval and a verdict.
 
-    A and B are runs, named as for `testbed plot`. With --run, they are two protocols of that run,
-    or two values of a setting that it varied: `testbed compare fan_out=1 fan_out=4 --run latency`.
-    Only results under the same conditions are compared, such as the same number of nodes.
+    A and B are results, named as for `testbed plot`. With --run, they are two protocols of that
+    result, or two values of a setting that it varied: `testbed compare fan_out=1 fan_out=4 --run
+    latency`. Only cells under the same conditions are compared, such as the same number of nodes.
     """
     from testbed.runner import tasks
 

@@ -1,4 +1,4 @@
-"""`testbed plot` and `testbed report`: plots and a page of a stored run."""
+"""`testbed plot` and `testbed report`: plots and a page of a stored result."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ from testbed.cli.options import UserPathType, as_json, names_of, results_option,
     multiple=True,
     metavar="RUN",
     shell_complete=runs,
-    help="Also show the results of RUN in the plots; repeatable.",
+    help="Also show the result RUN in the plots; repeatable.",
 )
 @results_option
 @as_json
@@ -70,14 +70,14 @@ def plot(
     formats: tuple[str, ...] = (),
     size: str | None = None,
 ) -> int:
-    """Draws any metric against any setting, or all plots of a run.
+    """Draws any metric against any setting, or all plots of a result.
 
-    RUN is the folder of a run or a sweep, the name of an experiment (for its newest run), or
-    `latest` (the newest run of all). PLOT is a name of `testbed list plots`.
+    RUN is the folder of a result or a sweep, the name of an experiment (for its newest result), or
+    `latest` (the newest result of all). PLOT is a name of `testbed list plots`.
 
     With --x, --y, --hue or --col, it draws one plot, and chooses the roles that you leave out.
-    Without these and without a PLOT, it draws all plots that fit the run. The numbers of each plot
-    are written beside it as CSV.
+    Without these and without a PLOT, it draws all plots that fit the result. The numbers of each
+    plot are written beside it as CSV.
     """
     from testbed.progress import progress_bar
     from testbed.runner import background, fast_imports
@@ -125,12 +125,12 @@ def plot(
 @results_option
 @as_json
 def report(run: str, output: Path | None, results: Path, as_json: bool) -> int:
-    """Makes one HTML page of a run, to show to others.
+    """Makes one HTML page of a result, to show to others.
 
     The page has the verdicts with their plots, and an epidemic that you can play. It is a single
     file and works offline.
 
-    RUN is named as for `testbed plot`. The default is the newest run of all.
+    RUN is named as for `testbed plot`. The default is the newest result of all.
     """
     from testbed.progress import progress_bar
     from testbed.records import run_directory
