@@ -17,7 +17,7 @@ from types import MappingProxyType
 from typing import Any
 
 from agents.api import Protocol
-from agents.options import OptionError, describe, make
+from agents.options import OptionError, OptionInfo, describe, make
 from testbed.errors import Notice, PluginWarning, UsageError
 from testbed.experiment import (
     _defaults,
@@ -43,6 +43,7 @@ from topologies import catalog
 from topologies.formats import manifest_json
 from topologies.graph import GraphError
 from topologies.parts._core import only_names
+from topologies.parts._lists import takes_list_as_one_value
 
 MOST_CELLS = 10_000
 """The maximum number of cells of an experiment. The largest shipped experiment has 100, so more
@@ -384,21 +385,19 @@ def _check_cell_count(
 def _collect_axes(document: Document, kind: str, name: str) -> dict[str, list[Any]]:
     """Returns the list of values that the grid has for each option of a protocol, or for each
     parameter of a topology. `kind` is "protocol" or "topology", and `name` says which one."""
-    option_types = {info.name: info.kind for info in experiment_file.describe_owner(kind, name)}
+    declared = {info.name: info for info in experiment_file.describe_owner(kind, name)}
     options_by_name: dict[str, dict[str, Any]] = getattr(document, kind)
     values = {**options_by_name.get(DEFAULT, {}), **options_by_name.get(name, {})}
-    if kind == "topology" and document._typed_core and "core_up" not in option_types:
+    if kind == "topology" and document._typed_core and "core_up" not in declared:
         values["core"] = document._typed_core  # its `core` takes no impairments
     axes = {
-        key: _make_axis(option_types[key], value)
-        for key, value in values.items()
-        if key in option_types
+        key: _make_axis(declared[key], value) for key, value in values.items() if key in declared
     }
     for key in axes:
         if not axes[key]:
             raise UsageError(f"{document.source}: {kind}.{name}.{key} = []: name at least one")
     if kind == "topology" and only_names(axes.get("core")):
-        axes["core"] = _resolve_cores(name, option_types, axes)
+        axes["core"] = _resolve_cores(name, declared, axes)
     return axes
 
 
@@ -433,10 +432,10 @@ def _combine_values(axes: Mapping[str, Sequence[Any]]) -> Iterator[dict[str, Any
         yield dict(zip(axes, combination, strict=True))
 
 
-def _make_axis(value_type: type, value: Any) -> list[Any]:
+def _make_axis(parameter: OptionInfo, value: Any) -> list[Any]:
     """Returns the list of values that a parameter takes in the grid. For a parameter that is itself
     a list, such as the sizes of subnets, that is a list of lists."""
-    if value_type is tuple and not (
+    if takes_list_as_one_value(parameter) and not (
         isinstance(value, list) and value and isinstance(value[0], list)
     ):
         return [value]

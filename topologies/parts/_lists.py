@@ -20,6 +20,12 @@ def count_list_levels(declared: Any) -> int:
     return 1 + max(map(count_list_levels, items), default=0)
 
 
+def takes_list_as_one_value(parameter: Any) -> bool:
+    """Whether a flat list in an experiment is one value of a parameter or an option. Otherwise each
+    item gets a cell of its own."""
+    return parameter.kind is tuple and not getattr(parameter, "is_usually_single", False)
+
+
 def as_declared(parameter: object, value: Any) -> Any:
     """Returns a checked value as the user's code expects it: with lists where it declares them."""
     return _with_lists(value, getattr(parameter, "list_levels", 0))

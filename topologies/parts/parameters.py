@@ -167,6 +167,9 @@ class _ListParameter(Parameter):
     """None: the items may be anything."""
     takes_single: bool = False
     """Whether `build` also takes one item without a list. Otherwise it gets a list of one."""
+    is_usually_single: bool = False
+    """Whether it is declared like `float | list[float] = 5.0`. An experiment then takes a flat list
+    as one value for each cell. A `Sequence` is always one value, like `Sizes`."""
     list_levels: int = 0
     """Down to this depth, `build` expects lists and not tuples."""
 
@@ -249,6 +252,9 @@ def _list_parameter(name: str, hint: Any, default: Any, about: Domain) -> Parame
         help=about.help,
         item=item,
         takes_single=len(by_kind) > 1,
+        is_usually_single=(
+            len(by_kind) > 1 and kind is not Sequence and isinstance(default, int | float | str)
+        ),
         list_levels=max(map(count_list_levels, (by_kind[kind], default))) if kind is list else 0,
     )
 

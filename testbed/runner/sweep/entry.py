@@ -44,7 +44,9 @@ from testbed.runner.remote.job import Job
 from testbed.runner.sweep import plan as plans
 from testbed.runner.sweep import space
 from testbed.runner.sweep.plan import EMULATED, SIMULATED, Plan, Trial
+from topologies import catalog
 from topologies._hooks import drawing_from
+from topologies.parts._lists import takes_list_as_one_value
 
 if TYPE_CHECKING:
     from testbed.reports.sweep_plot import SweepPlot
@@ -138,7 +140,7 @@ def prepare(
                 experiment.load(
                     name,
                     variant=variant,
-                    settings=[*settings, *space.settings(point)],
+                    settings=[*settings, *space.settings(_nest_lists(point, tables))],
                     protocols=protocols,
                     repeats=repeats,
                     reread=False,
@@ -150,6 +152,19 @@ def prepare(
         _skipping.check(cell for _, each in loaded for cell in each.cells)
     evidence = SIMULATED if simulated else EMULATED
     return replace(plans.make(loaded, seed=seed, evidence=evidence), random=number is not None)
+
+
+def _nest_lists(point: space.Point, tables: experiment_file.Document) -> space.Point:
+    """Returns a point whose lists stay single values as settings. A flat list would give several
+    cells for a topology's parameter that takes a list, but usually one number."""
+    nested = dict(point)
+    for key, value in point.items():
+        if isinstance(value, list) and tables.kind(key) is tuple:
+            parameters = (p for name in tables.names("topology") for p in catalog.parameters(name))
+            named = (each for each in parameters if each.name == key.rpartition(".")[2])
+            if not all(map(takes_list_as_one_value, named)):
+                nested[key] = [value]
+    return nested
 
 
 def run(
