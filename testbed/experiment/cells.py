@@ -59,6 +59,8 @@ class Cell:
     fixed_autos: tuple[str, ...] = ()
     """The settings of `run` that were given as "auto", and have the values of a stored result which
     this cell repeats or extends."""
+    dead_ratio: float | None = None
+    """The setting `dead_ratio`, if it was given. It only names the share of one of `faults`."""
 
     def graph(self) -> Graph:
         """Returns the network of this cell. Cells with the same network share one object."""
@@ -110,6 +112,8 @@ class Experiment:
         values = asdict(replace(self, sources=Sources(), origin={}))
         for cell in values["cells"]:
             del cell["first_repeat"]
+            if cell["dead_ratio"] is None:  # such cells must equal those of older manifests
+                del cell["dead_ratio"]
             cell["run"] |= dict.fromkeys(cell.pop("fixed_autos"))
         return {key: values[key] for key in values if key not in ("by_size", "sources", "origin")}
 

@@ -22,7 +22,7 @@ from agents import registry
 from agents.options import TYPE_WORDS, OptionInfo, describe
 from testbed import _spelling
 from testbed.errors import Notice, UsageError, suggest_names
-from testbed.experiment import expectations, faults
+from testbed.experiment import _dead_hosts, _setting_hints, expectations, faults
 from testbed.experiment.expectations import Bound
 from testbed.experiment.faults import Fault
 from testbed.experiment.files import text, toml
@@ -278,6 +278,8 @@ class Document:
                 return of_file
         short = [known for known in keys if known.count(".") == 1]
         homes = [known for known in short if known.partition(".")[2] == key]
+        if len(homes) > 1 and key == _dead_hosts.KEY:  # users' files had the name first
+            homes.remove(f"grid.{key}")
         if len(homes) > 1 and self._yields_its_name(key):
             homes = [home for home in homes if home != f"topology.{key}"]
         if len(homes) == 1:
@@ -291,7 +293,9 @@ class Document:
         if homes:
             raise UsageError(f"{self.source}: {key}: could be {' or '.join(homes)}; write which")
         bare = [known.partition(".")[2] for known in short]
-        remedy = self._name_other_owners(key) or suggest_names(key, keys if "." in key else bare)
+        remedy = self._name_other_owners(key) or _setting_hints.for_unknown_key(
+            key, keys if "." in key else bare
+        )
         raise UsageError(f"{self.source}: unknown key {key}; {remedy}")
 
     def _name_other_owners(self, key: str) -> str:

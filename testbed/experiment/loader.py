@@ -20,10 +20,12 @@ from agents.api import Protocol
 from agents.options import OptionError, OptionInfo, describe, make
 from testbed.errors import Notice, PluginWarning, UsageError
 from testbed.experiment import (
+    _dead_hosts,
     _defaults,
     _engines,
     _program_settings,
     _saturation,
+    _setting_hints,
     _warnings,
     experiment_file,
     faults,
@@ -98,6 +100,8 @@ def load(
             len(grid_protocols) > len(protocols) and document.names("protocol") == grid_protocols
         )
         document.pair_lists()
+        if _dead_hosts.KEY in document.grid:
+            _dead_hosts.add_fault(name, document.faults, as_list(document.grid[_dead_hosts.KEY]))
         _use_topology_sizes(document, settings)
         for old_protocol, new_protocol in stand_ins.items():
             _replace_protocol(document, old_protocol, new_protocol)
@@ -123,8 +127,9 @@ def load(
             link_state.warn(cells)
             _warnings.warn_of_large_payloads(cells)
     except (OptionError, GraphError) as error:
+        hint = _explain_decimal_comma(document, settings, error)
         raise UsageError(
-            f"{name}: {error}{_explain_decimal_comma(document, settings, error)}"
+            f"{name}: {error}{hint or _setting_hints.for_wrong_value(error)}"
         ) from error
     return Experiment(
         document.name,
@@ -229,6 +234,8 @@ def names() -> list[str]:
 def _assign_settings(document: Document, settings: Sequence[str]) -> None:
     """Assigns the settings in their order. A key may come before the protocol or topology that has
     it."""
+    # It comes last, because a user's protocol or topology may have an option of this name.
+    settings = sorted(settings, key=lambda each: each.partition("=")[0].strip() == _dead_hosts.KEY)
     for place, setting in enumerate(settings):
         try:
             document.assign_user_setting(*_parse_setting(document, setting))
@@ -505,6 +512,7 @@ def _make_cell(
         overlay=_read_overlay(document._path("overlay", settings.overlay), grid.nodes)
         if settings.overlay
         else "",
+        dead_ratio=_dead_hosts.share(faults) if _dead_hosts.KEY in document.grid else None,
     )
     cell.run.check(cell.nodes)
     _defaults.warn_of_misfits(plugin.name, plugin.protocol, options, cell.run.planned_round_s)
@@ -538,16 +546,17 @@ def _make_cell(
         cell = replace(cell, left_out=graph.left_out)
         for override in graph.overrides:
             warnings.warn(f"{cell.topology}: {override}", Notice, stacklevel=1)
-        sampling.check(
-            cell.faults,
-            cell.graph(),
-            kind=cell.run.kind,
-            round_s=cell.run.round_s,
-            horizon_rounds=cell.run.sending_s() / cell.run.planned_round_s
-            + cell.run.horizon_rounds,
-            concurrent=cell.run.concurrent,
-            length_key="duration_s" if cell.run.duration_s else "horizon_rounds",
-        )
+        with _dead_hosts.named_in_errors(cell.faults, cell.dead_ratio):
+            sampling.check(
+                cell.faults,
+                cell.graph(),
+                kind=cell.run.kind,
+                round_s=cell.run.round_s,
+                horizon_rounds=cell.run.sending_s() / cell.run.planned_round_s
+                + cell.run.horizon_rounds,
+                concurrent=cell.run.concurrent,
+                length_key="duration_s" if cell.run.duration_s else "horizon_rounds",
+            )
         _warnings.warn_of_moved_nodes(cell, graph)
     return cell
 

@@ -61,6 +61,13 @@ class Grid:
         words="packet loss",
     )
     timing: str = option("free", choices=MODES, help="when a node's rounds begin")
+    dead_ratio: float = option(
+        0.0,
+        low=0,
+        high=1,
+        help="share of the hosts that are dead from the start, rounded down; the source lives",
+        words="dead hosts",
+    )
 
 
 def _agents_in_place_of_overlay(cls: type[T]) -> type[T]:

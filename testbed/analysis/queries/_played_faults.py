@@ -120,7 +120,8 @@ def late(tables: RunTables) -> Iterator[tuple[int, str, str]]:
         began_s = {step.fault: step.at_s for step in reversed(played.steps)}
         by_kind: dict[str, list[float]] = {}
         for place, fault in enumerate(played.cell.faults):
-            by_kind.setdefault(fault.kind, []).append(began_s.get(place, math.inf))
+            if fault.nodes != 0:  # a share of 0 is meant to hit nobody
+                by_kind.setdefault(fault.kind, []).append(began_s.get(place, math.inf))
         for kind, times_s in by_kind.items():
             if min(times_s) == math.inf:
                 random = any(f.by_chance for f in played.cell.faults if f.kind == kind)

@@ -22,6 +22,7 @@ from agents._large_messages import MAX_SMALL, packets, wire_bytes
 from testbed.analysis.queries import faults as stored_faults
 from testbed.analysis.queries import networks
 from testbed.analysis.queries._link_use import LinkUse, measure_link_use
+from testbed.experiment import _dead_hosts
 from testbed.experiment._steady_state import default_warm_up
 from testbed.experiment.faults import KINDS, Fault
 from testbed.experiment.settings import RunSettings
@@ -79,6 +80,8 @@ class Conditions:
     """How close the runs came to the links' rate and queue limits; None if that is not known."""
     protocol_source: str = ""
     """The name of a shipped protocol, or the path of a file; empty if that is not known."""
+    dead_ratio: float | None = None
+    """The setting `dead_ratio`, if it was given. It only names the share of one of `faults`."""
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, Conditions) and not differences([self, other])
@@ -106,7 +109,8 @@ class Conditions:
         run |= {"sources": "one"} if self.run.sources == "1" else {}
         if self.evidence == "simulated":
             run["round_s"] = self.run.planned_round_s
-        reserved_names = {*values, *run}
+        fault_fields = dict(_fault_fields(self))
+        reserved_names = {*values, *run, *fault_fields}
         for name, value in self.options.items():
             values[f"protocol.{name}" if name in reserved_names else name] = value
         for name, value in {**networks.UNIMPAIRED, **self.parameters}.items():
@@ -121,7 +125,7 @@ class Conditions:
         if self._has_outdated_links:
             values["impairment_rule"] = self.impairment_rule
         values["faults"] = ", ".join(fault.kind for fault in self.faults)
-        values |= _fault_fields(self.faults)
+        values |= fault_fields
         values |= {name: value for name, value in run.items() if name not in EFFORT}
         return {name: _normalise_value(value) for name, value in values.items()}
 
@@ -133,7 +137,7 @@ class Conditions:
     @property
     def fault_settings(self) -> dict[str, Any]:
         """Returns the `settings` that are fields of faults."""
-        return {name: self.settings[name] for name, _ in _fault_fields(self.faults)}
+        return {name: self.settings[name] for name, _ in _fault_fields(self)}
 
     def counts(self, setting: str) -> bool:
         """Returns whether a setting can change the result of these runs."""
@@ -493,6 +497,8 @@ def _read_cells_from_runs(tables: RunTables) -> Iterator[dict[str, Any]]:
 def differences(cells: Sequence[Conditions], but: Collection[str] = ()) -> dict[str, list[Any]]:
     """Returns the settings in which cells differ, except any in `but`, with each cell's value.
     The value is None if a cell has no such setting."""
+    if len({cell.dead_ratio is None for cell in cells}) > 1:  # two spellings of one fault
+        cells = [replace(cell, dead_ratio=None) for cell in cells]
     differing = {}
     for name in dict.fromkeys(name for cell in cells for name in cell.settings):
         values = [cell.settings.get(name) for cell in cells]
@@ -543,15 +549,18 @@ def _weather_has(fault: Fault, *effects: Effect) -> bool:
     return any(value for row in fault.profile or () for name, value in row.fields if name in names)
 
 
-def _fault_fields(faults: Sequence[Fault]) -> Iterator[tuple[str, Any]]:
+def _fault_fields(cell: Conditions) -> Iterator[tuple[str, Any]]:
     """Yields the name and value of each field of the faults. Several faults of one kind are
     numbered from 1."""
-    kinds = [fault.kind for fault in faults]
-    for index, fault in enumerate(faults):
+    kinds = [fault.kind for fault in cell.faults]
+    dead_hosts = None if cell.dead_ratio is None else _dead_hosts.find(cell.faults)
+    for index, fault in enumerate(cell.faults):
         several = kinds.count(fault.kind) > 1
         number = f" {kinds[: index + 1].count(fault.kind)}" if several else ""
         for each in fields(fault):
-            if each.name != "kind" and (value := getattr(fault, each.name)) is not None:
+            if each.name == "nodes" and fault is dead_hosts:
+                yield _dead_hosts.KEY, fault.nodes
+            elif each.name != "kind" and (value := getattr(fault, each.name)) is not None:
                 yield f"{fault.kind}{number} {each.name}", value
 
 

@@ -94,6 +94,8 @@ class Fault:
     @property
     def is_random(self) -> bool:
         """Whether the seed decides which nodes it hits, or when."""
+        if self.nodes == 0:
+            return False
         has_drawn_nodes = any(
             isinstance(each, int | float) for each in (self.nodes, *(self.sets or ()))
         )
@@ -113,7 +115,7 @@ class Fault:
     def by_chance(self) -> bool:
         """Whether a run may end before the fault happens. A share of 0 is a run without it."""
         drawn = self.between_rounds, self.each_round, self.leave_ratio
-        return any(value is not None for value in drawn)
+        return self.nodes == 0 or any(value is not None for value in drawn)
 
     @property
     def field_texts(self) -> dict[str, str]:

@@ -62,7 +62,8 @@ def _axes(tables: Sequence[Mapping[str, Any]]) -> dict[tuple[int, str], list[Any
 
 def _fractions(name: str, value: list[Any]) -> bool:
     """Whether a list of `nodes` has fractions of all nodes. Otherwise it names one set of nodes."""
-    return name == "nodes" and all(isinstance(each, float) for each in value)
+    shares = [each for each in value if type(each) is not int or each != 0]
+    return name == "nodes" and bool(shares) and all(isinstance(each, float) for each in shares)
 
 
 def number(name: str) -> bool:
@@ -119,7 +120,8 @@ def _value(where: str, name: str, value: Any) -> Any:
             raise UsageError(f"{where}: {name} = {value}: the second must be the later one")
         return low, high
     if name == "nodes":
-        return _selector(where, name, value)
+        is_nobody = type(value) in (int, float) and value == 0
+        return 0.0 if is_nobody else _selector(where, name, value)
     if name == "sets":
         if not isinstance(value, list) or not value:
             raise UsageError(f'{where}: sets = {value!r}: write a list of nodes, ["s1"] or [0.5]')

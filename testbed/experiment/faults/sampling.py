@@ -46,6 +46,9 @@ class FaultSampler:
         links: dict[int, str] = {}
         for place, fault in enumerate(self.faults):
             rng = derive(seed, "fault", place)
+            if fault.nodes == 0:  # it gets no step, because a step without nodes is for all
+                targets[place] = ()
+                continue
             if fault.sets is not None:
                 sides[place] = self._sides(fault, rng, source)
                 hit = tuple(sorted(node for side in sides[place] for node in side))

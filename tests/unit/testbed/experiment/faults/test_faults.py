@@ -63,7 +63,7 @@ def test_every_kind_has_an_example_that_is_accepted() -> None:
         ({"kind": "kill", "nodes": 0.5}, "has no time; give one of at_s"),
         ({"kind": "kill", "nodes": 0.5, "at_s": 1, "at_round": 2}, "has at_s and at_round"),
         ({"kind": "kill", "nodes": 1.5, "at_s": 1}, "nodes = 1.5"),
-        ({"kind": "kill", "nodes": 0, "at_s": 1}, "nodes = 0"),
+        ({"kind": "kill", "nodes": -1, "at_s": 1}, "nodes = -1"),
         ({"kind": "kill", "nodes": True, "at_s": 1}, "nodes = True"),
         ({"kind": "kill", "nodes": [1, 1], "at_s": 1}, "different node numbers"),
         ({"kind": "kill", "nodes": 1, "at_s": -1}, "at_s = -1: give a number from 0 to 1000000000"),

@@ -1,0 +1,61 @@
+"""The setting `dead_ratio`, which is short for the fault of the experiment `half_the_nodes_die`."""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import asdict
+from typing import Any, cast
+
+from testbed.errors import Notice, UsageError
+from testbed.experiment.faults import Fault
+from testbed.experiment.settings import Grid, make_settings
+
+KEY = "dead_ratio"
+
+
+def add_fault(source: str, tables: list[dict[str, Any]], values: Sequence[Any]) -> None:
+    """Adds the fault to the tables of `[[faults]]`, with the `values` of the setting as its axis.
+    If there is such a fault already, only its share changes."""
+    if not values:
+        raise UsageError(f"{source}: {KEY} = []: name at least one")
+    if 1 in values:
+        raise UsageError(f"{source}: {KEY} = 1: the source must live; give a share below 1")
+    shares = [float(make_settings(Grid, {KEY: value}).dead_ratio) for value in values]
+    if table := next(filter(_kills_a_share, tables), None):
+        message = f"{source}: {KEY} replaces nodes = {table['nodes']} of the fault kill"
+        warnings.warn(message, Notice, stacklevel=1)
+        table["nodes"] = shares
+    else:
+        tables.append({"kind": "kill", "at_round": 0, "nodes": shares, "source": "excluded"})
+
+
+def find(faults: Sequence[Fault]) -> Fault:
+    """The fault that the setting stands for, in a cell that has the setting."""
+    return next(fault for fault in faults if _kills_a_share(asdict(fault)))
+
+
+def share(faults: Sequence[Fault]) -> float:
+    """The value of the setting, in a cell that has it."""
+    return cast(float, find(faults).nodes)
+
+
+@contextmanager
+def named_in_errors(faults: Sequence[Fault], dead_ratio: float | None) -> Iterator[None]:
+    """Adds the setting to an error about its fault, which the user has never written."""
+    try:
+        yield
+    except UsageError as error:
+        if dead_ratio is None or str(find(faults)) not in str(error):
+            raise
+        raise UsageError(f"{KEY} = {dead_ratio:g}: {error}") from error
+
+
+def _kills_a_share(table: Mapping[str, Any]) -> bool:
+    """Whether a share of all nodes, without the source, is dead from the start to the end."""
+    given = {name: value for name, value in table.items() if value is not None}
+    nodes = given.pop("nodes", None)
+    is_share = any(isinstance(n, float) for n in (nodes if isinstance(nodes, list) else [nodes]))
+    forms = ({"kind": "kill", time: 0, "source": "excluded"} for time in ("at_round", "at_s"))
+    return is_share and {"source": "excluded", **given} in forms
