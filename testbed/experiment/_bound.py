@@ -8,7 +8,8 @@ from dataclasses import dataclass
 SHARE = 0.95
 OF_MEAN = (
     *("busiest_router_packets_per_round", "busiest_link_packets_per_round"),
-    *("core_packets_per_round", "core_mbit_per_second"),
+    *("core_packets_per_round", "core_packets_per_multicast"),
+    *("core_mbit_per_second", "core_bytes_per_second"),
     *("between_groups_packets_per_round", "between_groups_packets_per_multicast"),
     *("between_groups_mbit_per_second", "between_groups_bytes_per_second"),
 )

@@ -33,8 +33,14 @@ def read(source: str, table: Mapping[str, Any]) -> tuple[Bound, ...]:
     """The bounds of a table [expect]. Raises `UsageError`."""
     if not table:
         return ()
-    known = {entry["name"] for entry in plugin_index.entries("metrics") if entry["of"] == "run"}
-    known.update(OF_MEAN)
+    levels = {entry["name"]: entry["of"] for entry in plugin_index.entries("metrics")}
+    known = {name for name, level in levels.items() if level == "run"} | {*OF_MEAN}
+    for metric in table:
+        if metric in levels.keys() - known:
+            raise UsageError(
+                f"{source}: [expect] {metric}: this load takes no bound; "
+                f"choose one of {', '.join(OF_MEAN)}"
+            )
     return tuple(_bound(source, metric, fields, known) for metric, fields in table.items())
 
 

@@ -106,12 +106,8 @@ def _finding(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
     p_support, p_refute = fewest.p_above(bound.share), most.p_below(bound.share)
     measured: Proportion | None = most if p_refute <= ALPHA else fewest
     if stopped and min(p_support, p_refute) > ALPHA:
-        early = valued["run"][undecided].map(outcomes.ended_before_horizon(tables)).any()
-        remedy = f"raise {'linger_rounds and ' if early else ''}horizon_rounds"
-        if cell_conditions.of(tables)[rows["cell"].iloc[0]].run.duration_s:
-            remedy = "raise duration_s"
         if short := stopped - len(late_s):
-            blocks += (f"{short} of {trials} runs ended too early to tell; {remedy}",)
+            blocks += (_ended_too_early(valued[undecided], short, trials, tables),)
         if len(late_s):
             blocks += (
                 f"{len(late_s)} of {trials} runs are closer to the limit than the testbed's own "
@@ -162,6 +158,15 @@ def _finding(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
     )
 
 
+def _ended_too_early(rows: pd.DataFrame, short: int, trials: int, tables: RunTables) -> str:
+    """Says that so many runs were too short, with the setting that makes these `rows` longer."""
+    early = rows["run"].map(outcomes.ended_before_horizon(tables)).any()
+    remedy = f"raise {'linger_rounds and ' if early else ''}horizon_rounds"
+    if cell_conditions.of(tables)[rows["cell"].iloc[0]].run.duration_s:
+        remedy = "raise duration_s"
+    return f"{short} of {trials} runs ended too early to tell; {remedy}"
+
+
 def _deciding_lateness(bound: Bound, rows: pd.DataFrame) -> pd.Series[float]:
     """The lateness of each run that would be on the other side of the bound without it."""
     if _LATENESS.get(bound.metric) not in rows:
@@ -199,6 +204,11 @@ def _of_mean(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
     p_refute = min(1.0, 2 * mean.p_below(margin.low), 2 * among * mean.p_above(margin.high))
     if mean.se == 0 and bound.keeps(mean.value):  # also a load that is exactly the bound
         p_support = 0.0
+    blocks = cell.blocks(least=1)
+    cut_short = cell.healthy[_costs.is_cut_short(cell.healthy) & display(bound.metric).cost]
+    if len(cut_short) and (mean.value < least if bound.most is None else mean.value <= bound.most):
+        # The cost could still have grown into the bound, or out of it.
+        blocks += (_ended_too_early(cut_short, len(cut_short), len(cell.healthy), tables),)
     run = cell_conditions.of(tables)[cell.rows["cell"].iloc[0]].run
     return replace(
         missing,
@@ -206,7 +216,7 @@ def _of_mean(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
         length={"rounds": run.rounds, "repeats": cell.runs} if run.kind == "saturated" else {},
         p_support=p_support,
         p_refute=p_refute,
-        blocks=cell.blocks(least=1),
+        blocks=blocks,
         doubts=_saturated_doubts(cell, mean.value, tables) if run.kind == "saturated" else (),
         notes=(*missing.notes, *[_load_samples.SINGLE_RUN] * (len(values) > len(cell.healthy))),
         refutation=f"{place} carried {mean.value:.4g} {unit}",

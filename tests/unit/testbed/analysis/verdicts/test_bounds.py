@@ -113,6 +113,31 @@ def test_the_answer_names_the_cheapest_cell_that_keeps_a_bound_on_most_hosts(tmp
         assert mean < peak < 3 * mean
 
 
+@pytest.mark.long
+@pytest.mark.parametrize("place", ["core", "between_groups"])
+def test_a_mean_cost_that_was_cut_short_decides_only_what_it_can(tmp_path, place) -> None:
+    """Each of 6 hosts sends to all 5 others in 8 rounds, but the runs end after 4 rounds."""
+    (tmp_path / "sites.csv").write_text("rtt_ms,a,b,c\na,2,4,4\nb,4,2,4\nc,4,4,2\n")
+    topology = "two_subnets" if place == "core" else tmp_path / "sites.csv"
+    path = tmp_path / "mine.toml"
+    path.write_text(
+        f"[grid]\nnodes = 6\ntopology = '{topology}'\n"
+        "[protocol.push]\nfan_out = 5\nretention = 'rounds'\nc = 4.9\n"
+        "[run]\nkind = 'stream'\nrepeats = 5\nhorizon_rounds = 4\n"
+        f"[expect]\n{place}_packets_per_multicast = {{ most = 120 }}\n"
+    )
+    result = testbed.simulate(path, seed=1, results=tmp_path, plots=False, progress=False)
+    (row,) = result.verdicts
+    assert row.verdict == "inconclusive"
+    assert row.reasons == ("5 of 5 runs ended too early to tell; raise horizon_rounds",)
+    others = [{"least": 120}, {"most": 10}, {"least": 10}]
+    result.tables.manifest["experiment"]["expect"] = [
+        asdict(Bound(f"{place}_packets_per_multicast", **limit)) for limit in others
+    ]
+    found = [row.verdict for row in bounds.judge(result.tables)]
+    assert found == ["inconclusive", "refuted", "verified (model)"]
+
+
 def test_an_experiment_carries_its_bounds(tmp_path) -> None:
     path = tmp_path / "mine.toml"
     path.write_text("[grid]\nnodes = 4\n[expect]\nresidue = { most = 0 }\n")
@@ -123,6 +148,7 @@ def test_an_experiment_carries_its_bounds(tmp_path) -> None:
     ("table", "said"),
     [
         ({"residu": {"most": 0}}, "no such metric; did you mean residue?"),
+        ({"core_bytes_per_node": {"most": 1}}, "this load takes no bound; choose one of busiest"),
         ({"seconds_to_p999": {"most": 1}}, "write seconds_to_reach = { hosts = 0.999, most = 1 }"),
         ({"rounds_to_all": {"most": 1, "hosts": 0.9}}, "write rounds_to_reach = { hosts"),
         ({"seconds_to_reach": {"most": 1}}, "the share of the hosts is missing"),
