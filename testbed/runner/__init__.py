@@ -1,9 +1,10 @@
 """Carries experiments out, from the loaded cells to a judged run directory.
 
 `emulation/` runs an experiment on hosts, and `simulation/` in virtual time, with the same seeds,
-protocol code and tables. Both collect their results in `_run_tables`, and end in `_finish`, which
-saves, judges and plots them. `validation/` runs the experiments that claims need, `sweep/` runs one
-experiment at many points, and `remote/` sends experiments to other machines.
+protocol code and tables. Both begin with a `_manifest`, collect their results in `_run_tables`, and
+store them by `_saving`. Then `_finish` judges and plots them, and adds the `_notes`.
+`validation/` runs the experiments that claims need, `sweep/` runs one experiment at many points,
+and `remote/` sends experiments to other machines.
 
 `tasks` is what the command and the Python functions call.
 `preflight` tries users' protocols before a long run. `background` does a task on a second

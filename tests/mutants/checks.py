@@ -31,7 +31,7 @@ from testbed.progress import Progress
 from testbed.records.fidelity import health
 from testbed.records.tables import RunTables
 from testbed.runner import simulation
-from testbed.runner._finish import describe_message_types
+from testbed.runner._manifest import describe_message_types
 from testbed.simulator.events.engine import Simulation
 from testbed.simulator.events.trace_recorder import Recorder
 from testbed.simulator.events.unicast_paths import Network

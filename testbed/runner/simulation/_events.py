@@ -29,7 +29,7 @@ from testbed.records import collector, loads
 from testbed.records.checkpoints import Checkpoints
 from testbed.records.fidelity import health, unsent_deliveries
 from testbed.records.tables import RunTables
-from testbed.runner import _finish, _message_types
+from testbed.runner import _manifest, _message_types
 from testbed.runner.simulation import _shared_state
 from testbed.runner.simulation._costs import (
     PART_EVENTS,
@@ -221,7 +221,7 @@ class EventSimulation(Workloads):
         last, tables = self.replicates[-1], self._tables()
         hosts = collector.host_rows(network.graph).assign(boot=last.boot)
         known = {"experiment": {"cells": [asdict(last.cell)]}, "timelines": self.timelines}
-        known |= _finish.describe_message_types(self.experiment)
+        known |= _manifest.describe_message_types(self.experiment)
         whole = RunTables(manifest=known, health={}, **{**tables, "hosts": hosts})
         del tables["events"], tables["deliveries"]
         return tables | {"runs": metrics.per_run(whole)}

@@ -31,7 +31,7 @@ from testbed.experiment.replicates import cell_columns, derive_seed
 from testbed.experiment.settings import MOST_PAYLOAD
 from testbed.progress import Progress
 from testbed.records.fidelity import health
-from testbed.runner import _finish
+from testbed.runner import _manifest, _saving
 from testbed.simulator.rounds import counts, nested, rumor, uniform
 from testbed.simulator.rounds.curves import InfectionCurves
 from testbed.simulator.rounds.nested import NestedParameters
@@ -70,8 +70,8 @@ def simulate(
     for cell in experiment.cells:
         _check_model(cell, engine)
     _engines.check_engine(experiment.cells, engine)
-    plan = _finish.plan_manifest(experiment, seed, "simulated", engine)
-    with _finish.begin_run(experiment, plan, folder, resume=resume) as parts:
+    plan = _manifest.plan_manifest(experiment, seed, "simulated", engine)
+    with _saving.begin_run(experiment, plan, folder, resume=resume) as parts:
         finished, numbers = {*parts.joined("cells")}, count(parts.last("run", 0) + 1)
         for cell in experiment.cells:
             progress.note(f"{cell.protocol}, {cell.nodes} nodes, loss {cell.loss_ratio}")
@@ -79,7 +79,7 @@ def simulate(
                 runs = _runs(cell, engine, derive_seed(seed, "run", cell.index), numbers)
                 parts.add({"runs": runs}, run=int(runs["run"].iloc[-1]), cells=[cell.index])
             progress.advance(expected_s(cell))
-        return _finish.write_run_directory(parts, folder, experiment)
+        return _saving.write_run_directory(parts, folder, experiment)
 
 
 def expected_s(cell: Cell) -> float:

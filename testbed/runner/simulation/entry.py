@@ -19,7 +19,7 @@ from testbed.experiment.programs import catalog as programs
 from testbed.progress import Progress
 from testbed.records import unfinished
 from testbed.reports.outcome import Outcome
-from testbed.runner import _finish
+from testbed.runner import _finish, _manifest, _saving
 from testbed.runner.preflight import allow_encoding, preflight_check
 from testbed.runner.simulation import _rounds
 from testbed.runner.simulation._costs import check_size, expected_s
@@ -51,12 +51,12 @@ def simulate(
     _engines.check_engine(experiment.cells, EVENT)
     _check_congestion_control(experiment)
     check_size(experiment.cells, thin=thin)
-    plan = _finish.plan_manifest(experiment, seed, "simulated", EVENT, thin=thin)
-    with _finish.begin_run(experiment, plan, folder, resume=resume) as parts:
+    plan = _manifest.plan_manifest(experiment, seed, "simulated", EVENT, thin=thin)
+    with _saving.begin_run(experiment, plan, folder, resume=resume) as parts:
         _watched(
             EventSimulation(experiment, seed, progress, thin=thin, parts=parts, processes=processes)
         )
-        return _finish.write_run_directory(parts, folder, experiment)
+        return _saving.write_run_directory(parts, folder, experiment)
 
 
 def _watched(simulation: EventSimulation) -> None:
@@ -123,7 +123,7 @@ def run(
     check_engine(engine)
     experiment = allow_encoding(without_programs(experiment))
     if resume:
-        plan = _finish.plan_manifest(experiment, 0, "simulated", engine)
+        plan = _manifest.plan_manifest(experiment, 0, "simulated", engine)
         seed = unfinished.seed_of(folder, plan, seed)
     seed = secrets.randbits(32) if seed is None else seed
     if engine in _rounds.ENGINES:

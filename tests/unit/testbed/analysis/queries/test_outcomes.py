@@ -18,7 +18,7 @@ from testbed.errors import Notice
 from testbed.experiment import load
 from testbed.progress import Progress
 from testbed.records.tables import RunTables
-from testbed.runner import _finish
+from testbed.runner import _manifest
 from testbed.runner.simulation._events import EventSimulation
 
 pytestmark = pytest.mark.long
@@ -38,7 +38,7 @@ def simulate(tmp_path: Path) -> Simulate:
         experiment = load(str(path))
         simulation = EventSimulation(experiment, 1, Progress(), thin=thin)
         simulation.run()
-        manifest = _finish.describe_message_types(experiment) | {"evidence": "simulated"}
+        manifest = _manifest.describe_message_types(experiment) | {"evidence": "simulated"}
         manifest |= {"experiment": experiment.manifest()}
         manifest |= {"timelines": simulation.checkpoints.joined("timelines")}
         return RunTables(manifest=manifest, health={}, **simulation.tables())
