@@ -1,20 +1,23 @@
-"""Divides the rounds of a saturated cell among independent runs.
+"""Plans the number and the length of a saturated cell's runs, for every engine and clock.
 
 The rounds of one run depend on each other as soon as a link or a protocol remembers anything, such
 as a burst of loss or a view. So the interval of a load comes from the scatter between runs.
+
+All runs measure the same rounds after their start, so short runs all miss a slow timer or a growing
+queue. More runs do not remove this initialization bias; only longer ones do. `divide_rounds` has
+the rule.
 """
 
 from __future__ import annotations
 
 import warnings
 from dataclasses import replace
-from math import ceil, inf
+from math import ceil
 
-from agents._large_messages import wire_bytes
 from testbed.errors import Notice
-from testbed.experiment._steady_state import MEMORYLESS_PROTOCOLS, default_warm_up, longest_delay_s
+from testbed.experiment import _steady_state
+from testbed.experiment._steady_state import LONG_RUN_ROUNDS, default_warm_up, longest_delay_s
 from testbed.experiment.cells import Cell
-from testbed.experiment.settings import RunSettings
 
 AUTO_REPEATS = 0
 """The `repeats` of a saturated cell whose experiment does not set them."""
@@ -23,41 +26,65 @@ DEFAULT_RUNS = 10
 """With ten runs, Student's interval is 15% wider than with a known scatter. More runs would be
 shorter, and each needs its own warm-up."""
 
+_REAL_TIME_RUNS = 3
+"""In real time, long runs cost minutes. Three are the fewest that give a useful interval."""
+
 _MAX_NODE_ROUNDS = 500_000
-"""Hosts times rounds up to which a cell gets further runs of full length. Their events take about
-500 MB."""
+"""Hosts times rounds up to which a cell gets further long runs. Their events take about 500 MB."""
 
 
-def count_runs(settings: RunSettings, concurrent_runs: int = 1) -> int:
-    """Returns the number of runs. Without `repeats`, it is as many as can take place at once, and
-    at least `DEFAULT_RUNS` if there is a round for each."""
-    return settings.repeats or min(max(DEFAULT_RUNS, concurrent_runs), settings.rounds)
+def divide_rounds(
+    rounds: int, repeats: int, concurrent_runs: int, *, is_steady: bool, nodes: int | None = None
+) -> tuple[int, int]:
+    """Returns the number of runs and the rounds of each. `nodes` is None in real time.
 
-
-def plan_virtual_runs(cell: Cell, concurrent_runs: int) -> tuple[int, int]:
-    """Returns the number of runs and the rounds of each, in the simulator or with a skipping clock.
-
-    All runs measure the same rounds after their start, so short ones would all miss a slow timer
-    or a full queue. If a cell may have either and sets no `repeats`, only concurrent runs divide
-    its rounds, and further runs are just as long.
+    A steady cell divides its rounds among all its runs. In any other cell, only `repeats` or
+    concurrent runs divide them, and never below `LONG_RUN_ROUNDS`. Further runs are just as long.
     """
-    runs = count_runs(cell.run, concurrent_runs)
-    if cell.run.repeats or runs <= concurrent_runs or _is_steady(cell):
-        return runs, ceil(cell.run.rounds / runs)
-    periods = ceil(cell.run.rounds / concurrent_runs)
-    affordable_runs = max(2, concurrent_runs, _MAX_NODE_ROUNDS // (cell.nodes * periods))
-    return min(runs, affordable_runs), periods
+    if is_steady:
+        runs = repeats or min(max(DEFAULT_RUNS, concurrent_runs), rounds)
+        return runs, ceil(rounds / runs)
+    periods = max(min(rounds, LONG_RUN_ROUNDS), ceil(rounds / (repeats or concurrent_runs)))
+    if nodes is None:
+        affordable_runs = max(_REAL_TIME_RUNS, concurrent_runs)
+    else:
+        affordable_runs = max(2, _MAX_NODE_ROUNDS // (nodes * periods))
+    return repeats or max(ceil(rounds / periods), min(DEFAULT_RUNS, affordable_runs)), periods
 
 
-def _is_steady(cell: Cell) -> bool:
-    """Returns whether the first rounds have the same mean load as later ones: the protocol has no
-    memory, and even the slowest link could carry all its packets."""
-    if cell.protocol_source not in MEMORYLESS_PROTOCOLS or cell.run.transport == "tcp":
-        return False
-    message_bytes = 2 * wire_bytes(cell.run.payload_bytes) + 100  # ample room for all headers
-    messages = cell.nodes * int(cell.options["fan_out"]) * cell.run.messages
-    sent_mbit = 8e-6 * messages * message_bytes / cell.run.planned_round_s
-    return all(sent_mbit < (each.rate_mbit or inf) for each in cell.graph().impairments())
+def plan_runs(cell: Cell, concurrent_runs: int, *, in_real_time: bool = False) -> tuple[int, int]:
+    """Returns the number of a cell's runs and the rounds of each."""
+    run, nodes = cell.run, None if in_real_time else cell.nodes
+    return divide_rounds(
+        run.rounds, run.repeats, concurrent_runs, is_steady=is_steady(cell), nodes=nodes
+    )
+
+
+def with_runs(cell: Cell, runs: int, periods: int) -> Cell:
+    """Returns the cell with settings for which `plan_runs` gives these runs."""
+    is_divided = periods >= LONG_RUN_ROUNDS or is_steady(cell)
+    rounds = runs * periods if is_divided else periods
+    return replace(cell, run=replace(cell.run, repeats=runs, rounds=rounds))
+
+
+def min_run_rounds(cell: Cell) -> int:
+    """Returns the rounds that each run lasts, however many runs there are."""
+    return plan_runs(replace(cell, run=replace(cell.run, repeats=cell.run.rounds)), 1)[1]
+
+
+def is_steady(cell: Cell) -> bool:
+    return _steady_state.is_steady(cell.protocol_source, cell.options, cell.run, cell.graph())
+
+
+def extend_rounds(cells: tuple[Cell, ...]) -> tuple[Cell, ...]:
+    """Returns the cells of a shipped experiment, each with enough `rounds` for a long run if it
+    needs one. Their own `rounds` were chosen for steady protocols."""
+    return tuple(
+        replace(cell, run=replace(cell.run, rounds=max(cell.run.rounds, LONG_RUN_ROUNDS)))
+        if cell.run.kind == "saturated" and not is_steady(cell)
+        else cell
+        for cell in cells
+    )
 
 
 def shortest_round_s(cell: Cell) -> float:

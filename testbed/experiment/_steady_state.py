@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
-from math import ceil
+from collections.abc import Mapping
+from math import ceil, inf
+from typing import Any
 
+from agents._large_messages import wire_bytes
 from testbed.experiment.settings import RunSettings
 from topologies.graph import Graph
 
@@ -12,6 +15,26 @@ MEMORYLESS_PROTOCOLS = ("push", "topology_aware")
 
 LONG_RUN_ROUNDS = 100
 """A saturated run of this length sees the usual timers of a protocol several times."""
+
+
+def is_steady(
+    protocol: str, options: Mapping[str, Any], settings: RunSettings, graph: Graph
+) -> bool:
+    """Returns whether the first measured round is known to have the mean load of all later ones.
+
+    Every host gossips from the start and forever, the protocol has no memory, even the slowest link
+    could carry all packets, and the warm-up covers the longest delay between two hosts.
+    """
+    if protocol not in MEMORYLESS_PROTOCOLS or options.get("retention") != "forever":
+        return False
+    if settings.sources != "all" or settings.transport == "tcp":
+        return False
+    message_bytes = 2 * wire_bytes(settings.payload_bytes) + 100  # ample room for all headers
+    messages = graph.nodes * int(options["fan_out"])
+    sent_mbit = 8e-6 * messages * message_bytes / settings.planned_round_s
+    if any(sent_mbit >= (each.rate_mbit or inf) for each in graph.impairments()):
+        return False
+    return ceil(longest_delay_s(graph) / settings.planned_round_s) <= settings.warmup_rounds
 
 
 def default_warm_up(graph: Graph, settings: RunSettings) -> int:

@@ -111,6 +111,8 @@ def load(
             raise UsageError(f"{name}: [run] repeats: 0 for every protocol and size; raise one")
         if network and "warmup_rounds" not in document.run:
             cells = _saturation.extend_warm_up(cells)
+        if network and document.is_default("rounds"):
+            cells = _saturation.extend_rounds(cells)
         _check_protocol_names(cells)
         _check_topology_names(document.names("topology"))
         _warnings.warn_of_unused_run_settings(document.name, cells, user_settings)
@@ -473,6 +475,8 @@ def _make_cell(
         for key in document.run
         if not experiment_file.has_default_horizon(document, key, plugin.name, program=is_program)
     }
+    if run_values.get("kind") == "saturated" and document.is_default("sources"):
+        run_values.pop("sources", None)  # a shipped value may be meant for another kind of run
     settings = make_settings(RunSettings, run_values)
     if settings.kind == "saturated" and "repeats" not in run_values:
         settings = replace(settings, repeats=_saturation.AUTO_REPEATS)

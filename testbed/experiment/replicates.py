@@ -139,14 +139,15 @@ def concurrency(cell: Cell, round_s: float) -> int:
     )
     if cell.run.kind == "saturated" and cell.run.clock == "skip":
         wanted_runs = ceil(cell.run.rounds / _ROUNDS_PER_RUN_WHEN_SKIPPING)
-        return min(max_runs, _saturation.count_runs(cell.run, wanted_runs))
+        run = cell.run
+        runs, _ = _saturation.divide_rounds(run.rounds, run.repeats, wanted_runs, is_steady=True)
+        return min(max_runs, runs)
     return max_runs
 
 
 _ROUNDS_PER_RUN_WHEN_SKIPPING = 30
-"""With `clock = "skip"`, the rounds of a saturated cell are divided among simultaneous runs so that
-each run measures at most this many. More and shorter runs would save no time, and each needs its
-own warm-up."""
+"""With `clock = "skip"`, a saturated cell has a simultaneous run for so many of its rounds. More
+and shorter runs would save no time, and each needs its own warm-up."""
 
 
 SPARE = 4 / 3

@@ -94,7 +94,9 @@ class RunSettings:
         "dissemination", choices=KINDS, help="what is measured", honoured_by=_NETWORKS
     )
     sources: str = option(
-        "one", help="who multicasts: one, all, or how many random nodes", honoured_by=_NETWORKS
+        "one",
+        help="who multicasts: one, all, or how many random nodes; saturated: all by default",
+        honoured_by=_NETWORKS,
     )
     messages: int = option(
         1,
@@ -132,7 +134,8 @@ class RunSettings:
         100,
         unit="multicasts x periods",
         low=1,
-        help="saturated: rounds measured, of all runs together; with timers or queues, of each",
+        help="saturated: rounds measured, of all runs together; unless the load is known to be "
+        "steady, each run has at least 100 of them, or all",
         honoured_by=_AGENTS,
     )
     horizon_rounds: int = option(
@@ -153,7 +156,7 @@ class RunSettings:
         20,
         unit="runs",
         low=1,
-        help="runs of each cell; saturated: they divide the rounds, and are 10 or more by default",
+        help="runs of each cell; saturated: 10 or more by default, or fewer if they are long",
         honoured_by=_ALL,
     )
     concurrent: int | None = option(
@@ -340,6 +343,8 @@ def make_settings(cls: type[T], values: Mapping[str, Any]) -> T:
     given = {name: value for name, value in values.items() if name not in auto}
     if isinstance(given.get("sources"), int) and not isinstance(given["sources"], bool):
         given["sources"] = str(given["sources"])  # a number of sources
+    if given.get("kind") == "saturated":
+        given.setdefault("sources", "all")
     if cls is RunSettings and "horizon_rounds" not in given:
         given.setdefault("max_horizon_rounds", MAX_HORIZON_ROUNDS)
     for info in describe(cls):

@@ -21,7 +21,7 @@ from testbed import _spelling
 from testbed.analysis.queries.cell_conditions import from_cell
 from testbed.analysis.queries.networks import UNIMPAIRED
 from testbed.errors import UsageError
-from testbed.experiment import Cell, Experiment, load
+from testbed.experiment import Cell, Experiment, _saturation, load
 from testbed.experiment._sources import PLACEHOLDER, file_digest
 from testbed.experiment.programs import catalog as programs
 from testbed.records import provenance, run_directory, schema_checks, unfinished
@@ -112,7 +112,8 @@ class Extension:
         return with_arguments(added, typed, self._manifest["arguments"], extends=extends)
 
     def _plan_saturated_runs(self, cell: Cell, stored: StoredCell | None) -> _Addition:
-        """If only the repeats or only the rounds rise, new runs are as long as the stored ones."""
+        """If only the repeats or only the rounds rise, new runs are as long as the stored ones,
+        unless the new `rounds` ask for longer runs."""
         if stored is None:
             return _Addition(0, {"rounds": cell.run.rounds}, {})
         cells = schema_checks.table(self._run_dir / "runs.parquet", "runs")["cell"]
@@ -126,11 +127,14 @@ class Extension:
         if more_rounds < more_runs:
             more_rounds = more_runs * math.ceil(rounds / runs)
         total = {"repeats": runs + more_runs, "rounds": rounds + more_rounds}
+        if _saturation.is_steady(cell):
+            return _Addition(rounds, {"repeats": more_runs, "rounds": more_rounds}, total)
         batches = schema_checks.table(self._run_dir / "batches.parquet", "batches")
         measured = (batches["rounds"] * batches["runs"])[batches["cell"] == stored["index"]].sum()
-        if (periods := round(measured / runs)) > math.ceil(rounds / runs):  # runs of full length
-            more_rounds = more_runs * periods
-        return _Addition(rounds, {"repeats": more_runs, "rounds": more_rounds}, total)
+        periods = max(round(measured / runs), math.ceil(more_rounds / more_runs))
+        new = _saturation.with_runs(cell, more_runs, max(periods, _saturation.min_run_rounds(cell)))
+        total["rounds"] = max(stored["run"]["rounds"], cell.run.rounds)
+        return _Addition(rounds + runs, {"repeats": more_runs, "rounds": new.run.rounds}, total)
 
     def _check_addition(self, added: Experiment, whole: Experiment) -> None:
         if not added.cells:

@@ -30,7 +30,7 @@ from testbed.runner.emulation.duration import planned_s, playing_s
 from testbed.runner.emulation.load_control import ATTEMPTS, LoadController
 
 PART_ROUNDS = 5
-"""A saturated cell is measured in parts. A part lasts about `PART_S` seconds or about this many
+"""A steady saturated cell is measured in parts that last about `PART_S` seconds or about this many
 rounds, whichever is longer."""
 
 SHORT_S = 30.0
@@ -116,8 +116,11 @@ class Retries:
         if cell.run.kind != "saturated":
             yield cell
             return
-        min_runs = _saturation.count_runs(cell.run)
-        max_periods = ceil(cell.run.rounds / min_runs)
+        is_steady, at_once = _saturation.is_steady(cell), 1
+        if not is_steady:  # all its runs have the length that the first part gets
+            limited_cell = self._load_controller.set(cell)
+            at_once = concurrency(limited_cell, self._load_controller.round_of(limited_cell))
+        min_runs, max_periods = _saturation.plan_runs(cell, at_once, in_real_time=True)
         rounds_left = min_runs * max_periods
         planned_round_s = planned_s(self._experiment, cell) / rounds_left
         while rounds_left > 0:
@@ -125,12 +128,12 @@ class Retries:
             round_s = self._load_controller.round_of(limited_cell)
             concurrent_runs = concurrency(limited_cell, round_s)
             runs, periods = min(concurrent_runs, ceil(rounds_left / max_periods)), max_periods
-            if cell.run.repeats == _saturation.AUTO_REPEATS:  # more and shorter runs are allowed
+            if is_steady and cell.run.repeats == _saturation.AUTO_REPEATS:  # runs may be shorter
                 if concurrent_runs > min_runs:
                     runs = min(concurrent_runs, rounds_left)
                 parts_left = ceil(rounds_left / runs / max(PART_S / round_s, PART_ROUNDS))
                 periods = min(max_periods, ceil(rounds_left / runs / parts_left))
-            part = replace(cell, run=replace(cell.run, repeats=runs, rounds=runs * periods))
+            part = _saturation.with_runs(cell, runs, periods)
             # Each part has its own warm-up, so it may take more than its share of the plan.
             share_s = planned_round_s * min(runs * periods, rounds_left)
             self._progress.expect(planned_s(self._experiment, part) - share_s)

@@ -34,8 +34,8 @@ def playing_s(cell: Cell) -> float:
         return _estimate_datagrams(cell) / _SKIPPING_DATAGRAMS_PER_S
     concurrent_runs = concurrency(cell, round_s)
     if run.kind == "saturated":
-        runs = _saturation.count_runs(run, concurrent_runs)
-        return -(-runs // concurrent_runs) * (run.rounds / runs + run.warmup_rounds) * round_s
+        runs, periods = _saturation.plan_runs(cell, concurrent_runs, in_real_time=True)
+        return -(-runs // concurrent_runs) * (periods + run.warmup_rounds) * round_s
     if run.kind == "stream":
         rounds: float = EXPECTED_ROUNDS + run.linger_rounds
         if run.duration_s or not run.messages:
@@ -59,7 +59,7 @@ def _estimate_datagrams(cell: Cell) -> float:
     """Estimates the number of datagrams that the runs of a cell send."""
     run, datagrams_per_round = cell.run, cell.nodes * int(cell.options.get("fan_out", 1))
     if run.kind == "saturated":
-        runs, periods = _saturation.plan_virtual_runs(cell, concurrency(cell, run.planned_round_s))
+        runs, periods = _saturation.plan_runs(cell, concurrency(cell, run.planned_round_s))
         return runs * periods * datagrams_per_round
     if run.kind == "stream":
         seconds = warm_up_s(cell) + run.sending_s()

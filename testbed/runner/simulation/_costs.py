@@ -38,7 +38,7 @@ PART_EVENTS = 500_000
 
 def plan_saturated_runs(cell: Cell) -> tuple[int, int]:
     """The number of runs, and the rounds of each."""
-    return _saturation.plan_virtual_runs(cell, concurrency(cell, cell.run.planned_round_s))
+    return _saturation.plan_runs(cell, concurrency(cell, cell.run.planned_round_s))
 
 
 def count_runs(cell: Cell) -> int:

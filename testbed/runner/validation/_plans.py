@@ -25,7 +25,7 @@ from testbed.analysis.verdicts.claim import Claim
 from testbed.analysis.verdicts.selection import LEAST_RUNS
 from testbed.analysis.verdicts.verdict import ALPHA
 from testbed.errors import Notice, PluginWarning, UsageError, suggest_names
-from testbed.experiment import Experiment, _skipping, experiment_file
+from testbed.experiment import Experiment, _saturation, _skipping, experiment_file
 from testbed.experiment.loader import forget_files
 from testbed.experiment.programs import catalog as programs
 from testbed.experiment.settings import Grid
@@ -387,7 +387,8 @@ def _part(loaded: Experiment, looks: Sequence[float], place: int) -> Experiment:
         run = cell.run
         if run.kind == "saturated":
             runs = run.repeats and max(1, portion(run.repeats, looks, place))
-            run = replace(run, repeats=runs, rounds=portion(run.rounds, looks, place))
+            rounds = max(portion(run.rounds, looks, place), _saturation.min_run_rounds(cell))
+            run = replace(run, repeats=runs, rounds=rounds)
         elif repeats := until(run.repeats, place) - until(run.repeats, place - 1):
             run = replace(run, repeats=repeats)
         else:
