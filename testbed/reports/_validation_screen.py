@@ -2,7 +2,8 @@
 
 The words are the claims' own (`Part.summary`), and the standings choose among them. Claims that
 hold on hosts come first, then those that hold for the protocols' code in the simulator, then those
-of which only a part was judged, or only a model.
+that hold in a model, then those of which only a part was judged. If the headline counts claims, so
+do the headings, and each group belongs to one of the headline's counts.
 Claims that are refuted or open come last, with the reason and the remedy, because the end of the
 output stays in sight. If they need the room, other claims are only named.
 """
@@ -39,9 +40,10 @@ class Line(NamedTuple):
 
 
 BLANK = Line("")
-_ON_HOSTS = "These hold on N emulated hosts: real packets through Linux routers"
-_SKIPPING = "These hold on N emulated hosts: real packets, but computed times (clock = skip)"
-_SIMULATED = "These hold in simulation: the protocols' code, without a real network"
+_ON_HOSTS = "on N emulated hosts: real packets through Linux routers"
+_SKIPPING = "on N emulated hosts: real packets, but computed times (clock = skip)"
+_SIMULATED = "in simulation: the protocols' code, without a real network"
+_IN_MODEL = "in a model of the protocol: the figures are not from its code"
 _IN_PART = "Of these claims, the runs show only this much"
 _MODELLED = "Only a model of the protocol shows these: the figures are not from its code"
 
@@ -53,11 +55,12 @@ def lines(verdicts: Sequence[Verdict], *, explain_not_run: bool) -> list[Line]:
     failed = [each for each in standings if each.failed]
     passed = [each for each in standings if each.held and not each.failed]
     modelled = [each for each in passed if _speaking(each)[0].from_model]
-    in_part = [each for each in passed if not each.holds and each not in modelled]
+    in_part = [each for each in passed if not each.holds]
+    in_model = [each for each in modelled if each.holds]
     held = [each for each in passed if each.holds and each not in modelled]
     on_hosts = [each for each in held if wording.on_hosts(each.held)]
     clocks = {row.clock for each in on_hosts for row in wording.on_hosts(each.held)}
-    heading = _SKIPPING if clocks == {"skip"} else _ON_HOSTS
+    where = _SKIPPING if clocks == {"skip"} else _ON_HOSTS
     simulated = [each for each in held if each not in on_hosts]
     not_run = [each for each in standings if each.word == _standing.WAS_NOT_RUN]
     is_short = len(standings) <= wording.NAMED
@@ -68,10 +71,13 @@ def lines(verdicts: Sequence[Verdict], *, explain_not_run: bool) -> list[Line]:
     ]
     for only_named in range(4):
         screen = [
-            *_held(heading, on_hosts, named=only_named >= 2, details=is_short),
-            *_held(_SIMULATED, simulated, named=only_named >= 1, details=is_short),
-            *_in_part(in_part, named=only_named >= 1),
-            *_held(_MODELLED, modelled, named=only_named >= 1, details=False),
+            *_heading(where, on_hosts, counted=not is_short),
+            *_held(on_hosts, named=only_named >= 2, details=is_short),
+            *_heading(_SIMULATED, simulated, counted=not is_short),
+            *_held(simulated, named=only_named >= 1, details=is_short),
+            *_heading(_IN_MODEL, in_model, counted=not is_short),
+            *_held(in_model, named=only_named >= 1, details=False),
+            *_in_part(in_part, modelled, named=only_named >= 1, counted=not is_short),
             *_failed(failed, named=only_named >= 3),
             *([BLANK, *last] if last else []),
         ]
@@ -168,13 +174,18 @@ def _style(standing: Standing) -> str:
     return "red" if standing.failed[0].verdict == REFUTED else "yellow"
 
 
-def _held(heading: str, held: Sequence[Standing], *, named: bool, details: bool) -> Iterator[Line]:
+def _heading(where: str, held: Sequence[Standing], *, counted: bool) -> Iterator[Line]:
+    if held:
+        count = f"{len(held)} {'hold' if len(held) > 1 else 'holds'}"
+        yield BLANK
+        yield Line(f"{count if counted else 'These hold'} {where}", "bold green")
+
+
+def _held(held: Sequence[Standing], *, named: bool, details: bool) -> Iterator[Line]:
     """Tables of the claims with a figure for each size, then a line for each other claim.
     If the claims are only `named`, they share a line. `details` adds what each finding showed."""
     if not held:
         return
-    yield BLANK
-    yield Line(heading, "bold green")
     if named:
         yield Line(_names(held), indent=2)
         return
@@ -215,19 +226,30 @@ def _columns(label: str, figures: Sequence[str]) -> str:
     return f"{label:<{LABEL}}{first:>10}{''.join(f'{each:>7}' for each in others)}"
 
 
-def _in_part(standings: Sequence[Standing], *, named: bool) -> Iterator[Line]:
-    """The claims whose title was not judged as a whole, each with what was shown."""
+def _in_part(
+    standings: Sequence[Standing], modelled: Sequence[Standing], *, named: bool, counted: bool
+) -> Iterator[Line]:
+    """The claims whose title was not judged as a whole, each with what was shown. The `modelled`
+    ones come last."""
     if not standings:
         return
+    of_code = [each for each in standings if each not in modelled]
+    of_model = [each for each in standings if each in modelled]
     yield BLANK
-    yield Line(_IN_PART, "bold")
-    if named:
-        yield Line(_names(standings), indent=2)
-        return
-    for each in standings:
+    if counted:
+        count = f"{len(standings)} {'were' if len(standings) > 1 else 'was'}"
+        yield Line(f"{count} judged in part, and only this much is shown", "bold")
+    elif of_code:
+        yield Line(_IN_PART, "bold")
+    if named and of_code:
+        yield Line(_names(of_code), indent=2)
+    for each in () if named else of_code:
         texts = [*_claim_lines.shown_in_part(each), *[_claim_lines.ONE_SIZE] * each.one_size]
         yield Line(_label(each, f"your {each.own}: " * bool(each.own) + "; ".join(texts)))
         yield from _indented(_claim_lines.other_constants(each))
+    if of_model:
+        yield Line(f"  {_MODELLED}" if counted or of_code else _MODELLED, "bold")
+        yield from _held(of_model, named=named, details=False)
 
 
 def _unjudged_findings(standings: Sequence[Standing]) -> Iterator[Line]:

@@ -12,7 +12,14 @@ import pytest
 from testbed.analysis import claims
 from testbed.analysis.stats.estimates import Interval
 from testbed.analysis.summaries import wording
-from testbed.analysis.verdicts.verdict import BOUND, INCONCLUSIVE, REFUTED, SUPPORTED, Verdict
+from testbed.analysis.verdicts.verdict import (
+    BOUND,
+    INCONCLUSIVE,
+    REFUTED,
+    SUPPORTED,
+    VERIFIED,
+    Verdict,
+)
 from testbed.reports import text_tables
 from testbed.reports.html import content
 from testbed.reports.outcome import Outcome
@@ -54,6 +61,19 @@ def test_all_claims_fit_with_a_line_each(screen) -> None:
     assert {f"C{n}" for n in range(1, 24)} <= {line.split()[0] for line in lines if line}
     (push,) = [line for line in lines if line.startswith("  C1 ")]
     assert push.split()[-3:] == ["2.2", "4.5", "5.9"]
+
+
+def test_the_counts_of_the_first_sentence_are_those_of_the_groups(screen) -> None:
+    in_model = {"evidence": "simulated", "from_model": True, "verdict": VERIFIED}
+    changes = {"C4": in_model, "C16": in_model, "C17": in_model, "C8": {"evidence": "simulated"}}
+    rows = [replace(row, **changes.get(row.claim, {})) for row in everything()]
+    rows = [row for row in rows if row.claim != "C12" or row.part.startswith("time")]
+    headline, *groups = screen(rows).split("\n\n")
+    assert "20 hold, none is refuted, and 3 were judged in part." in " ".join(headline.split())
+    counts = [" ".join(group.split()[:2]) for group in groups]
+    assert counts == ["18 hold", "1 holds", "1 holds", "3 were"]
+    for group in groups:
+        assert len({*re.findall(r"^  (C\d+) ", group, re.MULTILINE)}) == int(group.split()[0])
 
 
 def test_computed_times_are_named_before_the_first_one(screen) -> None:
