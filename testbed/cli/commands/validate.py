@@ -67,7 +67,8 @@ def validate(
 
     Prints a line for each claim, and writes a page with plots and intervals.
 
-    CLAIM is a number or a name of `testbed list claims`; C1 to C23 by default.
+    CLAIM is a number or a name of `testbed list claims`; C1 to C23 by default. A claim that you
+    name is run, also with --quick.
 
     --quick takes about 2 minutes, the default some 20, and --full hours. --full also judges
     claims without a number, such as `twins`, which compares runs on hosts with simulated ones.

@@ -26,6 +26,7 @@ from testbed.analysis.verdicts.selection import LEAST_RUNS
 from testbed.analysis.verdicts.verdict import ALPHA
 from testbed.errors import Notice, PluginWarning, UsageError, suggest_names
 from testbed.experiment import Experiment, _saturation, _skipping, experiment_file
+from testbed.experiment.experiment_file import Document
 from testbed.experiment.loader import forget_files
 from testbed.experiment.programs import catalog as programs
 from testbed.experiment.settings import Grid
@@ -38,6 +39,9 @@ TWICE = (0.5, 1.0)
 DIVIDED = "full"
 """The only variant that divides the runs of an experiment among looks. In the others, a part of the
 runs would be too few to decide anything."""
+
+_ANY = "any"
+"""Stands for a variant that runs every experiment on hosts, in real time."""
 
 LIGHT_NODES, LIGHT_SHARE = 64, 0.05
 """The most hosts of a light experiment, and the time of its simulation over its time on hosts. The
@@ -177,25 +181,26 @@ def make(
     settings: Sequence[str],
     stand_ins: Mapping[str, str],
     hosts: bool = True,
+    named: bool = False,
 ) -> Plan:
     """Loads every experiment that the claims register and the variant runs. Raises `UsageError`.
 
     Without `hosts`, the experiments are simulated, and those that can't be are left out.
+    A `named` claim that the variant has no experiment for runs as in a longer validation.
     """
     wanted: list[Claim] = [claim_registry.load(name).CLAIM for name in claims]
     names = list(dict.fromkeys(name for claim in wanted for name in claim.experiments))
     read = {name: experiment_file.read(name, variant) for name in names}
-    planned = [name for name in names if variant in read[name].variants]
-    if variant == "default":  # a claim of full validations was named, so it is to be judged
-        known = {*planned, *(name for name in names if variant in read[name].simulated)}
-        unserved = [claim for claim in wanted if known.isdisjoint(claim.experiments)]
-        planned += dict.fromkeys(name for claim in unserved for name in claim.experiments)
+    # By default, only a named claim can lack experiments.
+    variant_of = _choose_variants(wanted, read, variant, named or variant == "default")
+    planned = [name for name in names if variant_of[name] in (*read[name].variants, _ANY)]
     run = planned if hosts else []
     foreign = any(map(programs.find, stand_ins.values()))  # no simulator runs a program
     instead = [
         name
         for name in names
-        if name not in run and (variant in read[name].simulated or name in planned) and not foreign
+        if name not in run and not foreign
+        if variant_of[name] in read[name].simulated or name in planned
     ]
     if foreign and not run:
         raise UsageError(
@@ -261,7 +266,7 @@ def make(
     _skipping.check(cell for step in steps for cell in step.experiment.cells)
     obstacle = ""
     has_chosen = any(map(_clocks.is_chosen_by, settings))
-    free = [name for name in run if _clocks.may_skip(name, variant) and name != TWINS_SKIP]
+    free = [name for name in run if _clocks.may_skip(name, variant_of[name]) and name != TWINS_SKIP]
     if not (any("clock" in read[name].run for name in free) or has_chosen):
         obstacle = _clocks.obstacle(s.experiment for s in steps if s.experiment.name in free)
         steps = [
@@ -313,6 +318,19 @@ def make(
         unmodelled=next((key for key in chosen if key not in _EFFORT), ""),
         errors=absent,
     )
+
+
+def _choose_variants(
+    wanted: Sequence[Claim], read: Mapping[str, Document], variant: str, judges_all: bool
+) -> dict[str, str]:
+    """For each experiment, the variant that decides whether and where it runs. With `judges_all`,
+    a claim that would have no runs gets those of the default, or else all of its experiments."""
+    chosen = dict.fromkeys(read, variant)
+    for longer in ("default", _ANY) if judges_all else ():
+        known = {n for n, each in read.items() if chosen[n] in (*each.variants, *each.simulated)}
+        unserved = (claim for claim in wanted if known.isdisjoint(claim.experiments))
+        chosen |= {name: longer for claim in unserved for name in claim.experiments}
+    return chosen
 
 
 def _key(setting: str) -> str:

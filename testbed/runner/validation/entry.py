@@ -61,6 +61,7 @@ def validate(
     resume: bool = False,
     crew: ClusterWorkers | None = None,
     hosts: bool = True,
+    named: bool = False,
 ) -> Outcome:
     """Runs the experiments that the claims need, and judges the claims.
 
@@ -73,13 +74,14 @@ def validate(
     instead. With `resume`, experiments that the same validation finished before an interruption are
     not run again. A `crew` runs the experiments on the hosts of other machines, several at a time.
     Without `hosts`, claims are judged by simulations, as far as these can judge them.
+    Claims that the user has `named` are run even if the variant leaves out their experiments.
     All names and settings are checked before anything starts; raises `UsageError`. A
     `KeyboardInterrupt` names the experiments that were finished, so there is something to resume.
     """
 
     def make_plan(network_seed: int | None) -> Plan:
         with drawing_from(network_seed):
-            return _plans.make(claims, variant, settings, stand_ins or {}, hosts)
+            return _plans.make(claims, variant, settings, stand_ins or {}, hosts, named)
 
     seed = choose_seed(seed, continues=resume)
     likely_seed = _resumption.find_newest_seed(folder) if seed is None else seed

@@ -284,6 +284,16 @@ def test_a_claim_of_full_validations_is_judged_if_it_is_named() -> None:
         _plans.make(["refdbms"], "quick", (), {"refdbms": "bayou"})
 
 
+@pytest.mark.parametrize("claim", ["C13", "C17", "refdbms"])
+def test_a_named_claim_that_a_quick_validation_leaves_out_runs_as_by_default(claim: str) -> None:
+    def steps(variant: str, named: bool) -> list[tuple[str, bool]]:
+        plan = _plans.make([claim], variant, ["nodes=8"], {}, named=named)
+        return [(step.name, step.skips) for step in plan.steps]
+
+    assert steps("quick", named=True) == steps("default", named=True) != []
+    assert steps("quick", named=False) == []
+
+
 @pytest.mark.parametrize(
     ("claim", "settings", "old", "why"),
     [
