@@ -13,6 +13,7 @@ from typing import Any, cast
 from topologies import _hooks
 from topologies.graph import Graph
 from topologies.parts import parameters as signature
+from topologies.parts._setting_names import with_named
 from topologies.parts.elements import GraphError, suggest_names
 from topologies.parts.parameters import Parameter
 
@@ -98,19 +99,19 @@ def parameters(name: str) -> tuple[Parameter, ...]:
 
 def fill(name: str, values: Mapping[str, Any]) -> dict[str, Any]:
     """A topology's own parameters, checked, with defaults for those not given."""
-    known = {each.name: each for each in parameters(name)}
+    known = with_named(parameters(name), values)
     for key in values:
         if key not in known:
             raise GraphError(
                 f"topology {name} has no parameter {key!r}; {suggest_names(key, known)}"
             )
     filled = signature.fill(builder(name), values)
-    return {key: filled[key] for key in known}
+    return {key: value for key, value in filled.items() if key in known}
 
 
 def parse(name: str, texts: Mapping[str, str]) -> dict[str, Any]:
     """Values for `build` from text, checked; GraphError for an unknown name or a wrong value."""
-    known = {each.name: each for each in arguments(name)}
+    known = with_named(arguments(name), texts)
     for key in texts:
         if key not in known:
             raise GraphError(
@@ -119,7 +120,7 @@ def parse(name: str, texts: Mapping[str, str]) -> dict[str, Any]:
     values = {}
     for key, text in texts.items():
         with signature.suggest_ratio_name(key, text, known, as_option=True):
-            values[key] = known[key].parse(text)
+            values[key] = text if "." in key else known[key].parse(text)
     return values
 
 

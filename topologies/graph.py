@@ -10,13 +10,13 @@ from __future__ import annotations
 
 import inspect
 import math
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, fields, replace
 from functools import partial, wraps
 from ipaddress import IPv4Network
 from typing import Any, get_type_hints
 
-from topologies.parts import _link_settings, _rule_version, _script_hint
+from topologies.parts import _levels, _link_settings, _rule_version, _script_hint
 from topologies.parts._core import Grouping, split_core, with_core
 from topologies.parts._link_settings import UNSET
 from topologies.parts._lists import as_declared
@@ -28,7 +28,8 @@ from topologies.parts._mesh import (
     spanning_tree,
     subnets_by_router,
 )
-from topologies.parts._precedence import general_settings, of_links, overlay
+from topologies.parts._precedence import Layer, general_settings, of_links, overlay
+from topologies.parts._setting_names import first_free_level, with_named
 from topologies.parts._uniform_load import Load, uniform_load
 from topologies.parts.checks import check
 from topologies.parts.elements import (
@@ -272,20 +273,24 @@ def topology(shape: Callable[..., Shape | RadioShape | Mesh]) -> Callable[..., G
     or any connected graph as a `Mesh`.
 
     The function takes only the parameters of this topology. `build` also takes the parameters that
-    all topologies have, such as `hosts` and `loss_ratio`.
+    all topologies have, such as `hosts`, `loss_ratio` and `level1`.
     """
     _script_hint.print_if_only_defined(shape)
-    hosts, *common = list(inspect.signature(_build_graph).parameters.values())[2:]
+    hosts, *common, _ = list(inspect.signature(_build_graph).parameters.values())[2:]
     own = inspect.signature(shape).parameters
     if "grouping" in own:  # a topology may be older than the common parameter of this name
         common = [each for each in common if each.name != "grouping"]
-    signature = inspect.Signature([hosts, *own.values(), *common])
+    level = inspect.Parameter(first_free_level(own), inspect.Parameter.KEYWORD_ONLY, default="")
+    ordered = sorted([*own.values(), *common], key=lambda each: each.kind is each.KEYWORD_ONLY)
+    signature = inspect.Signature([hosts, *ordered, level])
 
     @wraps(shape)
     def build(*args: Any, **kwargs: Any) -> Graph:
-        values = fill(build, signature.bind(*args, **kwargs).arguments)
+        unlisted = with_named(describe(build), kwargs).keys() - signature.parameters.keys()
+        further = {name: kwargs.pop(name) for name in [*kwargs] if name in unlisted}
+        values = fill(build, signature.bind(*args, **kwargs).arguments | further)
         declared = (each for each in describe(build) if each.name in own)
-        made = shape(**{each.name: as_declared(each, values.pop(each.name)) for each in declared})
+        made = shape(**{p.name: as_declared(p, values.pop(p.name, None)) for p in declared})
         stem = shape.__module__.rpartition(".")[2]
         if isinstance(made, Mesh):
             return _build_graph(made.name or stem, made, **values)
@@ -296,6 +301,7 @@ def topology(shape: Callable[..., Shape | RadioShape | Mesh]) -> Callable[..., G
     hints = {
         **get_type_hints(_build_graph, include_extras=True),
         **get_type_hints(shape, include_extras=True),
+        level.name: _levels.OfLevel,
         "return": Graph,
     }
     build.__annotations__ = hints
@@ -322,6 +328,7 @@ def _build_graph(
     links: OfSingleLinks = "",
     host_classes: HostClasses = "",
     grouping: Grouping = "levels",
+    **of_levels: str,
 ) -> Graph:
     core_routers, core = split_core(core)
     general = general_settings(
@@ -329,22 +336,28 @@ def _build_graph(
         *(access, access_up, core, core_up),
     )
 
-    def with_settings(network: Tree) -> Tree:
-        return _link_settings.apply(with_core(network, core_routers), general, host_classes, links)
+    def with_settings(network: Tree, levels: Mapping[str, Layer]) -> Tree:
+        return _link_settings.apply(network, general, host_classes, links, levels=levels)
 
     if isinstance(shape, Mesh):
         mesh, unset = replace(shape, name=name), (UNSET, UNSET, UNSET, None)
 
-        def on_tree(routers: Sequence[Router]) -> Tree:
-            return with_settings(_connected(mesh, hosts, hosts_per_subnet, lan, *unset, routers))
+        unimpaired = partial(_connected, mesh, hosts, hosts_per_subnet, lan, *unset)
 
-        return Graph._checked(_with_hierarchy(mesh, on_tree, hosts_per_subnet, grouping))
+        def on_tree(routers: Sequence[Router]) -> Tree:
+            return with_settings(with_core(unimpaired(routers), core_routers), {})
+
+        # Core and groups follow from the routes, which the delays of a level may change.
+        network = _with_hierarchy(mesh, on_tree, hosts_per_subnet, grouping)
+        if levels := _levels.layers(network, of_levels):
+            with_levels = with_settings(unimpaired(spanning_tree(mesh)), levels)
+            network = _link_settings.with_links_of(with_levels, network)
+        return Graph._checked(network)
     routers, edges = shape
     members = sizes(hosts, hosts_per_subnet, len(edges))
     subnets = [(edge.name, size) for edge, size in zip(edges, members, strict=True)]
-    graph = Graph._checked(
-        with_settings(Tree(name, *lay_out(routers, subnets, UNSET, UNSET, UNSET), lan))
-    )
+    tree = with_core(Tree(name, *lay_out(routers, subnets, UNSET, UNSET, UNSET), lan), core_routers)
+    graph = Graph._checked(with_settings(tree, _levels.layers(tree, of_levels)))
     if grouping == "subnets":
         from topologies.parts._groups import with_subnets_as_groups  # it imports networkx
 
@@ -352,9 +365,10 @@ def _build_graph(
     return graph
 
 
-def impaired(graph: Graph, links: str, loss_ratio: float = 0.0) -> Graph:
-    """The graph with other impairments of single links, see `OfSingleLinks`, and with more loss on
-    the way into every host. Raises GraphError."""
-    if not (links or loss_ratio):
+def impaired(graph: Graph, links: str, loss_ratio: float = 0.0, **of_levels: str) -> Graph:
+    """The graph with other impairments of single links, see `OfSingleLinks`, and of levels, such as
+    `level1="delay_ms=20"`, and with more loss on the way into every host. Raises GraphError."""
+    if not (links or loss_ratio or of_levels):
         return graph
-    return _link_settings.apply(graph, general_settings(loss_ratio), "", links, built=True)
+    general, levels = general_settings(loss_ratio), _levels.layers(graph, of_levels)
+    return _link_settings.apply(graph, general, "", links, levels=levels, built=True)

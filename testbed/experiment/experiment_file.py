@@ -31,7 +31,9 @@ from testbed.experiment.programs.description import MAELSTROM
 from testbed.experiment.settings import Grid, RunSettings, check_type
 from topologies import catalog as topologies
 from topologies.parts._core import only_names, split_core
+from topologies.parts._setting_names import sets_field, with_named
 from topologies.parts._topo_parameters import PREFIX, UntypedParameter
+from topologies.parts.impairments import FIELDS
 
 FOLDER = Path(__file__).parent / "shipped"
 VARIANTS = ("quick", "default", "full")
@@ -87,6 +89,8 @@ class Document:
     """The names of the protocols that the grid has or had."""
     _typed_core: Any = None
     """The user's value of `core`, if the experiment's impairments were added to it."""
+    _typed_parameters: set[str] = field(default_factory=set)
+    """The parameters of topologies that the user has changed, such as `level1.loss_ratio`."""
     _files: list[Path] = field(default_factory=list)
     """The overlays and weathers that `_path` has found."""
 
@@ -103,8 +107,21 @@ class Document:
 
     def options(self, kind: str) -> list[str]:
         """The options of the grid's protocols, or the parameters of its topologies, sorted."""
-        known = (info for name in self.names(kind) for info in describe_owner(kind, name))
-        return sorted({info.name for info in known})
+        return sorted({info.name for info in self._describe_options(kind)})
+
+    def _describe_options(self, kind: str, key: str = "") -> list[OptionInfo]:
+        """The `options`, with the levels and the fields of impairments that `key` may mean."""
+        parts = key.split(".")
+        ends = (parts[-1], ".".join(parts[-2:]))
+        return [info for name in self.names(kind) for info in describe_owner(kind, name, ends)]
+
+    def _split_owner(self, table: str, rest: str) -> tuple[str, str]:
+        """The protocol or topology in the rest of a full key, if it names one, and the option."""
+        owner, _, option = rest.rpartition(".")
+        if table == "topology" and owner not in ("", DEFAULT, *self.names(table)):
+            owner, _, impairment = owner.rpartition(".")
+            option = f"{impairment}.{option}"
+        return owner, option
 
     def assign(self, key: str, value: Any) -> None:
         """Changes one value. Raises `UsageError` for an unknown key."""
@@ -118,13 +135,32 @@ class Document:
             place, _, name = rest.partition(".")
             self.faults[int(place)][name] = value
             return
-        name, _, option = rest.rpartition(".")
+        name, option = self._split_owner(table, rest)
+        if table == "topology":
+            self._drop_replaced_parameters(name, option, value)
         owners: dict[str, dict[str, Any]] = getattr(self, table)
         # A value for all protocols replaces the values of single protocols.
         if name in ("", DEFAULT):
             for options in owners.values():
                 options.pop(option, None)
         owners.setdefault(name or DEFAULT, {})[option] = value
+
+    def _drop_replaced_parameters(self, owner: str, option: str, value: Any) -> None:
+        """A whole impairment replaces the file's single fields, and typed fields that it sets too.
+        A shipped experiment's `depth` yields to `branches`, and the other way round."""
+        infos = [info for name in self.names("topology") for info in topologies.parameters(name)]
+        pairs = [{info.name, other} for info in infos for other in info.replaces]
+        for name, parameters in self.topology.items():
+            for key in [*parameters] if owner in ("", DEFAULT, name) else ():
+                head, _, single = key.partition(".")
+                is_typed = key in self._typed_parameters
+                if single and head == option:
+                    is_set_again = any(sets_field(each, single) for each in as_list(value))
+                    is_replaced = is_set_again or not is_typed
+                else:
+                    is_replaced = {key, option} in pairs and self.folder == FOLDER and not is_typed
+                if is_replaced:
+                    del parameters[key]
 
     def move_options(self, kind: str) -> None:
         """Moves the options of a user's file to the path by which the grid now names that file."""
@@ -137,7 +173,10 @@ class Document:
     def assign_user_setting(self, key: str, value: Any) -> None:
         """Assigns a value that the user typed."""
         key = self._key_of_topo(key, value)
-        self.chosen.add(key.rpartition(".")[2])
+        table, _, rest = self._full(key).partition(".")
+        option = self._split_owner(table, rest)[1]
+        self.chosen.add(option)
+        self._typed_parameters |= {option} if table == "topology" else set()
         if re.fullmatch(r"faults\.\d+\.profile", key):
             paths = [str(self._path("profile", str(each)).absolute()) for each in as_list(value)]
             value = paths if isinstance(value, list) else paths[0]
@@ -197,14 +236,14 @@ class Document:
     def kind(self, key: str) -> type:
         """The type of a key's value. Raises `UsageError` for an unknown key."""
         table, _, rest = self._full(key).partition(".")
-        option = rest.rpartition(".")[2]
+        option = self._split_owner(table, rest)[1]
         if table == "faults":
             return float if faults.number(option) else str
         infos: list[OptionInfo] = []
         if table in ("grid", "run"):
             infos += describe(Grid if table == "grid" else RunSettings)
         else:
-            infos += (info for name in self.names(table) for info in describe_owner(table, name))
+            infos += self._describe_options(table, rest)
         kind = next(info.kind for info in infos if info.name == option)
         return float if kind is type(None) else kind
 
@@ -262,8 +301,10 @@ class Document:
 
     def _full(self, key: str) -> str:
         keys = [f"grid.{name}" for name in GRID] + [f"run.{name}" for name in RUN]
+        short = [*keys]
         for kind in ("protocol", "topology"):
-            options = self.options(kind)
+            options = sorted({info.name for info in self._describe_options(kind, key)})
+            short += [f"{kind}.{option}" for option in options]
             for owner in ("", DEFAULT, *self.names(kind)):
                 prefix = f"{kind}.{owner}." if owner else f"{kind}."
                 keys += [prefix + option for option in options]
@@ -272,11 +313,11 @@ class Document:
             keys += [f"faults.{place}.{name}" for name in (record.fields if record else ())]
         if key in keys:
             return key
-        if owned := re.fullmatch(r"(protocol|topology)\.(.+)\.(\w+)", key):
-            owner = _source_of(owned[1], _beside(self, owned[2]), self.names(owned[1]))
-            if (of_file := f"{owned[1]}.{owner}.{owned[3]}") in keys:
-                return of_file
-        short = [known for known in keys if known.count(".") == 1]
+        for pattern in (r"(protocol|topology)\.(.+)\.(\w+)", r"(topology)\.(.+)\.(\w+\.\w+)"):
+            if owned := re.fullmatch(pattern, key):
+                owner = _source_of(owned[1], _beside(self, owned[2]), self.names(owned[1]))
+                if (of_file := f"{owned[1]}.{owner}.{owned[3]}") in keys:
+                    return of_file
         homes = [known for known in short if known.partition(".")[2] == key]
         if len(homes) > 1 and key == _dead_hosts.KEY:  # users' files had the name first
             homes.remove(f"grid.{key}")
@@ -365,11 +406,12 @@ def as_list(value: Any) -> list[Any]:
     return list(value) if isinstance(value, list | tuple) else [value]
 
 
-def describe_owner(kind: str, name: str) -> Sequence[OptionInfo]:
-    """The options of a protocol, or the parameters of a topology."""
+def describe_owner(kind: str, name: str, mentioned: Iterable[str] = ()) -> Sequence[OptionInfo]:
+    """The options of a protocol, or the parameters of a topology. A topology also has the
+    `mentioned` levels and fields of impairments, such as `level3` and `access.delay_ms`."""
     if kind == "protocol":
         return describe(catalog.load(name).protocol.Options)
-    return topologies.parameters(name)
+    return (*with_named(topologies.parameters(name), mentioned).values(),)
 
 
 def names() -> list[str]:
@@ -402,6 +444,7 @@ def read(
     document.protocol = _owners(tables.get("protocol", {}))
     document.topology = _owners(tables.get("topology", {}))
     _find_files(document)
+    _flatten_impairments(document, settings)
     _check_owners(document, protocols, settings)
     document.pair_lists()
     for kind in VARIANTS:
@@ -521,10 +564,34 @@ def _owners(table: Mapping[str, Any]) -> dict[str, dict[str, Any]]:
     return owners
 
 
+def _flatten_impairments(document: Document, settings: Sequence[str]) -> None:
+    """TOML reads `level1.loss_ratio = 0.2` as a table `level1`. Makes it one key again."""
+    used = [*document.names("topology"), *_chosen_by(settings, "topology")]
+
+    def has_fields(name: str, content: Any) -> bool:
+        if not isinstance(content, dict):
+            return False
+        key = f"{name}.{min(FIELDS)}"
+        infos = (info for each in used for info in describe_owner("topology", each, [key]))
+        return any(info.name == key for info in infos)
+
+    tables = document.topology
+    for name in [name for name in tables if _source_of("topology", name, used) not in used]:
+        if name != DEFAULT and has_fields(name, tables[name]):
+            tables.setdefault(DEFAULT, {})[name] = tables.pop(name)
+    for table in tables.values():
+        for name in [name for name in table if has_fields(name, table[name])]:
+            table |= {f"{name}.{single}": value for single, value in table.pop(name).items()}
+
+
 def _shipped_owners(kind: str, option: str) -> list[str]:
     """The shipped protocols or topologies that have this option."""
     shipped = registry.names() if kind == "protocol" else topologies.names()
-    return [name for name in shipped if any(o.name == option for o in describe_owner(kind, name))]
+    return [
+        name
+        for name in shipped
+        if any(o.name == option for o in describe_owner(kind, name, [option]))
+    ]
 
 
 def _source_of(kind: str, name: str, sources: Sequence[str]) -> str:
@@ -560,7 +627,7 @@ def _check_owners(document: Document, protocols: Sequence[str], settings: Sequen
                     f"{document.source}: [{kind}.{owner}] is not in the grid;"
                     f" {suggest_names(owner, (DEFAULT, *used))}"
                 )
-            options = {info.name for each in used for info in describe_owner(kind, each)}
+            options = {info.name for each in used for info in describe_owner(kind, each, content)}
             for key in content:
                 if key not in options and (others := _shipped_owners(kind, key)):
                     raise UsageError(

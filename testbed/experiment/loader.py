@@ -26,6 +26,7 @@ from testbed.experiment import (
     _program_settings,
     _saturation,
     _setting_hints,
+    _topology_axes,
     _warnings,
     experiment_file,
     faults,
@@ -394,9 +395,11 @@ def _check_cell_count(
 def _collect_axes(document: Document, kind: str, name: str) -> dict[str, list[Any]]:
     """Returns the list of values that the grid has for each option of a protocol, or for each
     parameter of a topology. `kind` is "protocol" or "topology", and `name` says which one."""
-    declared = {info.name: info for info in experiment_file.describe_owner(kind, name)}
     options_by_name: dict[str, dict[str, Any]] = getattr(document, kind)
     values = {**options_by_name.get(DEFAULT, {}), **options_by_name.get(name, {})}
+    if kind == "topology":
+        values = _topology_axes.without_foreign_values(document, name, values)
+    declared = {info.name: info for info in experiment_file.describe_owner(kind, name, values)}
     if kind == "topology" and document._typed_core and "core_up" not in declared:
         values["core"] = document._typed_core  # its `core` takes no impairments
     axes = {
@@ -407,7 +410,7 @@ def _collect_axes(document: Document, kind: str, name: str) -> dict[str, list[An
             raise UsageError(f"{document.source}: {kind}.{name}.{key} = []: name at least one")
     if kind == "topology" and only_names(axes.get("core")):
         axes["core"] = _resolve_cores(name, declared, axes)
-    return axes
+    return _topology_axes.with_joined_fields(name, axes, MOST_CELLS) if kind == "topology" else axes
 
 
 def _resolve_cores(

@@ -16,6 +16,7 @@ from typing import TypeVar
 import networkx as nx
 
 from topologies.parts._hierarchy import Hierarchy
+from topologies.parts._link_settings import with_links_of
 from topologies.parts._rings import Routers
 from topologies.parts.elements import Router
 from topologies.parts.tree import Tree
@@ -95,17 +96,10 @@ def _with_names_and_impairments_of(usual: Tree, network: Network) -> Network:
         replace(same, node=host.node, address=host.address, mac=host.mac)
         for host, same in zip(network.hosts, former, strict=True)
     )
-    links = (
-        replace(link, down=same.leaving(link.upper), up=same.leaving(link.lower))
-        for link in network.links
-        for same in [usual.link(link.upper, link.lower)]
-    )
     return replace(
-        network,
+        with_links_of(usual, network),
         subnets=tuple(subnets),
         hosts=tuple(hosts),
-        links=tuple(links),
-        overrides=usual.overrides,
         ungrouped_nodes=tuple(host.node for host in former),
     )
 

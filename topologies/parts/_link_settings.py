@@ -25,10 +25,12 @@ def apply(
     classes: str,
     links: str,
     *,
+    levels: Mapping[str, Layer],
     built: bool = False,
 ) -> _Network:
-    """`network` has the topology's own impairments. If it was `built` before, `PERFECT` means
-    nothing special, and no link is spared the added loss. Raises GraphError."""
+    """`network` has the topology's own impairments, and `levels` has layers by the names of links.
+    If the network was `built` before, `PERFECT` means nothing special, and no link is spared the
+    added loss. Raises GraphError."""
     single: defaultdict[str | Link, list[Layer]] = defaultdict(list)
     hosts = {host.name for host in network.hosts} if links else set()
     for part in filter(None, map(str.strip, links.split(";"))):
@@ -53,8 +55,10 @@ def apply(
         return Host(host.name, host.node, host.subnet, host.address, host.mac, receive, send)
 
     def of_link(link: Link) -> Link:
-        named = single.get(link, ()) if single else ()
-        down, up = impair("across", link.down, *named), impair("across_up", link.up, *named)
+        later = single.get(link, []) if single else []
+        if levels and link.name in levels:
+            later = [levels[link.name], *later]
+        down, up = impair("across", link.down, *later), impair("across_up", link.up, *later)
         return replace(link, down=down, up=up)
 
     of_classes = _host_classes.layers(classes, network.nodes)
@@ -64,6 +68,17 @@ def apply(
     return replace(
         network, hosts=new_hosts, links=new_links, overrides=(*dict.fromkeys(overrides),)
     )
+
+
+def with_links_of(same: Tree, network: _Network) -> _Network:
+    """The network with the impairments that its links have in the `same` network, which may have
+    another spanning tree."""
+    links = (
+        replace(link, down=other.leaving(link.upper), up=other.leaving(link.lower))
+        for link in network.links
+        for other in [same.link(link.upper, link.lower)]
+    )
+    return replace(network, links=tuple(links), overrides=same.overrides)
 
 
 def _link_named(graph: Tree, name: str) -> Link:

@@ -1,9 +1,9 @@
 """The rule for a link whose impairments are set in several places.
 
-Each place is a layer: the settings for all links, the topology or its file, a class of hosts,
-`links`, weather. For each field the last layer wins, and the override is recorded for the user.
-The experiment's `loss_ratio` is no layer. It acts in addition to whatever the link loses, unless a
-layer spares the link.
+Each place is a layer: the settings for all links, the topology or its file, a class of hosts or a
+level, `links`, weather. For each field the last layer wins, and the override is recorded for the
+user. The experiment's `loss_ratio` is no layer. It acts in addition to whatever the link loses,
+unless a layer spares the link.
 """
 
 from __future__ import annotations

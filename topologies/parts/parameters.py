@@ -29,6 +29,13 @@ from typing import (
 
 from agents.options import OptionInfo
 from topologies.parts._lists import count_list_levels, nested
+from topologies.parts._setting_names import (
+    NamedSetting,
+    OfAnyLevel,
+    WithFields,
+    with_fields,
+    with_named,
+)
 from topologies.parts.elements import GraphError, suggest_names
 from topologies.parts.impairments import LossKind
 
@@ -48,6 +55,13 @@ class Domain:
     high: float | None = None
     unit: str = ""
     help: str = ""
+    replaces: tuple[str, ...] = ()
+    """The parameters to which this one is an alternative. If it is given, they get None in place of
+    their defaults. Otherwise it is None itself."""
+
+
+class _ImpairmentDomain(Domain, WithFields):
+    pass
 
 
 Lan = Literal["routed", "switched"]
@@ -83,19 +97,23 @@ DelayOfCore = Annotated[
 ]
 OfAccess = Annotated[
     str,
-    Domain(help="more impairments of hosts' links, in both directions: jitter_ms=5,rate_mbit=10"),
+    _ImpairmentDomain(
+        help="more impairments of hosts' links, in both directions: jitter_ms=5,rate_mbit=10"
+    ),
 ]
 OfAccessUp = Annotated[
-    str, Domain(help="in addition to `access`, from the host to its router only")
+    str, _ImpairmentDomain(help="in addition to `access`, from the host to its router only")
 ]
 OfCore = Annotated[
     str,
-    Domain(
+    _ImpairmentDomain(
         help="the routers that count as the core: r1,r2; and more impairments of all links between "
         "routers, in both directions: jitter_ms=5,rate_mbit=10"
     ),
 ]
-OfCoreUp = Annotated[str, Domain(help="in addition to `core`, towards the core router only")]
+OfCoreUp = Annotated[
+    str, _ImpairmentDomain(help="in addition to `core`, towards the core router only")
+]
 OfSingleLinks = Annotated[
     str,
     Domain(
@@ -123,7 +141,7 @@ LanKind = Annotated[
 
 
 @dataclass(frozen=True, slots=True)
-class Parameter(OptionInfo):
+class Parameter(NamedSetting):
     """One parameter of a `build`. `kind` is int, float, str, or tuple for a list of sizes."""
 
     @property
@@ -143,6 +161,10 @@ class Parameter(OptionInfo):
             return None
         if (self.name, self.kind) == ("core", str) and isinstance(value, list | tuple):
             value = ",".join(map(str, value))
+        if self.has_fields and isinstance(value, Mapping):
+            value = with_fields(self.name, "", value)
+        if self.replaces and self.kind is str and type(value) is int:  # 12, beside 3x4
+            value = str(value)
         if not self.accepts(value):
             raise GraphError(self.refusal(value))
         return self.kind(value) if self.kind is float or isinstance(value, list) else value
@@ -228,7 +250,12 @@ def _parameter(name: str, hint: Any, default: Any) -> Parameter:
     choices = tuple(options) if get_origin(hint) is Literal else ()
     kinds = {get_origin(kind) or kind for kind in options}
     kind = str if choices else tuple if Sequence in kinds else kinds.pop()
-    return Parameter(name, kind, default, about.unit, about.low, about.high, choices, about.help)
+    return Parameter(
+        *(name, kind, default, about.unit, about.low, about.high, choices, about.help),
+        replaces=about.replaces,
+        has_fields=isinstance(about, WithFields),
+        is_level=isinstance(about, OfAnyLevel),
+    )
 
 
 def _list_parameter(name: str, hint: Any, default: Any, about: Domain) -> Parameter | None:
@@ -260,16 +287,33 @@ def _list_parameter(name: str, hint: Any, default: Any, about: Domain) -> Parame
 
 
 def fill(build: Callable[..., Any], values: Mapping[str, Any]) -> dict[str, Any]:
-    """All parameters of a `build`, checked, defaults filled in; GraphError for an unknown one."""
-    known = {parameter.name: parameter for parameter in describe(build)}
+    """All parameters of a `build`, checked, defaults filled in; GraphError for an unknown one.
+
+    Levels and alternatives that are not given are left out, and so are the defaults that an
+    alternative replaces. A single field, such as `access.delay_ms`, joins its impairment.
+    """
+    known = with_named(describe(build), values)
     for name in values:
         if name not in known:
             raise GraphError(f"no parameter {name!r}; {suggest_names(name, known)}")
     filled = {}
     for name, parameter in known.items():
-        with suggest_ratio_name(name, values.get(name), known):
-            filled[name] = parameter.check(values[name]) if name in values else parameter.default
-    return filled
+        if "." not in name:
+            with suggest_ratio_name(name, values.get(name), known):
+                value = parameter.check(values[name]) if name in values else parameter.default
+            filled[name] = value
+    for name in (name for name in values if "." in name):
+        head, _, single = name.partition(".")
+        filled[head] = with_fields(head, filled[head], {single: values[name]})
+    unused = {
+        name
+        for name in filled
+        if (known[name].is_level or known[name].replaces) and not filled[name]
+    }
+    unused |= {other for name in filled.keys() - unused for other in known[name].replaces} - {
+        *values
+    }
+    return {name: value for name, value in filled.items() if name not in unused}
 
 
 @contextmanager

@@ -9,7 +9,6 @@ from collections.abc import Callable, Mapping, Set
 from dataclasses import replace
 
 from testbed.analysis.queries.loads import CellLoad, Floats
-from topologies.graph import Graph
 
 MEASURES: Mapping[str, Callable[[CellLoad], Floats]] = {
     "router_packets_per_round": lambda load: load.per_round("packets"),
@@ -17,16 +16,6 @@ MEASURES: Mapping[str, Callable[[CellLoad], Floats]] = {
     "router_packets_per_multicast": lambda load: load.per_multicast("packets"),
 }
 """By metric, a number for each measurement and place."""
-
-
-def levels(graph: Graph) -> list[frozenset[str]]:
-    """The routers by their hops from the core, which comes first. Empty without a core."""
-    found, level, seen = [], graph.cores, set(graph.cores)
-    while level:
-        found.append(level)
-        level = frozenset(other for name in level for other in graph.adjacent(name)) - seen
-        seen |= level
-    return found
 
 
 def measurements(metric: str, group: Set[str], routers: CellLoad, links: CellLoad | None) -> Floats:

@@ -13,6 +13,7 @@ from topologies import catalog
 from topologies.formats import manifest_json
 from topologies.graph import Graph, Impairment
 from topologies.parts import _effects, _rule_version
+from topologies.parts._setting_names import impairs_level
 
 UNIMPAIRED = {
     "loss": "end_to_end",
@@ -53,7 +54,9 @@ def path_loss(cell: Mapping[str, Any]) -> tuple[float, float] | None:
 def has_plain_links(parameters: Mapping[str, Any], network: str) -> bool:
     """Whether `loss_ratio`, on the way into each host, is the only impairment."""
     usual = (parameters.get(name, default) == default for name, default in UNIMPAIRED.items())
-    return not network and all(usual)
+    return (
+        not network and all(usual) and not any(map(impairs_level, parameters, parameters.values()))
+    )
 
 
 def loss_range(network: Graph) -> tuple[float, float]:

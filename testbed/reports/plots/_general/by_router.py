@@ -14,6 +14,7 @@ from testbed.records.tables import RunTables
 from testbed.reports.plots._general.cells import Cell, cells_of
 from testbed.reports.plots._general.layout import MAX_LINES
 from testbed.reports.plots._view import View
+from topologies.parts._levels import routers_by_level
 
 # The metrics of a router: packets per round, bytes per round, and packets per multicast.
 PACKETS, _BYTES, _PER_MULTICAST = _router_groups.MEASURES
@@ -136,7 +137,7 @@ def _group_routers(
     """Yields the routers level by level from the core outwards, or one by one with `per_router`.
     Each group comes with its values of the settings `level` and `router`."""
     graph = cell.conditions.graph
-    levels = _router_groups.levels(graph) or [frozenset(graph.numbers)]
+    levels = routers_by_level(graph) or [frozenset(graph.numbers)]
     titles = [router.title for router in graph.routers]
     for hops, level in enumerate(levels[:1] if only_core else levels):
         group_labels = {"level": str(hops or "0 (core)")}

@@ -51,6 +51,8 @@ TRIED = {
     "subnets": 3,
     "depth": 3,
     "fan_out": 3,
+    "branches": "2x3",
+    "level1": "delay_ms=7",
     "neighbours": 20,
     **dict.fromkeys(("access", "access_up", "core", "core_up"), "duplicate_ratio=0.1"),
 }
@@ -80,12 +82,13 @@ def test_each_parameter_of_a_topology_changes_the_network(name):
         if parameter.name == "grouping" and name not in ("chain", "fat_tree", "hierarchy"):
             continue  # the others have no level between a subnet and all hosts
         base = {"loss_ratio": 0.1} | ({} if parameter.name == "hosts_per_subnet" else {"hosts": 40})
-        changed = base | {parameter.name: TRIED[parameter.name]}
+        key = "level0" if (name, parameter.name) == ("ring", "level1") else parameter.name
+        changed = base | {key: TRIED[parameter.name]}  # all routers of a ring are its core
         assert catalog.build(name, **changed) != catalog.build(name, **base), parameter.name
 
 
 @pytest.mark.parametrize("field", [field.name for field in fields(Impairment)])
-@pytest.mark.parametrize("key", ["access", "access_up", "core", "core_up", "links"])
+@pytest.mark.parametrize("key", ["access", "access_up", "core", "core_up", "level1", "links"])
 def test_each_field_reaches_a_link_that_sets_another_one(key, field):
     own = Impairment(rate_mbit=1) if field == "delay_ms" else Impairment(delay_ms=30)
 

@@ -24,6 +24,7 @@ class Mine(Push):
 NEWER = [
     *(name for name in experiment_file.RUN if name not in experiment_file._FIRST_SETTINGS),
     *(each.name for each in catalog.parameters("two_subnets")),
+    "level2",
 ]
 
 

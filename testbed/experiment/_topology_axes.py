@@ -1,0 +1,59 @@
+"""The values that the grid has for the levels of a topology, and for fields of impairments."""
+
+from __future__ import annotations
+
+import itertools
+import math
+from collections.abc import Mapping
+from typing import Any
+
+from testbed.experiment.experiment_file import DEFAULT, Document, as_list
+from topologies import catalog
+from topologies.graph import GraphError
+from topologies.parts._setting_names import sets_field, with_fields, with_named
+
+
+def without_foreign_values(
+    document: Document, topology: str, values: Mapping[str, Any]
+) -> dict[str, Any]:
+    """Leaves out the values of the table for all topologies that are not meant for this one.
+
+    If a user's topology in the grid has its own `branches` or `level1`, the value is for that one.
+    A single field yields to a whole impairment that sets it for this topology alone.
+    """
+    own_table = document.topology.get(topology, {}) if topology != DEFAULT else {}
+    known = with_named(catalog.parameters(topology), values)
+    declared = {
+        each.name
+        for name in document.names("topology")
+        for each in catalog.parameters(name)
+        if not (each.is_level or each.replaces)
+    }
+
+    def is_foreign(key: str) -> bool:
+        head, _, field = key.partition(".")
+        if field:
+            return any(sets_field(text, field) for text in as_list(own_table.get(head, "")))
+        return key in declared and key in known and bool(known[key].is_level or known[key].replaces)
+
+    return {key: value for key, value in values.items() if key in own_table or not is_foreign(key)}
+
+
+def with_joined_fields(
+    topology: str, axes: Mapping[str, list[Any]], max_values: int
+) -> dict[str, list[Any]]:
+    """Turns the axes of single fields into an axis of whole impairments: `access.delay_ms` with 0
+    and 20 becomes `access` with "delay_ms=0" and "delay_ms=20". Raises GraphError."""
+    joined = {key: values for key, values in axes.items() if "." not in key}
+    known = with_named(catalog.parameters(topology), axes)
+    for name in dict.fromkeys(key.partition(".")[0] for key in axes if "." in key):
+        fields = {key.partition(".")[2]: axes[key] for key in axes if key.startswith(f"{name}.")}
+        texts = [*map(known[name].check, joined.get(name, [known[name].default]))]
+        if (count := math.prod(map(len, (texts, *fields.values())))) > max_values:
+            raise GraphError(f"{name}: {count:,} combinations; choose at most {max_values:,}")
+        combined = (
+            with_fields(name, text, dict(zip(fields, values, strict=True)))
+            for text, *values in itertools.product(texts, *fields.values())
+        )
+        joined[name] = [*dict.fromkeys(combined)]
+    return joined

@@ -1,0 +1,94 @@
+"""The settings that no signature lists: any level, as in `level7`, and one field of an impairment,
+as in `access.delay_ms`."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field, replace
+from typing import Any, TypeVar
+
+from agents.options import OptionInfo
+from topologies.parts._impairment_field import declared
+from topologies.parts.errors import GraphError
+from topologies.parts.impairments import Impairment, field_value
+
+_LEVEL = re.compile(r"level(0|[1-9][0-9]{0,8})")
+_FIELDS = {name: each.domain for name, each in declared(Impairment).items()}
+
+
+class WithFields:
+    """Marks the `Domain` of an impairment, whose fields can also be set one by one."""
+
+
+class OfAnyLevel(WithFields):
+    """Marks the `Domain` of the parameter that stands for all levels."""
+
+
+@dataclass(frozen=True, slots=True)
+class NamedSetting(OptionInfo):
+    """The part of a `Parameter` that says which other names it stands for or replaces."""
+
+    replaces: tuple[str, ...] = field(default=(), kw_only=True, repr=False)
+    """See `Domain.replaces`."""
+    has_fields: bool = field(default=False, kw_only=True, repr=False)
+    """Whether it is an impairment, whose fields can be set one by one: `access.delay_ms`."""
+    is_level: bool = field(default=False, kw_only=True, repr=False)
+    """Whether it impairs a level. A topology lists one such parameter, and takes every level."""
+
+
+_Setting = TypeVar("_Setting", bound=NamedSetting)
+
+
+def level_number(name: str) -> int | None:
+    """2 for "level2"; None for a name that is not that of a level."""
+    return int(match[1]) if (match := _LEVEL.fullmatch(name)) else None
+
+
+def impairs_level(name: str, value: object) -> bool:
+    """Whether a stored parameter is a level. A user's own `level1` is none, unless its value is
+    written like an impairment."""
+    return level_number(name) is not None and isinstance(value, str) and "=" in value
+
+
+def first_free_level(taken: Iterable[str]) -> str:
+    """The name under which a topology lists its levels. Its own parameters keep their names."""
+    numbers = {*map(level_number, taken)}
+    return f"level{min({*range(1, len(numbers) + 2)} - numbers)}"
+
+
+def with_named(parameters: Iterable[_Setting], names: Iterable[str]) -> dict[str, _Setting]:
+    """The parameters by name, with the further levels that `names` mention. If a name has an
+    impairment before a dot, all fields of that impairment are added too."""
+    known = {each.name: each for each in parameters}
+    listed_level = next((each for each in known.values() if each.is_level), None)
+    for name in sorted(names):
+        head, dot, _ = name.partition(".")
+        if listed_level and head not in known and level_number(head) is not None:
+            known[head] = replace(listed_level, name=head)
+        if dot and head in known and known[head].has_fields:
+            for about in _FIELDS.values():
+                key = f"{head}.{about.name}"
+                known[key] = type(known[head])(key, about.kind)
+    return known
+
+
+def with_fields(name: str, text: str, fields: Mapping[str, Any]) -> str:
+    """The text of the impairment `name` with these fields, in place of any that it has already.
+    Raises GraphError for a value that the field does not take."""
+    parts = {part.partition("=")[0].strip(): part for part in text.split(",") if part.strip()}
+    for key, value in fields.items():
+        written = "none" if value is None else str(value)
+        try:
+            checked = field_value(key, written)
+        except GraphError as error:
+            raise GraphError(f"{name}{'.' if key in _FIELDS else ': '}{error}") from None
+        if checked is not None and not _FIELDS[key].accepts(checked):
+            raise GraphError(f"{name}.{_FIELDS[key].refusal(value)}")
+        parts[key] = f"{key}={written.removesuffix('.0')}"
+    return ",".join(parts.values())
+
+
+def sets_field(text: object, key: str) -> bool:
+    """Whether the text of an impairment has this field."""
+    return key in (part.partition("=")[0].strip() for part in str(text).split(","))
