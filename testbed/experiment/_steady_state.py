@@ -18,17 +18,20 @@ LONG_RUN_ROUNDS = 100
 
 
 def is_steady(
-    protocol: str, options: Mapping[str, Any], settings: RunSettings, graph: Graph
+    protocol: str, options: Mapping[str, Any], settings: RunSettings, graph: Graph | None
 ) -> bool:
     """Returns whether the first measured round is known to have the mean load of all later ones.
 
     Every host gossips from the start and forever, the protocol has no memory, even the slowest link
     could carry all packets, and the warm-up covers the longest delay between two hosts.
+    `graph` may be None if no link has a delay or a rate.
     """
     if protocol not in MEMORYLESS_PROTOCOLS or options.get("retention") != "forever":
         return False
     if settings.sources != "all" or settings.transport == "tcp":
         return False
+    if graph is None:
+        return True
     message_bytes = 2 * wire_bytes(settings.payload_bytes) + 100  # ample room for all headers
     messages = graph.nodes * int(options["fan_out"])
     sent_mbit = 8e-6 * messages * message_bytes / settings.planned_round_s

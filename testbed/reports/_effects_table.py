@@ -116,6 +116,7 @@ def tabulate(
         for column in heading.columns
     ]
     runs = figures.span([*filter(None, map(figures.healthy, summaries))] or [0])
+    sample = "single runs" if runs == "1" else f"means of {runs} runs"
     conditions = f"{table.grid.conditions(cells, with_size=True)} {table.kind}".strip()
     entries = "".join(text for column in columns for text in column.cells)
     total = len(table.grid.cells)
@@ -124,7 +125,7 @@ def tabulate(
     notes = [
         f"these are {len(cells)} of {total:,} cells; the report page has all"
         * (len(cells) < total),
-        f"{'single' if runs == '1' else f'means of {runs}'} runs {conditions}".strip()
+        f"{sample}{figures.run_length(summaries)} {conditions}".strip()
         + ", and their 95% intervals" * ("±" in entries),
         f"factors are against {base}" * any(column.head == "factor" for column in columns),
         _explain_parentheses(table, rows),

@@ -27,14 +27,14 @@ def crossings(tables: RunTables) -> pd.DataFrame:
     boot = by_row(of_run(tables, "boot"), run)
     is_counted = (peer >= 0) & ~np.isnan(boot)  # the caller may have selected some runs
     run, time_ns, host, peer = (column[is_counted] for column in (run, time_ns, host, peer))
-    subnet_of, boots = _map_nodes_to_subnets(tables), boot[is_counted].astype(int)
+    subnet_of, boots = map_nodes_to_subnets(tables), boot[is_counted].astype(int)
     crosses = subnet_of[boots, host] != subnet_of[boots, peer]
     is_early = time_ns <= by_row(last_infection_ns(tables), run)
     selections = {"all": crosses, "to_last": crosses & is_early}
     return pd.DataFrame({name: count_per_run(tables, run[s]) for name, s in selections.items()})
 
 
-def _map_nodes_to_subnets(tables: RunTables) -> np.ndarray[tuple[int, int], np.dtype[np.int64]]:
+def map_nodes_to_subnets(tables: RunTables) -> np.ndarray[tuple[int, int], np.dtype[np.int64]]:
     """Returns the number of each node's subnet, in an array indexed by network (`boot`) and
     node."""
     hosts = tables.hosts

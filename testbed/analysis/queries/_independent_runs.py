@@ -1,7 +1,8 @@
 """Turns the routers' counts into independent samples, and finds what an interval leaves out.
 
 A saturated run has a row of `batches` for each of its rounds, but it is only one sample: a burst of
-loss, a queue or a view lasts longer than a round. Every interval of a load comes from `samples`.
+loss, a queue or a view lasts longer than a round. Tables, bounds and `compare` take their intervals
+from `samples`. Claims may take rounds if nothing has a memory; see `verdicts/_load_samples.py`.
 """
 
 from __future__ import annotations
@@ -12,15 +13,11 @@ import numpy as np
 import pandas as pd
 from numpy.typing import ArrayLike
 
-from testbed.analysis.queries import cell_conditions
+from testbed.analysis.queries import _load_trend, cell_conditions
 from testbed.analysis.queries.by_run import of_run
-from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Floats
 from testbed.experiment._steady_state import LONG_RUN_ROUNDS
 from testbed.records.tables import RunTables, cached_frame
-
-_TREND_ALPHA = 0.001
-"""The chance that a steady load is taken for a changing one. A table may have dozens of cells."""
 
 
 @cached_frame
@@ -75,12 +72,11 @@ def omissions(tables: RunTables, cell: int, batches: pd.DataFrame) -> list[str]:
         timeline["cell"] == cell and len(timeline["runs"]) > 1
         for timeline in tables.manifest.get("timelines", ())
     )
-    is_divided = conditions.run.kind == "saturated" and len({*runs}) > 1
-    is_short = is_divided and round(batches["rounds"].sum() / len({*runs})) < LONG_RUN_ROUNDS
+    is_unsteady = conditions.run.kind == "saturated" and len(runs) and not conditions.is_steady
     is_omitted = {
         "other_runs": len({*runs}) == 1 < len(runs),
-        "later_rounds": is_divided and _has_trend(batches, runs),
-        "slow_timers": is_short and conditions.may_have_timers,
+        "later_rounds": is_unsteady and _load_trend.has_trend(tables, cell, batches, runs),
+        "slow_timers": is_unsteady and _is_too_short(tables, cell, batches),
         "faults": shares_faults and any(fault.is_random for fault in conditions.faults),
         "field": conditions.topology == "random_geometric" and conditions.run.repeats != 1,
         "links": is_concurrent and conditions.counts("concurrent") and conditions.has_bursts,
@@ -88,12 +84,22 @@ def omissions(tables: RunTables, cell: int, batches: pd.DataFrame) -> list[str]:
     return [name for name, applies in is_omitted.items() if applies]
 
 
-def _has_trend(batches: pd.DataFrame, runs: ArrayLike) -> bool:
-    """Returns whether the core's load clearly differs between the halves of the runs."""
-    changes = []
-    for _, rates in batches["core_packets_per_round"].groupby(np.asarray(runs)):
-        known = rates.dropna().to_numpy()
-        if half := len(known) // 2:
-            changes.append(known[-half:].mean() - known[:half].mean())
-    margin = 0.05 * batches["core_packets_per_round"].mean()  # as that of the claims on loads
-    return len(changes) >= 5 and estimates.mean(changes).p_outside(-margin, margin) < _TREND_ALPHA
+def run_lengths(tables: RunTables, batches: pd.DataFrame) -> list[int]:
+    """Returns the measured rounds of each independent run, from some rows of `batches`."""
+    rounds = batches["rounds"].groupby(numbers(tables).to_numpy()[batches.index]).sum()
+    return [max(1, round(each)) for each in rounds]
+
+
+def is_divided_too_far(tables: RunTables, cell: int, batches: pd.DataFrame) -> bool:
+    """Returns whether a saturated cell has shorter runs than its settings give today, as in results
+    of older versions. A script's cell does not record the rounds that were asked for."""
+    conditions = cell_conditions.of(tables)[cell]
+    if conditions.is_steady or "script" in tables.manifest:
+        return False
+    return min(run_lengths(tables, batches)) < min(conditions.run.rounds, LONG_RUN_ROUNDS)
+
+
+def _is_too_short(tables: RunTables, cell: int, batches: pd.DataFrame) -> bool:
+    if cell_conditions.of(tables)[cell].may_have_timers:
+        return min(run_lengths(tables, batches)) < LONG_RUN_ROUNDS
+    return is_divided_too_far(tables, cell, batches)

@@ -22,8 +22,7 @@ from agents._large_messages import MAX_SMALL, packets, wire_bytes
 from testbed.analysis.queries import faults as stored_faults
 from testbed.analysis.queries import networks
 from testbed.analysis.queries._link_use import LinkUse, measure_link_use
-from testbed.experiment import _dead_hosts
-from testbed.experiment._steady_state import default_warm_up
+from testbed.experiment import _dead_hosts, _steady_state
 from testbed.experiment.faults import KINDS, Fault
 from testbed.experiment.settings import RunSettings
 from testbed.records.tables import RunTables
@@ -165,8 +164,15 @@ class Conditions:
         """Returns whether these are saturated runs whose warm-up follows from the network."""
         if self.run.kind != "saturated":
             return False
-        rounds = 1 if self._has_plain_links else default_warm_up(self.graph, self.run)
+        rounds = 1 if self._has_plain_links else _steady_state.default_warm_up(self.graph, self.run)
         return self.run.warmup_rounds == rounds
+
+    @cached_property
+    def is_steady(self) -> bool:
+        """Returns whether short saturated runs are known to have the same load as long ones."""
+        protocol = self.protocol_source or self.protocol
+        graph = None if self._has_plain_links else self.graph
+        return _steady_state.is_steady(protocol, self.options, self.run, graph)
 
     @property
     def may_have_timers(self) -> bool:

@@ -40,7 +40,8 @@ _OMISSIONS = {
     "later_rounds": "the load changed during the runs{cells}, so it depends on their length; raise "
     "warmup_rounds or rounds",
     "slow_timers": f"runs lasted under {LONG_RUN_ROUNDS} rounds{{cells}}, so the load may miss a "
-    f"protocol's slow timers; if it has any, set repeats = 10 and rounds = {10 * LONG_RUN_ROUNDS}",
+    "protocol's slow timers or its steady state; measure it again with at least "
+    f"{LONG_RUN_ROUNDS} rounds",
     "faults": "runs shared their random faults{cells}, so intervals and tests leave out how other "
     "draws would differ; set concurrent = 1",
     "field": "runs shared one random field{cells}, so the intervals leave out how fields differ",
@@ -89,6 +90,10 @@ def of_runs(rows: Sequence[Row], shown: Figures) -> Iterator[str]:
     is_described = len(rows) == 1 and _results.has_figures(rows[0], shown)
     if is_described and (shown.is_whole(rows[0]) or figures.is_saturated(rows)):
         yield from _busiest(rows[0])
+    if is_described and (length := figures.run_length(rows)):
+        runs = healthy(rows[0])
+        sample = f"the mean of {runs:,} runs" if runs > 1 else "that of a single run"
+        yield f"the load is {sample}{length}"
     yield from of_intervals(rows)
 
 

@@ -133,6 +133,9 @@ def _compute_rows(tables: RunTables) -> list[dict[str, Any]]:
         ):
             row["crossings_are_core_load"] = True
         row |= _widen_load_interval(tables, row)
+        if conditions.run.kind == "saturated" and len(batches):
+            lengths = _independent_runs.run_lengths(tables, batches)
+            row["measured_rounds"] = [min(lengths), max(lengths)]
         if omissions := _independent_runs.omissions(tables, row["cell"], batches):
             row["interval_omits"] = omissions
         row["about_load"] = _added_load.is_asked(tables)

@@ -1,8 +1,10 @@
-"""Estimates a load for a claim, from independent runs or from independent rounds.
+"""Estimates a load for a claim, and gives the reasons against a verdict on a load.
 
-Rounds are independent only if nothing has a memory: the protocol is a shipped one that draws new
-targets in each round, which the check of targets confirms, and no link has bursts or a queue. Their
-counts then scatter at most like Poisson counts. All other loads have the interval of the tables.
+Rounds are independent only if nothing has a memory: the load is known to be steady, the check of
+targets confirms new draws in each round, and no link has bursts or a queue. Their counts then
+scatter at most like Poisson counts. All other loads have the interval of the tables.
+
+Claims and bounds share `blocks` and `doubts`.
 """
 
 from __future__ import annotations
@@ -14,7 +16,7 @@ from testbed.analysis import metrics
 from testbed.analysis.queries import _independent_runs, cell_conditions
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate
-from testbed.experiment._steady_state import MEMORYLESS_PROTOCOLS
+from testbed.experiment._steady_state import LONG_RUN_ROUNDS
 from testbed.records.tables import RunTables, cached_frame
 
 COLUMNS = ["sample", "has_memory"]
@@ -23,22 +25,58 @@ COLUMNS = ["sample", "has_memory"]
 SINGLE_RUN = "the interval of a single run describes that run alone"
 
 
+_BLOCKS = {
+    "divided": "the runs were too short, and may have missed a timer or measured only the start; "
+    "run it again",
+    "later_rounds": "the load changed during the runs; raise warmup_rounds or rounds",
+}
+"""These loads are biased in an unknown direction, so they decide nothing."""
+
+_DOUBTS = {
+    "slow_timers": f"longer runs may have another load; set rounds to {LONG_RUN_ROUNDS} or more",
+    "other_runs": "other runs may have another load; raise repeats",
+    "links": "runs shared the bursts of their links; set concurrent = 1",
+}
+"""These loads are those of the runs that the user asked for. They may refute, but not support."""
+
+
 @cached_frame
 def batches(tables: RunTables) -> pd.DataFrame:
-    """Returns `metrics.per_batch` with the `COLUMNS`."""
-    with_memory = [
-        index
-        for index, cell in cell_conditions.of(tables).items()
-        if cell.run.kind == "saturated"
-        and (
-            (cell.protocol_source or cell.protocol) not in MEMORYLESS_PROTOCOLS
-            or cell.has_bursts
-            or cell.has_queues
-        )
-    ]
-    rows = metrics.per_batch(tables)
-    samples = _independent_runs.numbers(tables).to_numpy()
-    return rows.assign(sample=samples, has_memory=rows["cell"].isin(with_memory))
+    """Returns `metrics.per_batch` with the `COLUMNS`, and with the column `omissions`, which has
+    the keys of `_BLOCKS` and `_DOUBTS` that apply to a row's cell."""
+    rows, with_memory, omissions = metrics.per_batch(tables), [], {}
+    for index, cell in cell_conditions.of(tables).items():
+        if cell.run.kind != "saturated":
+            continue
+        if not cell.is_steady or cell.has_bursts or cell.has_queues:
+            with_memory.append(index)
+        if len(valid := rows[(rows["cell"] == index) & ~rows["voided"].astype(bool)]):
+            keys = _independent_runs.omissions(tables, index, valid)
+            if _independent_runs.is_divided_too_far(tables, index, valid):
+                keys.append("divided")
+            omissions[index] = " ".join(keys)
+    return rows.assign(
+        sample=_independent_runs.numbers(tables).to_numpy(),
+        has_memory=rows["cell"].isin(with_memory),
+        omissions=[omissions.get(index, "") for index in rows["cell"]],
+    )
+
+
+def blocks(rows: pd.DataFrame) -> tuple[str, ...]:
+    """Returns the reasons against any verdict on the load in some rows of `batches`."""
+    return tuple(text for key, text in _BLOCKS.items() if key in _collect_omissions(rows))
+
+
+def doubts(rows: pd.DataFrame) -> tuple[str, ...]:
+    """Returns the reasons against support. Several directories together may have enough runs."""
+    keys = _collect_omissions(rows) - {"other_runs"}
+    if any(rows.get("has_memory", ())) and has_single_run(rows):
+        keys.add("other_runs")
+    return tuple(text for key, text in _DOUBTS.items() if key in keys)
+
+
+def _collect_omissions(rows: pd.DataFrame) -> set[str]:
+    return {key for keys in {*rows.get("omissions", ())} for key in keys.split()}
 
 
 def rate(rows: pd.DataFrame, counts: ArrayLike, exposures: ArrayLike) -> Estimate:

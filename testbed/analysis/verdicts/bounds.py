@@ -204,7 +204,8 @@ def _of_mean(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
     p_refute = min(1.0, 2 * mean.p_below(margin.low), 2 * among * mean.p_above(margin.high))
     if mean.se == 0 and bound.keeps(mean.value):  # also a load that is exactly the bound
         p_support = 0.0
-    blocks = cell.blocks(least=1)
+    batches = _select_batches(cell, tables)
+    blocks = (*cell.blocks(least=1), *_load_samples.blocks(batches))
     cut_short = cell.healthy[_costs.is_cut_short(cell.healthy) & display(bound.metric).cost]
     if len(cut_short) and (mean.value < least if bound.most is None else mean.value <= bound.most):
         # The cost could still have grown into the bound, or out of it.
@@ -217,31 +218,23 @@ def _of_mean(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
         p_support=p_support,
         p_refute=p_refute,
         blocks=blocks,
-        doubts=_saturated_doubts(cell, mean.value, tables) if run.kind == "saturated" else (),
+        doubts=_load_samples.doubts(batches),
         notes=(*missing.notes, *[_load_samples.SINGLE_RUN] * (len(values) > len(cell.healthy))),
         refutation=f"{place} carried {mean.value:.4g} {unit}",
     )
 
 
-def _saturated_doubts(cell: Arm, load: float, tables: RunTables) -> tuple[str, ...]:
-    """The doubt about a single run with a memory, or about short runs that show signs of a slow
-    timer: a changing load, or no packet at all."""
-    index, batches = cell.rows["cell"].iloc[0], _load_samples.batches(tables)
-    batches = batches[(batches["cell"] == index) & ~batches["voided"].astype(bool)]
-    omitted = _independent_runs.omissions(tables, index, batches)
-    if "other_runs" in omitted and batches["has_memory"].any():
-        return ("other runs may have another load; raise repeats",)
-    if "slow_timers" in omitted and ("later_rounds" in omitted or not load):
-        return ("longer runs may have another load; raise rounds",)
-    return ()
+def _select_batches(cell: Arm, tables: RunTables) -> pd.DataFrame:
+    """Returns the valid rows of `_load_samples.batches`."""
+    batches = _load_samples.batches(tables)
+    return batches[batches["cell"].isin(cell.rows["cell"]) & ~batches["voided"].astype(bool)]
 
 
 def _measured_loads(metric: str, cell: Arm, tables: RunTables) -> tuple[list[float], str, int]:
     """The measurements of a load, the name of their place, and the number of places among which it
     was the busiest."""
     if not metric.startswith("busiest"):
-        batches = metrics.per_batch(tables)
-        batches = batches[batches["cell"].isin(cell.rows["cell"]) & ~batches["voided"].astype(bool)]
+        batches = _select_batches(cell, tables)
         place = "the core" if metric.startswith("core") else "the links between groups"
         return [*_independent_runs.samples(tables, batches.index, batches[metric])], place, 1
     busiest = loads.busiest(tables, "link" if "link" in metric else "router")

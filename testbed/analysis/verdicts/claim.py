@@ -222,8 +222,8 @@ class Claim:
             if frame.get("p_refute", 1) <= ALPHA and {"cell", "seed"} <= {*arm.rows}:
                 runs = arm.unfinished
                 frame["unfinished_runs"] = frozenset(zip(runs["cell"], runs["seed"], strict=True))
-            if any(arm.rows.get("has_memory", ())) and _load_samples.has_single_run(arm.healthy):
-                frame["notes"] = (*frame.get("notes", ()), _load_samples.SINGLE_RUN)
+            if not registered.check and (doubts := _load_samples.doubts(arm.healthy)):
+                frame["doubts"] = (*frame.get("doubts", ()), *doubts)
             timed = LONG_HORIZON in (*self.requires, *registered.requires)
             if timed and "measured" in frame and (missed := len(arm.unfinished)):
                 left_out = f"{missed} of {len(arm.healthy)} runs missed a node, and have no time"

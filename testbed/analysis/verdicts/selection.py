@@ -178,7 +178,7 @@ class Arm:
                 reasons.append(
                     f"{name}: {left} healthy runs, fewer than {least}; raise the repeats"
                 )
-        return tuple(reasons)
+        return (*reasons, *_load_samples.blocks(self.rows))
 
 
 def _beside_run(*arms: Arm) -> set[str]:

@@ -1,0 +1,95 @@
+"""Tests whether the load of a saturated cell rises or fades during its runs.
+
+The first rounds of each run are compared with as many last ones. A steady timer may fire more often
+in one of the two windows, but not if their width is a multiple of its period. Every period up to
+half a run has a multiple between a quarter and a half of the run. So the load has changed only if
+the windows differ at all these widths.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+
+import numpy as np
+import pandas as pd
+from numpy.typing import ArrayLike
+
+from testbed.analysis.queries import _core_counts, cell_conditions, outcomes
+from testbed.analysis.queries.by_run import by_row, events_of, of_run
+from testbed.analysis.stats.estimates import Estimate, Floats
+from testbed.records.tables import RunTables, cached_frame
+
+_MARGIN = 0.05
+"""A smaller change does not count. Claims on loads have the same margin."""
+
+_ALPHA = 0.01
+"""The level of the test at each width. A steady load fails at all widths far less often."""
+
+_BLOCKS = 4
+"""A run is cut into so many blocks for the error. Shorter ones would hide bursts, and with fewer,
+three runs could show only a drastic change."""
+
+
+def has_trend(tables: RunTables, cell: int, batches: pd.DataFrame, samples: ArrayLike) -> bool:
+    """`batches` are the cell's valid rows of `metrics.per_batch`, and `samples` number their runs.
+
+    Routers are not read in each round if there is no core, or a large one. The packets that hosts
+    sent to other subnets then stand for the load.
+    """
+    is_counted = batches["core_packets"].notna().all() and batches["rounds"].median() < 1.5
+    if not (is_counted or tables.events.empty or tables.hosts.empty):
+        return is_changing(_count_crossings(tables, cell))
+    by_run = batches["core_packets_per_round"].groupby(np.asarray(samples))
+    return is_changing([rates.dropna().to_numpy() for _, rates in by_run])
+
+
+def is_changing(runs: Sequence[Floats]) -> bool:
+    """Returns whether the load surely changes. Each run has its load in successive rounds."""
+    runs = [loads for loads in runs if len(loads) >= _BLOCKS]
+    if len(runs) < 2:
+        return False
+    rounds = min(map(len, runs))
+    loads = np.array([each[:rounds] for each in runs])
+    variance, df = _estimate_variance(loads)
+    margin, mean = _MARGIN * loads.mean(), loads.mean(axis=0)
+    for width in range(rounds // 2, rounds // 4, -1):
+        error = math.sqrt(2 * variance / width / len(runs))
+        change = Estimate(mean[-width:].mean() - mean[:width].mean(), error, df)
+        if change.p_outside(-margin, margin) >= _ALPHA:
+            return False
+    return True
+
+
+def _estimate_variance(loads: Floats) -> tuple[float, int]:
+    """Returns the variance that a round adds to a long sum, and its degrees of freedom. `loads` has
+    a row for each run. The method is that of batch means, less the means of each run and block."""
+    runs, width = len(loads), loads.shape[1] // _BLOCKS
+    means = loads[:, : _BLOCKS * width].reshape(runs, _BLOCKS, width).mean(axis=2)
+    residuals = means - means.mean(axis=0) - means.mean(axis=1, keepdims=True) + means.mean()
+    df = (runs - 1) * (_BLOCKS - 1)
+    return width * float((residuals**2).sum()) / df, df
+
+
+def _count_crossings(tables: RunTables, cell: int) -> list[Floats]:
+    """Returns, for each valid run, the packets sent to other subnets in each measured round."""
+    runs = tables.runs["run"][(tables.runs["cell"] == cell) & ~tables.runs["voided"].astype(bool)]
+    first = cell_conditions.of(tables)[cell].run.warmup_rounds
+    windows = outcomes.by_run(tables)["window_rounds"][runs].fillna(0).round().astype(int)
+    sends = _crossing_sends(tables)
+    rounds_by_run = dict(iter(sends["round"][sends["run"].isin(runs)].groupby(sends["run"])))
+    return [
+        np.histogram(rounds_by_run.get(run, ()), first + np.arange(window + 1))[0].astype(float)
+        for run, window in windows[windows > 0].items()
+    ]
+
+
+@cached_frame
+def _crossing_sends(tables: RunTables) -> pd.DataFrame:
+    """Returns the run and the time in rounds of each send to another subnet or to a group."""
+    run, time_ns, host, peer = events_of(tables, "send", "run", "time_ns", "host", "peer")
+    subnet_of = _core_counts.map_nodes_to_subnets(tables)
+    boot = np.nan_to_num(by_row(of_run(tables, "boot"), run)).astype(int)
+    crosses = (peer < 0) | (subnet_of[boot, host] != subnet_of[boot, np.maximum(peer, 0)])
+    rounds = (time_ns + 0.5) / np.rint(1e9 * by_row(of_run(tables, "round_s"), run))
+    return pd.DataFrame({"run": run[crosses], "round": rounds[crosses]})

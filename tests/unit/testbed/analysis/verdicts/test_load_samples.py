@@ -1,0 +1,113 @@
+"""A user's protocol gets its true load, and no verdict rests on a doubted load."""
+
+from dataclasses import replace
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+import testbed
+from testbed.analysis import claims
+from testbed.analysis.queries import _load_trend
+from testbed.analysis.verdicts import bounds
+from testbed.experiment import _saturation
+
+pytestmark = pytest.mark.long
+
+LOAD = "core_packets_per_round"
+REPAIRING = """
+from agents.protocols.topology_aware import TopologyAware
+
+class Repairing(TopologyAware):
+    def on_round(self, k, now):
+        self.repairs = k % 20 == 0
+        return super().on_round(k, now)
+
+    def draw(self):
+        far = [node for node in self.view.everyone if node not in self.view.groups[0]]
+        return super().draw() + (self.rng.sample(far, 2) if self.repairs else [])
+"""
+"""On two equal subnets, its load is 4 + N/10."""
+SATURATED = '[run]\nkind = "saturated"\n'
+OWN = (
+    '[grid]\nnodes = 16\nprotocol = "./repairing.py"\n[protocol.default]\nretention = "forever"\n'
+    f"{SATURATED}concurrent = 50\n[expect]\n{LOAD} = {{{{ most = {{}} }}}}"
+)
+ROUNDS = np.arange(1, 101)
+
+
+def simulate(folder: Path, text: str, **settings):
+    (folder / "repairing.py").write_text(REPAIRING)
+    (folder / "case.toml").write_text(text)
+    return testbed.simulate(folder / "case.toml", seed=1, results=folder, plots=False, **settings)
+
+
+def judge(tables) -> tuple[str, str]:
+    (bound,) = bounds.judge(tables)
+    return bound.verdict, " ".join(bound.reasons)
+
+
+def test_a_timer_is_in_the_load_and_is_no_change(tmp_path: Path) -> None:
+    result = simulate(tmp_path, OWN.format(5), repeats=10)
+    (row,) = result.summary
+    assert row[LOAD]["low"] < 5.6 < row[LOAD]["high"]
+    assert "interval_omits" not in row
+    assert "10 runs of 100 rounds" in str(result.remarks)
+    assert judge(result.tables)[0] == "refuted"
+
+
+@pytest.mark.parametrize("most", [1, 5])
+def test_divided_runs_of_an_older_version_decide_no_bound(tmp_path, monkeypatch, most) -> None:
+    monkeypatch.setattr(_saturation, "is_steady", lambda cell: True)
+    verdict, reason = judge(simulate(tmp_path, OWN.format(most), repeats=10).tables)
+    assert verdict == "inconclusive" and "run it again" in reason
+
+
+@pytest.mark.parametrize(("most", "verdict"), [(1, "refuted"), (9, "inconclusive")])
+def test_the_users_own_short_runs_keep_no_bound(tmp_path: Path, most, verdict) -> None:
+    assert judge(simulate(tmp_path, OWN.format(most), rounds=10).tables)[0] == verdict
+
+
+def test_claims_have_the_doubts_of_bounds(tmp_path: Path) -> None:
+    tables = simulate(tmp_path, OWN.format(9), rounds=15, repeats=100, nodes=8).tables
+    experiment = tables.manifest["experiment"]
+    cells = [cell | {"run": cell["run"] | {"rounds": 1500}} for cell in experiment["cells"]]
+    manifest = {**tables.manifest, "experiment": experiment | {"cells": cells}}
+    for each in tables, replace(tables, manifest=manifest):
+        verdicts = claims.judge(["C12"], [each], {"topology_aware": "repairing"})
+        (load,) = (row for row in verdicts if row.part == "load: constant")
+        assert (load.verdict, " ".join(load.reasons)) == judge(each)
+        assert load.verdict == "inconclusive"
+
+
+@pytest.mark.parametrize("topology", ["star", "./sites.csv"])
+def test_a_fading_load_keeps_no_bound_with_or_without_a_core(tmp_path, topology) -> None:
+    (tmp_path / "sites.csv").write_text("rtt_ms,a,b,c\na,2,60,90\nb,60,2,80\nc,90,80,2\n")
+    metric = LOAD if topology == "star" else "between_groups_packets_per_round"
+    text = (
+        f'[grid]\nnodes = 24\ntopology = "{topology}"\n[protocol.push]\nretention = "coin"\n'
+        f"k_counter = 12\n{SATURATED}[expect]\n{metric} = {{ most = 100 }}"
+    )
+    verdict, reason = judge(simulate(tmp_path, text, repeats=3).tables)
+    assert verdict == "inconclusive" and "the load changed" in reason
+
+
+@pytest.mark.short
+@pytest.mark.parametrize("period", [2, 7, 20, 33, 40, 50])
+def test_a_steady_timer_is_a_change_only_with_a_trend(period: int) -> None:
+    timer = 4.0 + 60 * (ROUNDS % period == 0)
+    assert not _load_trend.is_changing([timer] * 3)
+    assert _load_trend.is_changing([timer + ROUNDS / 5] * 3)
+    assert _load_trend.is_changing([timer * 0.97**ROUNDS] * 3)
+
+
+def test_an_extension_keeps_the_users_length_or_gives_long_runs(tmp_path: Path) -> None:
+    text = f'[grid]\nnodes = 8\nprotocol = "pull"\n{SATURATED}rounds = 8\nrepeats = 3'
+    result = simulate(tmp_path, text)
+    for repeats in 4, 6:
+        result = simulate(tmp_path, text, extend=result, repeats=repeats)
+        assert result.tables.runs["seed"].nunique() == repeats
+        assert result.summary[0]["measured_rounds"] == [8, 8]
+        assert "interval_omits" not in result.summary[0]
+    (row,) = simulate(tmp_path, text, extend=result, rounds=12).summary
+    assert (row["measured_rounds"], row["interval_omits"]) == ([8, 12], ["slow_timers"])
