@@ -1,7 +1,8 @@
 """Finds the variables that a script has set in a user's module, as by `helper.FAN_OUT = 8`.
 
-A variable counts if the module's file assigns it a literal, and it now has another plain value.
-Computed values are left out, because a time or a path would differ in each process.
+For a manifest, a variable counts if the module's file assigns it a literal, and it now has another
+plain value. Computed values are left out, because a time or a path would differ in each process.
+Within one process, they can be compared with their earlier hashes.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ import json
 import sys
 from contextlib import suppress
 from pathlib import PurePath
+from types import ModuleType, SimpleNamespace
 from typing import Any
 
 
@@ -23,6 +25,30 @@ def hash_set_variables(module: str, source: bytes) -> dict[str, str]:
         with suppress(AttributeError, KeyError, RecursionError, TypeError, ValueError):
             if _encode(ast.literal_eval(expression)) != (value := _encode(values[name])):
                 digests[f"{module}.{name}"] = hashlib.sha256(value).hexdigest()
+    return digests
+
+
+def hash_all_variables(module: ModuleType) -> dict[str, bytes]:
+    """Returns a hash of each variable, which is valid only in this process. It covers plain values,
+    arrays, and the attributes of the module's own classes and their objects. Of any other object,
+    it covers only the identity."""
+
+    def expand(value: Any) -> object:
+        kind = value if isinstance(value, type) else type(value)
+        if kind.__module__ == module.__name__ or isinstance(value, SimpleNamespace):
+            return {name: each for name, each in vars(value).items() if not name.startswith("__")}
+        if kind.__module__ == "numpy" and kind is not value:
+            return hashlib.sha256(value.tobytes()).hexdigest()
+        return [*value] if isinstance(value, set) else id(value)
+
+    digests = {}
+    for name, value in [*vars(module).items()]:
+        if not (name.startswith("__") or isinstance(value, ModuleType)):
+            try:
+                text = json.dumps(value, default=expand)
+            except (AttributeError, RecursionError, TypeError, ValueError):
+                text = str(id(value))
+            digests[name] = hashlib.sha256(text.encode()).digest()
     return digests
 
 

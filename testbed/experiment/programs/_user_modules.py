@@ -5,22 +5,29 @@ from __future__ import annotations
 
 import ast
 import hashlib
+import importlib
 import sys
 import warnings
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from importlib.util import cache_from_source, find_spec, resolve_name
 from pathlib import Path
+from types import ModuleType
+from weakref import WeakKeyDictionary
 
 from agents import _opened_files, registry
 from testbed.errors import Notice
-from testbed.experiment.programs._module_variables import hash_set_variables
+from testbed.experiment.programs._module_variables import hash_all_variables, hash_set_variables
 
 _NOT_THE_USERS = {*sys.stdlib_module_names, "agents", "testbed", "topologies", "__main__"}
 _INSTALLED = {"site-packages", "dist-packages"}
 
 _first_read: dict[str, tuple[Path, bytes]] = {}
 """The file and the text of each module, from the first run that used it."""
+
+_as_imported: WeakKeyDictionary[ModuleType, dict[str, bytes] | None] = WeakKeyDictionary()
+"""The hashes of the variables of each module that a protocol has imported, before a script could
+set them. None if the user has reloaded the module since, and may have set them at once."""
 
 _digests: dict[tuple[str, int], bytes] = {}
 """The hashes of the modules' data, by path and modification time. A notebook's cell may write the
@@ -51,9 +58,13 @@ def files(protocol: Path) -> list[str]:
             if name not in paths and (module := _locate(name)):
                 paths[name] = module[0]
                 waiting.append(module)
-    for name, path in (_find_imported([protocol, *paths.values()]) | paths).items():
+    imported = _find_imported([protocol, *paths.values()])
+    for name, path in (imported | paths).items():
         _first_read.setdefault(name, (path, _text(path)))
         _opened_files.watch(path)
+    for module in (sys.modules[name] for name in imported):
+        if module not in _as_imported:
+            _as_imported[module] = hash_all_variables(module)
     return sorted(map(str, paths.values()))
 
 
@@ -97,21 +108,52 @@ def ignore_run_state(modules: Collection[Path], before_runs: Mapping[str, str]) 
 
 
 def forget_edited() -> None:
-    """Lets edited modules be imported again, and the modules that import them. All others stay,
-    because a script may have set their variables. So does a module that the user has reloaded. No
-    script holds a protocol's own file, so that is loaded again if it has read data."""
+    """Lets edited modules be imported again, and the modules that import them. A module that the
+    user has reloaded stays. A module whose data have changed is run again, unless a script may have
+    set its variables. No script holds a protocol's own file, so that is loaded again if it has read
+    data."""
     _opened_files.log_again()
     edited = {name for name, (path, text) in _first_read.items() if _text(path) != text}
-    has_new_data = any(find_stale_data(path) for path, _ in _first_read.values())
+    with_new_data = {name for name, (path, _) in _first_read.items() if find_stale_data(path)}
     readers = [*filter(_opened_files.has_read_data, _protocols)]
     reloaded = {name: path for name, (path, _) in _first_read.items() if _is_reloaded(path)}
     _first_read.update({name: (path, _text(path)) for name, path in reloaded.items()})
     for name in sorted(_with_importers(_with_importers(edited) - reloaded.keys())):
         _unload(name, edited)
+    _as_imported.update({sys.modules[name]: None for name in reloaded.keys() & sys.modules.keys()})
+    _read_data_again(with_new_data & _first_read.keys())
     for protocol in readers:
         _opened_files.forget(protocol)
-    if edited or reloaded or has_new_data or readers:
+    if edited or reloaded or with_new_data or readers:
         registry.forget_edited(everything=True)
+
+
+def _read_data_again(with_new_data: set[str]) -> None:
+    """Reloads each of these modules with its importers, unless that would undo what a script has
+    set. They stay the same objects, so that a script which holds one can still set variables."""
+    groups = (_with_importers({name}) & sys.modules.keys() for name in with_new_data)
+    names = {name for group in groups if all(map(_is_as_imported, group)) for name in group}
+    # In `sys.modules`, a module comes after the modules that it has imported.
+    for name in [each for each in sys.modules if each in names]:
+        module, path = sys.modules[name], _first_read[name][0]
+        _opened_files.forget(path)
+        try:
+            _as_imported[module] = hash_all_variables(importlib.reload(module))
+        except (Exception, SystemExit):  # the protocol's import will report it
+            for each in sorted(_with_importers({name})):
+                _unload(each, {name})
+            return _read_data_again(with_new_data & _first_read.keys())
+        finally:
+            _opened_files.pop_reloaded_code(path)  # this reload is not the user's
+
+
+def _is_as_imported(name: str) -> bool:
+    """Whether it is certain that no script has set a variable of a module."""
+    module, path = sys.modules[name], _first_read[name][0]
+    if (before := _as_imported.get(module)) is None:
+        return False
+    changed = before.items() ^ hash_all_variables(module).items()
+    return all((path, f"{name}.{variable}") in _run_state for variable, _ in changed)
 
 
 def _is_reloaded(path: Path) -> bool:

@@ -52,7 +52,41 @@ def load():
     return experiment.load("latency", protocols=["./mine.py"], settings=["nodes=4"]).sources
 
 
-def test_edited_data_are_named_until_the_user_reloads_the_module():
+def test_edited_data_reach_the_module_and_its_importers():
+    Path("shapes.py").write_text("from knobs import KEEP")
+    load()
+    knobs = sys.modules["knobs"]
+    for keep in 2, 3:
+        Path("keep.txt").write_text(str(keep))
+        os.utime("keep.txt", (keep, keep))
+        assert load().opened == {"keep.txt"}
+        assert sys.modules["knobs"] is knobs and knobs.KEEP == sys.modules["shapes"].KEEP == keep
+
+
+@pytest.mark.parametrize(
+    "statement", ["SIDES = 4", "TABLE['sides'] = 4", "Own.sides = 4", "ARRAY[0] = 4", "NEW = 4"]
+)
+def test_edited_data_do_not_undo_what_a_script_has_set_in_an_importer(statement):
+    Path("shapes.py").write_text(
+        "import knobs, numpy\nSIDES, TABLE, ARRAY = 3, dict(), numpy.ones(2)\nclass Own: sides = 3"
+    )
+    load()
+    exec(statement, vars(sys.modules["shapes"]))
+    Path("keep.txt").write_text("3")
+    with pytest.warns(Notice, match=r"keep.txt has changed since knobs.py read it"):
+        load()
+
+
+def test_data_that_the_module_cannot_read_are_an_error_until_they_are_mended():
+    load()
+    Path("keep.txt").write_text("many")
+    with pytest.raises(UsageError, match="many"):
+        load()
+    Path("keep.txt").write_text("3")
+    assert not load().stale_data and sys.modules["knobs"].KEEP == 3
+
+
+def test_edited_data_are_named_until_the_user_reloads_a_module_with_a_set_variable():
     load()
     sys.modules["knobs"].KEEP = 2
     Path("keep.txt").write_text("1")
@@ -66,9 +100,13 @@ def test_edited_data_are_named_until_the_user_reloads_the_module():
 
 
 @pytest.mark.long
-def test_cached_data_that_were_edited_are_named_and_not_pooled():
+def test_cached_data_that_were_edited_are_read_again_or_named_and_not_pooled():
     options = {"protocols": "./mine.py", "nodes": 4, "plots": False, "progress": False}
     testbed.simulate("latency", repeats=1, **options)
+    Path("late.txt").write_text("3")
+    testbed.simulate("latency", repeats=1, **options)
+    assert sys.modules["knobs"].read_once() == 3
+    sys.modules["knobs"].KEEP = 2
     Path("late.txt").write_text("2")
     with pytest.warns(Notice, match=r"late.txt has changed since knobs.py read it"):
         testbed.simulate("latency", repeats=1, **options)
