@@ -296,13 +296,18 @@ def _length_settings(kind: str) -> tuple[str, ...]:
 def _key(cell: StoredCell) -> str:
     """Equal for cells with the same conditions, wherever their files lie."""
     unlike = ("index", "protocol_source", "checked", "left_out", "first_repeat", "fixed_autos")
+    labels = ("dead_ratio",)  # it is also among the faults
     lengths = dict.fromkeys(_length_settings(cell["run"]["kind"]), 0)
     run = {**cell["run"], **lengths, "overlay": ""}
-    conditions = {name: cell[name] for name in cell if name not in unlike} | {"run": run}
+    conditions = {name: cell[name] for name in cell if name not in (*unlike, *labels)} | {
+        "run": run
+    }
     return json.dumps(conditions, sort_keys=True, default=str)
 
 
 def _as_json(cell: Mapping[str, Any]) -> StoredCell:
     stored: dict[str, Any] = json.loads(json.dumps(cell, default=str))
     del stored["first_repeat"], stored["fixed_autos"]
+    if stored["dead_ratio"] is None:
+        del stored["dead_ratio"]
     return stored
