@@ -16,7 +16,7 @@ from pkgutil import resolve_name
 import pytest
 
 from agents import _moved as of_agents
-from testbed import moved
+from testbed._compat import moved
 from tests.unit.test_public_names import ROOT, public_names, released
 from topologies import _moved as of_topologies
 

@@ -62,9 +62,9 @@ def files(protocol: Path) -> list[str]:
     for name, path in (imported | paths).items():
         _first_read.setdefault(name, (path, _text(path)))
         _opened_files.watch(path)
-    for module in (sys.modules[name] for name in imported):
-        if module not in _as_imported:
-            _as_imported[module] = hash_all_variables(module)
+    for loaded in (sys.modules[name] for name in imported):
+        if loaded not in _as_imported:
+            _as_imported[loaded] = hash_all_variables(loaded)
     return sorted(map(str, paths.values()))
 
 
