@@ -707,9 +707,15 @@ class Cell:
         return sum(len(run.sent) for run in self.runs if run.row.run in numbers)
 
     @cached_property
-    def _last_send_round(self) -> float:
+    def _silent_rounds(self) -> int:
+        """The rounds after the last send, unless an earlier pause was at least half as long."""
         times = (each.time_ns / 1e9 / run.row.round_s for run in self.runs for each in run.sends)
-        return float(max(times, default=math.inf))
+        busy = sorted({math.ceil(time - 0.1) for time in times})
+        if not busy:
+            return 0
+        silent = self.run["warmup_rounds"] + self.periods - busy[-1]
+        pauses = (later - earlier - 1 for earlier, later in pairwise([0, *busy]))
+        return silent if all(silent > 2 * pause for pause in pauses) else 0
 
     @property
     def periods(self) -> int:
@@ -721,13 +727,7 @@ class Cell:
         its batch is a round."""
         if self.kind != "saturated":
             return fmean(run.window_s / run.row.round_s for run in self.runs) >= 1
-        length = self.run["warmup_rounds"] + self.periods
-        silent = (
-            length - math.ceil(self._last_send_round - 0.1)
-            if self._last_send_round < math.inf
-            else 0
-        )
-        return place < self.periods - silent
+        return place < self.periods - self._silent_rounds
 
     def carried(self, row: Row) -> float:
         """The packets of a row of `routers` or `links`. A link carries no more than its rate."""

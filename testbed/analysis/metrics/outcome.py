@@ -87,8 +87,9 @@ def window_rounds(tables: RunTables) -> pd.Series[float]:
     """Time over which rates per round are taken; 0 if there are none.
 
     There are none if the runs of a cell are shorter than a round on average. A saturated run is
-    measured from the end of its warm-up until all nodes fall silent. A single multicast whose
-    protocol has stopped is measured until its last message.
+    measured from the end of its warm-up until all nodes fall silent, for over twice as long as in
+    any earlier pause. A single multicast whose protocol has stopped is measured until its last
+    message.
     """
     return outcomes.by_run(tables)["window_rounds"]
 

@@ -285,7 +285,7 @@ def _rate_window_rounds(tables: RunTables, rounds: pd.Series[float]) -> pd.Serie
 
     That is 0 if a cell's runs last less than a round on average, except for external programs,
     which send all the time. In a saturated run, the window begins after the warm-up, and ends when
-    all hosts fall silent.
+    all hosts fall silent. A silence of up to twice an earlier pause may be a timer's next pause.
     """
     cell = of_run(tables, "cell")
     if "quiet_ns" in tables.runs:  # as `Replicate.window_ns`
@@ -298,13 +298,23 @@ def _rate_window_rounds(tables: RunTables, rounds: pd.Series[float]) -> pd.Serie
     if not saturated.any():
         return rounds.where(has_rates, 0.0)
     warmup = cell.map({i: c.run.warmup_rounds for i, c in cell_conditions.of(tables).items()})
-    last_send = (
-        _last_event_round(tables, tables.events["event"] == "send").groupby(cell).transform("max")
-    )
-    # Hosts may send a little late, and the round of the last send counts in whole.
-    end_round = np.ceil(last_send - 0.1)
-    active = (end_round - warmup).clip(lower=0).where(rounds - end_round >= 0.9)
+    sending = _sending_by_cell(tables)
+    end_round, pause = (cell.map(sending[name]) for name in ("last_round", "longest_pause"))
+    active = (end_round - warmup).clip(lower=0).where(rounds - end_round >= 2 * pause + 0.9)
     return rounds.where(has_rates, 0.0).where(~saturated, active.fillna(_batch_rounds(tables)))
+
+
+def _sending_by_cell(tables: RunTables) -> pd.DataFrame:
+    """Returns, by cell, the `last_round` in which a host of any run sent, and the `longest_pause`
+    before it in whole rounds. A cell without a send has no row."""
+    run, time_ns = events_of(tables, "send", "run", "time_ns")
+    # Hosts may send a little late, and the round of a send counts in whole.
+    rounds = np.ceil(time_ns / 1e9 / by_row(of_run(tables, "round_s"), run) - 0.1)
+    found = {}
+    for cell, own in pd.Series(rounds).groupby(by_row(of_run(tables, "cell"), run)):
+        busy = np.sort(own.unique())
+        found[cell] = busy[-1], max(0, np.diff(busy, prepend=0).max() - 1)
+    return pd.DataFrame.from_dict(found, "index", float, ["last_round", "longest_pause"])
 
 
 def _batch_rounds(tables: RunTables) -> pd.Series[float]:

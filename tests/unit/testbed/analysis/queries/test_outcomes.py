@@ -217,3 +217,21 @@ def test_each_part_of_a_saturated_cell_has_its_own_window(tmp_path) -> None:
         batches=pd.concat([one.batches, later], ignore_index=True),
     )
     assert outcomes.by_run(both)["window_rounds"].tolist() == pytest.approx([20, 20])
+
+
+def test_the_pause_of_a_timer_does_not_end_the_window(tmp_path: Path) -> None:
+    """In rounds 5 and 20, each of 4 hosts sends to both hosts of the other subnet."""
+    (tmp_path / "timer.py").write_text(
+        "from agents.protocols.push import Push\n"
+        "class Timer(Push):\n"
+        "    def draw(self):\n"
+        "        return [node for node in self.view.everyone if node != self.view.me]\n"
+        "    def on_round(self, k, now):\n"
+        "        return super().on_round(k, now) if k % 15 == 5 else []\n"
+    )
+    given = {"protocols": tmp_path / "timer.py", "nodes": 4, "results": tmp_path}
+    (row,) = testbed.simulate(
+        "core_load", seed=1, rounds=30, repeats=2, plots=False, progress=False, **given
+    ).summary
+    assert row["window_rounds"]["mean"] == pytest.approx(30)
+    assert row["core_packets_per_round"]["mean"] == pytest.approx(2 * 4 * 2 / 30)
