@@ -139,7 +139,11 @@ def usable(wiring: Wiring, spanning_tree: bool = True) -> tuple[Any, list[str]]:
     if meshed or len(single) == 2 or len(of_kind(single, "host")) < 2:
         _add_switches(net, of_kind(net, "host", "router"))
     else:
-        net, left["further links of hosts ({})"] = single, further
+        left["further links of hosts ({})"] = further
+        left["routers behind these links ({})"] = [
+            name for name in of_kind(net, "router") if name not in single
+        ]
+        net = single
     return net, [words.format(listed(names)) for words, names in left.items() if names]
 
 
@@ -160,17 +164,19 @@ def _add_used_link(net: Any, wire: Wire, place: int) -> None:
 
 def _keep_one_link(net: Any, ordered: Any) -> list[str]:
     """A host that other hosts depend on becomes a router. Any other keeps the links that its
-    packets take, or else its first link.
+    packets take, or else its first link. The parts without hosts behind its other links go.
 
     Returns the names of the removed links. A copy has its links in another order than `ordered`.
     """
     import networkx as nx
 
-    def is_needed(node: str) -> bool:
-        parts = nx.connected_components(nx.restricted_view(net, [node], []))
-        return sum(not part <= switches for part in parts) > 1
+    def find_parts_with_hosts(without: str) -> list[set[str]]:
+        parts = nx.connected_components(nx.restricted_view(net, [without], []))
+        return [part for part in parts if any(net.nodes[each]["kind"] == "host" for each in part)]
 
-    switches = {*of_kind(net, "switch")}
+    def is_needed(node: str) -> bool:
+        return len(find_parts_with_hosts(node)) != 1
+
     several = [node for node in of_kind(net, "host") if net.degree[node] > 1]
     # A script that lets none of its routers forward does not tell routers from hosts.
     unconfigured = not of_kind(net, "router") and any(map(is_needed, several))
@@ -179,8 +185,7 @@ def _keep_one_link(net: Any, ordered: Any) -> list[str]:
         if unconfigured or is_needed(node):
             net.nodes[node]["kind"] = "router"
             continue
-        rest = nx.connected_components(nx.restricted_view(net, [node], []))
-        main = next(part for part in rest if not part <= switches)
+        (main,) = find_parts_with_hosts(node)
         others = [other for other in ordered[node] if other in net[node]]
         others.sort(key=lambda other: (other not in main, net.nodes[other]["kind"] == "host"))
         used = [other for other in others if "place" in net[node][other]]
@@ -190,7 +195,7 @@ def _keep_one_link(net: Any, ordered: Any) -> list[str]:
         for other in (other for other in others if other not in kept):
             removed.append(net[node][other]["wire"].name)
             net.remove_edge(node, other)
-        net.remove_nodes_from(switches - main)
+        net.remove_nodes_from(net.nodes - main - {node})
         multihomed += [node] * (len(kept) > 1)
     _add_switches(net, multihomed)
     return removed

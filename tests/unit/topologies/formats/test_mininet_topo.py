@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+import re
 from dataclasses import replace
 from typing import Any
 
@@ -132,6 +133,21 @@ def test_any_shape_keeps_its_loss_and_names_what_is_left_out(
     assert manifest_json.from_text(manifest_json.to_text(graph)) == graph
 
 
+@pytest.mark.parametrize(
+    ("links", "hosts", "left_out"),
+    [
+        ("h1-r1:0.5 h2-r1 h3-r1 h1-r2 h2-r2 h3-r2", 3, "(h1-r2, h2-r2, h3-r2); routers"),
+        ("h1-r1:0.5 h2-r1 h2-r2 r2-s1 s1-r3", 2, "routers behind these links (r2, r3)"),
+    ],
+)
+def test_a_host_that_only_routers_depend_on_stays_a_host(
+    links: str, hosts: int, left_out: str
+) -> None:
+    graph, _, remarks = convert(wired(links), "mine")
+    assert (graph.nodes, [*graph.numbers], loss(graph)) == (hosts, ["r1"], 0.5)
+    assert left_out in "; ".join(remarks)
+
+
 def test_a_loop_of_switches_can_use_all_its_links() -> None:
     assert loss(convert(wired(RING), "ring", spanning_tree=False).graph) == 0
 
@@ -155,9 +171,11 @@ def test_no_host_of_a_random_network_vanishes_unnamed() -> None:
         pairs = [(node, rng.choice(nodes[:at])) for at, node in enumerate(nodes) if at]
         pairs += [tuple(rng.sample(nodes, 2)) for _ in range(rng.randrange(4))]
         links = " ".join(f"{a}-{b}:{rng.choice((0, 0, 0.5))}" for a, b in pairs)
-        graph = convert(wired(links), "mine", spanning_tree=rng.random() < 0.5).graph
+        graph, _, remarks = convert(wired(links), "mine", spanning_tree=rng.random() < 0.5)
         kept = {each.name for each in (*graph.hosts, *graph.routers)}
-        assert kept >= {node for node in nodes if node[0] != "s"}, links
+        named = re.findall(r"r\d", "".join(r for r in remarks if r.startswith("routers behind")))
+        assert kept.isdisjoint(named), links
+        assert kept.union(named) >= {node for node in nodes if node[0] != "s"}, links
 
 
 def test_routers_of_our_own_topo_are_found_too() -> None:
