@@ -61,3 +61,27 @@ def with_random_paths(graph):
         if a.subnet != b.subnet and rng.random() < 0.5:
             paths[a.node, b.node] = tuple(walk)
     return replace(graph, static_paths=aggregate(paths, graph.hosts))
+
+
+def write_spines(folder):
+    """Two spines and four leaves, all with hosts. The spines are chosen as the core, and packets
+    between their hosts pass a leaf. Returns the file's path."""
+    pairs = product(("c1", "c2"), ("a1", "a2", "a3", "a4"))
+    (folder / "spines.py").write_text(
+        "from topologies.graph import Edge, Mesh, Router, topology\n"
+        "@topology\ndef build():\n"
+        f"    edges = [Edge(*ends) for ends in {[*pairs]}]\n"
+        "    return Mesh([*map(Router, ['c1', 'c2', 'a1', 'a2', 'a3', 'a4'])], edges)\n"
+    )
+    return str(folder / "spines.py")
+
+
+def through_core(graph, sends, avoided=frozenset()):
+    """The events whose packets go to another subnet, and pass a router of the core."""
+    return sends[
+        [
+            graph.host(a).subnet != graph.host(b).subnet
+            and not graph.cores.isdisjoint(graph.path(a, b, avoided))
+            for a, b in zip(sends["host"], sends["peer"], strict=True)
+        ]
+    ]

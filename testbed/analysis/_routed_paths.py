@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Set
 from itertools import zip_longest
 from typing import NamedTuple
 
@@ -44,6 +44,28 @@ def routed_paths(graph: Graph) -> Iterator[Paths]:
         links[:-1] = np.where(routers[1:] < 0, -1, found)
         arriving = np.cumprod(passing[np.roll(links, 1, axis=0)], axis=0, dtype=np.float64)
         yield Paths(routers, links, arriving, delay_ms[links].sum(axis=0))
+
+
+def find_exits(graph: Graph, paths: Paths) -> NDArray[np.bool_]:
+    """Where the paths leave the core: `Graph.leaves_core`, but also within a subnet."""
+    exits = _is_among(graph, paths, graph.cores)
+    exits[:-1] &= ~exits[1:]
+    return exits
+
+
+def find_returns(graph: Graph, paths: Paths, counting: Set[str] | None) -> NDArray[np.bool_]:
+    """`Graph.returns_to_core` for each hop, at the routers in `counting`; None means at all."""
+    routers = graph.detour_routers if counting is None else graph.detour_routers & counting
+    in_core, returns = _is_among(graph, paths, graph.cores), _is_among(graph, paths, routers)
+    returns[[0, -1]] = False
+    returns[1:-1] &= in_core[:-2] & in_core[2:]
+    return returns
+
+
+def _is_among(graph: Graph, paths: Paths, routers: Set[str]) -> NDArray[np.bool_]:
+    is_member = np.zeros(len(graph.routers) + 1, np.bool_)  # the last entry is for -1
+    is_member[[graph.numbers[name] for name in routers]] = True
+    return is_member[paths.routers]
 
 
 def _static_routes(graph: Graph) -> Iterator[NDArray[np.int64]]:

@@ -26,7 +26,8 @@ from topologies.parts.elements import link_label
 
 Amounts = npt.NDArray[np.int64]
 """A row for each of `Graph.places`: packets and bytes with data, then those without. Two further
-columns may have the packets and bytes that a link got from its router's own subnets."""
+columns may have the packets and bytes that a link got from its router's own subnets, or that a
+router returned to the core. They are negative for a router that cannot count that."""
 
 MEASUREMENTS = 10
 """A cell's load is measured once in each run, and at least so many times if there is a choice.
@@ -68,7 +69,8 @@ def amounts_of(
                 row = sums.setdefault(graph.places[place], [0] * 6)
                 row[column] += count.packets
                 row[column + 1] += count.bytes
-                if count.input in subnets and place[1] != count.router:
+                is_router = place[1] == count.router
+                if count.returns_to_core(graph) if is_router else count.input in subnets:
                     row[4] += count.packets
                     row[5] += count.bytes
     amounts = np.zeros((len(graph.places), 6), np.int64)
@@ -131,7 +133,11 @@ def _of_cell(cell: Cell, measurements: Sequence[Measurement]) -> tuple[pd.DataFr
     )
     if own.size and not graph.cores:
         links[["own_packets", "own_bytes"]] = own[:, len(titles) :].reshape(-1, 2).astype(float)
-    return frame(slice(len(titles)), router=[*titles], label=[*titles.values()]), links
+    routers = frame(slice(len(titles)), router=[*titles], label=[*titles.values()])
+    if own.size and graph.detour_routers:
+        returned = own[:, : len(titles)].reshape(-1, 2)
+        routers[["returned_packets", "returned_bytes"]] = np.where(returned < 0, math.nan, returned)
+    return routers, links
 
 
 def core_reading_periods(cell: Cell, everywhere: Sequence[int]) -> Sequence[int]:

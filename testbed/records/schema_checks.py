@@ -23,6 +23,7 @@ NUMBERS = frozenset(
     | {"stop_ns", "time_ns", "host", "peer", "type", "origin", "sequence", "hop", "parent", "round"}
     | {"bytes", "value", "node", "batch", "level", "packets", "runs", "rounds", "core_packets"}
     | {"part", "quiet_ns", "own_packets", "own_bytes", *AMOUNTS}
+    | {"returned_packets", "returned_bytes"}
 )
 """Columns that must hold numbers, in any table."""
 

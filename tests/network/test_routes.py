@@ -14,6 +14,7 @@ import pandas as pd
 import pytest
 
 from agents import groups
+from testbed.analysis.queries import cell_conditions
 from testbed.emulator.hosts._agent_control import AgentControl
 from testbed.emulator.hosts.session import Session
 from testbed.emulator.network import Network
@@ -102,6 +103,18 @@ def test_the_table_of_links_has_what_the_traces_predict_on_a_detour(tmp_path):
     assert meshes.counted(tables, "packets") == expected
     assert tables.links["control_bytes"].sum() == 0
     assert (tables.links["bytes"] == tables.links["packets"] * (sends["bytes"].max() + 28)).all()
+
+
+@pytest.mark.parametrize("clock", ["real", "skip"])
+def test_a_packet_that_returns_to_the_core_counts_once(tmp_path, clock):
+    network = f"topology={meshes.write_spines(tmp_path)}"
+    tables = faulty.run(tmp_path, "", network, "nodes=12", "round_s=0.2", f"clock={clock}")
+    sends = tables.events[tables.events["event"] == "send"]
+    crossed = meshes.through_core(cell_conditions.of(tables)[0].graph, sends)
+    by_run = (crossed["bytes"] + 28).groupby(crossed["run"]).agg(["size", "sum"])
+    counted = tables.batches.set_index("first_run")[["core_packets", "core_bytes"]]
+    assert counted.sort_index().to_numpy().tolist() == by_run.to_numpy().tolist()
+    assert tables.routers["returned_packets"].sum() > 0
 
 
 def test_agents_that_stop_late_do_not_use_a_link_that_was_down(tmp_path):

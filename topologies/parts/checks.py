@@ -199,23 +199,24 @@ def _check_routes(graph: Tree) -> None:
         raise GraphError(f"routing = {graph.routing!r}: {hint}")
     for name in graph.cores:
         graph.router(name)
-    # Finding the routes takes time, and most networks cannot have either fault.
-    named_in_parts = 1 < len(graph.cores) < len(graph.routers) and not graph.core_is_chosen
-    if not named_in_parts and (graph.most_hops <= LONGEST or _bound_on_routers(graph) <= LONGEST):
+    _check_route_lengths(graph)
+    if not graph.core_is_chosen and (ends := graph.find_reentry()):
+        raise GraphError(
+            f"the route from {ends[0]} to {ends[1]} leaves the core and enters it again; add the "
+            "routers between to the core"
+        )
+
+
+def _check_route_lengths(graph: Tree) -> None:
+    # Finding the routes takes time, and most networks are too small to have a long one.
+    if graph.most_hops <= LONGEST or _bound_on_routers(graph) <= LONGEST:
         return
-    table = graph.next_hops()
-    length, *ends = table.longest
+    length, *ends = graph.next_hops().longest
     if length > LONGEST:
         here, there = (graph.routers[end].name for end in ends)
         raise GraphError(
             f"the route from {here} to {there} has {length} routers; the highest TTL allows "
             f"{LONGEST}, add links or use fewer routers"
-        )
-    if table.twice and named_in_parts:
-        here, there = (graph.routers[end].name for end in table.twice)
-        raise GraphError(
-            f"the route from {here} to {there} leaves the core and enters it again, so its packets "
-            "would count twice; add the routers between to the core"
         )
 
 

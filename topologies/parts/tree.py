@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
@@ -76,11 +77,36 @@ class Tree:
         return bool(self.chosen_core) and self.chosen_core == self.cores
 
     def leaves_core(self, router: str, came_from: str, goes_to: str) -> bool:
-        """Whether a packet counts for the core at this router. It comes from a subnet or router,
-        and goes to one. A chosen core does not count the packets within its own subnets."""
+        """Whether a packet adds 1 to the core's load at this router. It comes from a subnet or
+        router, and goes to one. A chosen core does not count the packets within its own subnets."""
         if router not in self.cores or goes_to in self.cores:
             return False
         return not (self.core_is_chosen and came_from == goes_to and goes_to in self._subnets)
+
+    def returns_to_core(self, router: str, came_from: str, goes_to: str) -> bool:
+        """Whether a packet takes 1 from the core's load at this router: it has just left the core,
+        and will leave it again. On a longer detour, no router can tell that."""
+        return came_from in self.cores and goes_to in self.cores and router not in self.cores
+
+    @cached_property
+    def detour_routers(self) -> frozenset[str]:
+        """The routers at which a packet may return to the core, whichever links are down."""
+        neighbours = Counter(name for core in self.cores for name in self._adjacent[core])
+        between = {name for name, links in neighbours.items() if links > 1} - self.cores
+        return frozenset(between).union(
+            router
+            for *_, path in self.static_paths
+            for came_from, router, goes_to in zip(path, path[1:], path[2:], strict=False)
+            if self.returns_to_core(router, came_from, goes_to)
+        )
+
+    def find_reentry(self) -> tuple[str, ...]:
+        """The two ends of a shortest path that leaves the core and enters it again; () if none."""
+        # Finding the routes takes time, and most cores can be ruled out without them.
+        tops = sum(self._routers[name].parent not in self.cores for name in self.cores)
+        if len(self.cores) in (0, 1, len(self.routers)) or (tops == 1 and not self.has_cycles):
+            return ()
+        return tuple(self.routers[end].name for end in self.next_hops().twice or ())
 
     @property
     def has_cycles(self) -> bool:

@@ -1,8 +1,8 @@
 """The load of the core, which is one router or several.
 
 The kernel counts each run of the agents as a batch of its own; a program's runs share a batch. A
-packet counts where it leaves the core. If it leaves through several interfaces, as a multicast
-does, it counts once for each.
+packet counts where it leaves the core, unless the next router returns it. If it leaves through
+several interfaces, as a multicast does, it counts once for each.
 """
 
 from __future__ import annotations

@@ -95,11 +95,12 @@ def _count_at_routers(
 def _count_at_ring(
     graph: Graph, ring: Set[str], routers: pd.DataFrame, links: pd.DataFrame, core_packets: float
 ) -> float:
-    """The packets that left a ring. If they include those within routed LANs, they count only as
-    far as the ring has more routes than the core."""
+    """The packets that left a ring. If they include those within routed LANs, or routes enter the
+    core twice, they count only as far as the ring has more routes than the core."""
     inner = links["packets"][links["source"].isin(ring) & links["target"].isin(ring)]
     packets = float(routers["packets"][routers["router"].isin(ring)].sum() - inner.sum())
-    if packets > core_packets and graph.lan == "routed" and any(map(graph.subnets_of, ring)):
+    has_routed_lans = graph.lan == "routed" and any(map(graph.subnets_of, ring))
+    if packets > core_packets and (has_routed_lans or graph.find_reentry()):
         ratio = _count_routes(graph, ring) / max(1, _count_routes(graph, graph.cores))
         return min(packets, ratio * core_packets)
     return packets

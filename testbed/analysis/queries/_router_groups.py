@@ -8,7 +8,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Set
 from dataclasses import replace
 
-from testbed.analysis.queries.loads import CellLoad, Floats
+from testbed.analysis.queries.loads import CellLoad, Floats, by_cell
+from testbed.records.tables import RunTables
 
 MEASURES: Mapping[str, Callable[[CellLoad], Floats]] = {
     "router_packets_per_round": lambda load: load.per_round("packets"),
@@ -16,6 +17,15 @@ MEASURES: Mapping[str, Callable[[CellLoad], Floats]] = {
     "router_packets_per_multicast": lambda load: load.per_multicast("packets"),
 }
 """By metric, a number for each measurement and place."""
+
+
+def returns_by_cell(tables: RunTables) -> dict[int, CellLoad]:
+    """The packets that each router returned to the core, as its load. Empty without such counts."""
+    if "returned_packets" not in tables.routers:
+        return {}
+    counts = {unit: tables.routers[f"returned_{unit}"].fillna(0) for unit in ("packets", "bytes")}
+    returned = replace(tables, routers=tables.routers.assign(**counts))
+    return {load.cell: load for load in by_cell(returned, "router")}
 
 
 def measurements(metric: str, group: Set[str], routers: CellLoad, links: CellLoad | None) -> Floats:

@@ -81,6 +81,9 @@ class Conditions:
     """The name of a shipped protocol, or the path of a file; empty if that is not known."""
     dead_ratio: float | None = None
     """The setting `dead_ratio`, if it was given. It only names the share of one of `faults`."""
+    counting_returns: frozenset[str] | None = None
+    """The routers whose returns to the core were subtracted from its load; None means all. Older
+    results have none, and the switches of a live `Topo` cannot count them."""
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, Conditions) and not differences([self, other])
@@ -432,13 +435,30 @@ def of(tables: RunTables) -> Mapping[int, Conditions]:
                 cell["run"] = {"congestion_control": UNRECORDED, **cell.get("run", {})}
         origin = tables.evidence, str(tables.manifest.get("engine", ""))
         rounds = _collect_round_lengths(tables)
-        _cache[tables] = {
-            index: _with_link_use(
-                replace(from_cell(cell, *origin), rounds_s=rounds.get(index, ())), tables, index
+        counting = _collect_routers_counting_returns(tables)
+        conditions = {
+            index: replace(
+                from_cell(cell, *origin),
+                rounds_s=rounds.get(index, ()),
+                counting_returns=counting.get(index),
             )
             for index, cell in cells.items()
         }
+        _cache[tables] = {
+            index: _with_link_use(cell, tables, index) for index, cell in conditions.items()
+        }
     return _cache[tables]
+
+
+def _collect_routers_counting_returns(tables: RunTables) -> dict[int, frozenset[str]]:
+    """Returns `Conditions.counting_returns` for each cell that has counts."""
+    by_cell = dict.fromkeys(tables.batches.get("cell", ()), frozenset[str]())
+    if "returned_packets" in tables.routers:
+        counted = tables.routers[tables.routers["returned_packets"].notna()]
+        cells = counted["batch"].map(tables.batches.groupby("batch")["cell"].first())
+        names = counted["router"].groupby(cells).unique()
+        by_cell |= zip(names.index.astype(int), map(frozenset, names), strict=True)
+    return by_cell
 
 
 def _with_link_use(cell: Conditions, tables: RunTables, index: int) -> Conditions:

@@ -4,24 +4,28 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
-from itertools import groupby, product
+from itertools import starmap
 
 from testbed import _spelling
+from testbed.analysis._routed_paths import find_exits, find_returns, routed_paths
 from topologies.graph import Graph
 from topologies.parts.elements import LISTED
 
 
-def hierarchy_lines(networks: Iterable[tuple[str, Graph]]) -> list[str]:
+def hierarchy_lines(networks: Iterable[tuple[str, Graph, frozenset[str] | None]]) -> list[str]:
     """A line for each name of a network and each of its cores, and another one if the core counts
-    some packets more than once. A radio field gets none."""
+    some packets more than once. A radio field gets none.
+
+    A network is its name, its graph, and its `Conditions.counting_returns`.
+    """
     graphs = defaultdict(list)
-    for name, graph in networks:
+    for name, graph, counting_returns in networks:
         if not graph.near:
-            graphs[name, _core_in_words(graph)].append(graph)
+            graphs[name, _core_in_words(graph)].append((graph, counting_returns))
     lines = []
     for (name, core), own in graphs.items():
-        lines.append(f"{name}: {core}; {_groups_in_words(own)}")
-        if route := next(filter(None, map(_find_reentering_route, own)), None):
+        lines.append(f"{name}: {core}; {_groups_in_words([graph for graph, _ in own])}")
+        if route := next(filter(None, starmap(_find_route_counted_twice, own)), None):
             lines.append(
                 f"{name}: some routes leave the core and enter it again, such as "
                 f"{', '.join(route)}; the load counts their packets each time"
@@ -29,18 +33,17 @@ def hierarchy_lines(networks: Iterable[tuple[str, Graph]]) -> list[str]:
     return lines
 
 
-def _find_reentering_route(graph: Graph) -> tuple[str, ...]:
-    """A route between two hosts that leaves the core and enters it again; () if there is none."""
-    # Walking all routes takes time, and most networks can be ruled out without it.
-    if graph.follows_tree:
-        if sum(graph.router(name).parent not in graph.cores for name in graph.cores) < 2:
-            return ()
-    elif not (graph.static_paths or graph.next_hops().twice):
+def _find_route_counted_twice(
+    graph: Graph, counting_returns: frozenset[str] | None
+) -> tuple[str, ...]:
+    """A route between two hosts whose packets add more than 1 to the core's load; () if none."""
+    if not (graph.static_paths or graph.find_reentry()):
         return ()
-    for senders, receivers in product(graph.sender_groups, graph.receiver_groups):
-        route = graph.path(senders[0], receivers[0])
-        if sum(is_core for is_core, _ in groupby(name in graph.cores for name in route)) > 1:
-            return route
+    for receivers, paths in zip(graph.receiver_groups, routed_paths(graph), strict=True):
+        exits, returns = find_exits(graph, paths), find_returns(graph, paths, counting_returns)
+        counts = exits.sum(axis=0) - returns.sum(axis=0)
+        if counts.max() > 1:
+            return graph.path(graph.sender_groups[counts.argmax()][0], receivers[0])
     return ()
 
 

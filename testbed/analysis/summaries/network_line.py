@@ -9,7 +9,7 @@ from typing import Any
 
 from numpy import format_float_positional
 
-from testbed.analysis.queries import networks
+from testbed.analysis.queries import cell_conditions, networks
 from testbed.analysis.queries.cell_conditions import ENGINES_WITHOUT_NETWORK, from_cell
 from testbed.analysis.summaries._hierarchy_line import hierarchy_lines
 from testbed.experiment._path_ranges import (
@@ -28,7 +28,11 @@ from topologies.parts import _rule_version
 def of_runs(tables: Sequence[RunTables]) -> list[str]:
     """The lines for stored runs of one experiment; none if their topology is not known here."""
     manifests = [each.manifest for each in tables]
-    cells = (cell for each in manifests for cell in each["experiment"]["cells"])
+    cells = (
+        {**cell, "counting_returns": cell_conditions.of(each)[cell["index"]].counting_returns}
+        for each in tables
+        for cell in each.manifest["experiment"]["cells"]
+    )
     try:
         return of_cells(cells, manifests[0].get("engine", "")) if manifests else []
     except GraphError:
@@ -53,7 +57,10 @@ def of_cells(cells: Iterable[Mapping[str, Any]], engine: str = "") -> list[str]:
         graphs = [*map(_graph, distinct.values())]
         lines.append(f"network {name}{faults}: {_describe(graphs)}")
         if name != "two_subnets" or own[0].get("network"):  # the lecture's network needs none
-            lines += hierarchy_lines((name, graph) for graph in graphs)
+            lines += hierarchy_lines(
+                (name, graph, cell.get("counting_returns"))
+                for graph, cell in zip(graphs, distinct.values(), strict=True)
+            )
         if places := _subnets_of_faults(own):
             lines.append(f"faults on {name}: {places}")
         if left_out := dict.fromkeys(part for cell in own for part in cell.get("left_out", ())):

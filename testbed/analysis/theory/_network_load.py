@@ -2,7 +2,8 @@
 
 Model: in a round, host i sends b p(i, j) packets to host j, where p is the law of targets [lecture,
 "Topology-Aware Gossip"]. They follow the routes, and each link loses them independently. A router
-counts the packets that get to it, a link those that enter it, and the core those that leave it.
+counts the packets that get to it, a link those that enter it, and the core those that leave it,
+less those that the next router returns to it.
 
 Worked number: `hierarchy` with 16 hosts, uniform choice and b = 2 sends 16 * 2 * 8/15 packets a
 round towards the core. If each link between routers loses 10%, the core counts 81% of them: 13.8.
@@ -17,7 +18,7 @@ from functools import lru_cache
 
 import numpy as np
 
-from testbed.analysis._routed_paths import routed_paths
+from testbed.analysis._routed_paths import find_exits, find_returns, routed_paths
 from testbed.analysis.theory.target_laws import Floats, chances
 from topologies.graph import Graph
 
@@ -31,29 +32,34 @@ class ExpectedLoad:
     routers: Mapping[str, float]
     links: Mapping[tuple[str, str], float]
     """By direction: (from, to)."""
+    returned: float = 0.0
+    """The packets that left the core and came straight back. `core` has them only once."""
 
 
 @lru_cache(maxsize=64)
-def network_load(graph: Graph, law: str, fan_out: int) -> ExpectedLoad:
-    """`law` is "uniform" or "nested", see `target_laws.chances`."""
+def network_load(
+    graph: Graph, law: str, fan_out: int, counting_returns: frozenset[str] | None = None
+) -> ExpectedLoad:
+    """`law` is "uniform" or "nested", see `target_laws.chances`. For `counting_returns`, see
+    `Conditions`."""
     # The last entries are for -1, beyond the end of a path.
-    loads, core = np.zeros(len(graph.places) + 1), 0.0
-    in_core = np.array([*(router.name in graph.cores for router in graph.routers), False])
+    loads, core, returned = np.zeros(len(graph.places) + 1), 0.0, 0.0
     senders_subnets = np.array([graph.hosts[nodes[0]].subnet for nodes in graph.sender_groups])
     by_receivers = graph.receiver_groups, routed_paths(graph), _sent(graph, law).T
     for receivers, paths, sent in zip(*by_receivers, strict=True):
         packets = fan_out * sent * paths.arriving
         np.add.at(loads, paths.routers.ravel(), packets.ravel())
         np.add.at(loads, paths.links.ravel(), packets.ravel())
-        leaving = in_core[paths.routers]
-        leaving[:-1] &= ~leaving[1:]
+        leaving = find_exits(graph, paths)
         if graph.core_is_chosen:  # it does not count the packets within a subnet
             leaving[:, senders_subnets == graph.hosts[receivers[0]].subnet] = False
         core += float(packets[leaving].sum())
+        returned += float(packets[find_returns(graph, paths, counting_returns)].sum())
     return ExpectedLoad(
-        core if graph.cores else math.nan,
+        core - returned if graph.cores else math.nan,
         {name: float(loads[number]) for name, number in graph.numbers.items()},
         {(a, b): float(loads[place]) for (a, b), place in graph.places.items() if a != b},
+        returned,
     )
 
 

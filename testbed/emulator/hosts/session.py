@@ -422,12 +422,11 @@ class Session:
             self.shaping.change(router, direction, impairment)
 
     def sample_core(self) -> tuple[int, list[Count]]:
-        """Reads the core routers' counters. Returns the time of the reading on the agents' clock,
-        and the counts of the packets that have left the core."""
+        """Reads the core's load. Returns the time of the reading on the agents' clock, and the
+        counts that `leaving_core` selects."""
         before_ns = self.now_ns()
-        all_counts = (
-            count for name in sorted(self.graph.cores) for count in self.counters.read(name)
-        )
+        names = *sorted(self.graph.cores), *sorted(self.graph.detour_routers)
+        all_counts = (count for name in names for count in self.counters.read(name))
         counts = leaving_core(self.graph, all_counts)
         return (before_ns + self.now_ns()) // 2, counts
 

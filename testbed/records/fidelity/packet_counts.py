@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field, fields
+from dataclasses import dataclass, field, fields, replace
 from typing import TYPE_CHECKING, TypeVar
 
 if TYPE_CHECKING:
@@ -28,7 +28,15 @@ class Count:
 
     def target(self, graph: Graph) -> str:
         """The subnet or router that `output` stands for."""
-        return (self.output == "up" and graph.router(self.router).parent) or self.output
+        return self._resolve_side(graph, self.output)
+
+    def returns_to_core(self, graph: Graph) -> bool:
+        """Whether a router outside the core got these packets from the core, and sent them back."""
+        source = self._resolve_side(graph, self.input)
+        return graph.returns_to_core(self.router, source, self.target(graph))
+
+    def _resolve_side(self, graph: Graph, side: str) -> str:
+        return (side == "up" and graph.router(self.router).parent) or side
 
 
 @dataclass(frozen=True, slots=True)
@@ -226,5 +234,12 @@ def _loss_since(later: Loss, earlier: Loss) -> Loss:
 
 def leaving_core(graph: Graph, counts: Iterable[Count]) -> list[Count]:
     """Selects the counts of packets where they leave the core. So a packet that crosses several
-    core routers counts once."""
-    return [c for c in counts if graph.leaves_core(c.router, c.input, c.target(graph))]
+    core routers counts once. Packets that the next router returns to the core will leave it again,
+    so that router's counts are included as negative numbers."""
+    selected = []
+    for count in counts:
+        if graph.leaves_core(count.router, count.input, count.target(graph)):
+            selected.append(count)
+        elif count.returns_to_core(graph):
+            selected.append(replace(count, packets=-count.packets, bytes=-count.bytes))
+    return selected

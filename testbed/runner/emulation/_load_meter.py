@@ -48,11 +48,11 @@ class LoadMeter:
         self._tables = tables
 
     def read(self, *, all_routers: bool = True) -> Snapshot:
-        """Reads the counters of all routers, or only those of the core if `all_routers` is false.
-        In a network without a core, the root router takes the core's place, so that every snapshot
-        has a time."""
+        """Reads the counters of all routers. If `all_routers` is false, reads only those that the
+        core's load needs. In a network without a core, the root router takes the core's place, so
+        that every snapshot has a time."""
         session, graph, snapshot = self._session, self._session.graph, Snapshot()
-        other_routers = [router.name for router in graph.routers] if all_routers else []
+        other_routers = [*sorted(graph.detour_routers), *(graph.numbers if all_routers else ())]
         for router in dict.fromkeys([*sorted(graph.cores or [graph.core.name]), *other_routers]):
             if session.run_counters is None:
                 time_ns, counts_by_run = (

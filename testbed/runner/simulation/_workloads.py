@@ -284,4 +284,5 @@ def _at_core(times_ns: Sequence[int], traffics: Sequence[Traffic]) -> list[tuple
 
 
 def _sum_by_place(traffic: Traffic, graph: Graph, cell: Cell) -> loads.Amounts:
-    return traffic.amounts(graph, loads.data_types(cell), with_own=not graph.cores)
+    with_own = not graph.cores or bool(graph.detour_routers)
+    return traffic.amounts(graph, loads.data_types(cell), with_own=with_own)

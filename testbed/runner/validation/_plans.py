@@ -224,7 +224,7 @@ def make(
         loaded = experiment.load(
             name, variant=variant, settings=[*settings, *more], stand_ins=stand_ins, reread=False
         )
-        of_user = ((cell.topology, cell.graph()) for cell in loaded.cells if cell.network)
+        of_user = ((cell.topology, cell.graph(), None) for cell in loaded.cells if cell.network)
         drawn = sorted({cell.topology for cell in loaded.cells if OTHER_DRAWS in cell.left_out})
         remarks = (f"left out of {topology}: {OTHER_DRAWS}" for topology in drawn)
         for line in (*hierarchy_lines(of_user), *remarks):

@@ -24,7 +24,7 @@ class Way:
     """Routers that forward a datagram one after the other. `stops` are their names, after the
     subnet or router that the datagram comes from, and before the one that it goes to."""
 
-    __slots__ = ("exits", "first_link", "places", "stops")
+    __slots__ = ("exits", "first_link", "places", "returns", "stops")
 
     def __init__(self, graph: Graph, stops: tuple[str, ...]) -> None:
         self.stops = stops
@@ -34,20 +34,26 @@ class Way:
         if len(stops) > 2 and stops[0] not in graph.numbers:
             self.first_link = graph.places.get((stops[1], stops[2]), 0)
         self.exits: tuple[tuple[str, str, str], ...] = ()
-        """(router, input, output) wherever it leaves the core. A static path may do so twice."""
+        """(router, input, output) wherever it leaves the core."""
+        self.returns: tuple[tuple[str, str, str], ...] = ()
+        """The same wherever a router sends it straight back into the core."""
         for at in range(1, len(stops) - 1) if graph.cores else ():
             if graph.leaves_core(stops[at], stops[at - 1], stops[at + 1]):
-                router, links = stops[at], graph.adjacent(stops[at])
-                came, went = (
-                    links[end].side(router) if end in links else end
-                    for end in (stops[at - 1], stops[at + 1])
-                )
-                self.exits += ((router, came, went),)
+                self.exits += (_name_sides(graph, *stops[at - 1 : at + 2]),)
+            elif graph.returns_to_core(stops[at], stops[at - 1], stops[at + 1]):
+                self.returns += (_name_sides(graph, *stops[at - 1 : at + 2]),)
 
     @property
     def core(self) -> tuple[str, str, str] | None:
         """The last of the `exits`; None if there is none."""
         return self.exits[-1] if self.exits else None
+
+
+def _name_sides(graph: Graph, came_from: str, router: str, goes_to: str) -> tuple[str, str, str]:
+    """(router, input, output), as the kernel's counts name them."""
+    links = graph.adjacent(router)
+    came, went = (links[end].side(router) if end in links else end for end in (came_from, goes_to))
+    return router, came, went
 
 
 def _places(graph: Graph, stops: tuple[str, ...]) -> array[int]:
@@ -71,14 +77,16 @@ class Traffic(dict[tuple[Way, int, int], int]):
         other.clear()
 
     def at_core(self) -> dict[tuple[str, str, str], Crossing]:
-        """The datagrams that left the core, by (router, input, output)."""
+        """The datagrams that left the core, by (router, input, output). Those that a router
+        returned to the core are negative, so the sum is the core's load."""
         found: dict[tuple[str, str, str], Crossing] = {}
         for (way, kind, size), datagrams in self.items():
-            for place in way.exits:
+            for place in way.exits + way.returns:
                 if place not in found:
                     found[place] = Crossing(*place[1:], {})
                 tally = found[place].tally
-                tally[kind, size] = tally.get((kind, size), 0) + datagrams
+                added = -datagrams if place in way.returns else datagrams
+                tally[kind, size] = tally.get((kind, size), 0) + added
         return found
 
     def amounts(
@@ -86,7 +94,7 @@ class Traffic(dict[tuple[Way, int, int], int]):
     ) -> npt.NDArray[np.int64]:
         """A row for each of `graph.places`: the packets and IP bytes of the message types in
         `data`, then those of other types. `with_own` adds the packets and bytes that a link got
-        from its router's own subnets."""
+        from its router's own subnets, or that a router returned to the core."""
         import numpy as np  # the simulator also runs in browsers, without numpy
 
         if not self:
@@ -104,4 +112,8 @@ class Traffic(dict[tuple[Way, int, int], int]):
             links = np.array([way.first_link for way in ways])
             own = [np.bincount(links, each * (links > 0), len(graph.places)) for each in weights]
             amounts = np.column_stack([amounts, *own])
+            for (way, _, size), datagrams in self.items() if graph.detour_routers else ():
+                for router, *_ in way.returns:
+                    row = amounts[graph.numbers[router]]
+                    row[4:] += datagrams, datagrams * (size + HEADERS_BYTES)
         return amounts.astype(np.int64)

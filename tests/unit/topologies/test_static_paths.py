@@ -1,5 +1,6 @@
 """Predictions and the simulator follow static paths, pair by pair."""
 
+import re
 from collections import Counter
 from dataclasses import replace
 from itertools import pairwise, permutations
@@ -28,13 +29,14 @@ def test_predictions_are_the_sum_over_all_pairs():
     assert networks.delay_range_ms(GRAPH) == (0, max(map(delay_ms, PATHS.values())))
 
 
-def test_the_simulator_counts_a_packet_each_time_that_it_passes_the_core():
+def test_the_simulator_counts_a_packet_again_only_after_a_long_detour_from_the_core():
     assert any(path.count("B") > 1 for path in PATHS.values())
     paths = unicast_paths.Paths(unicast_paths.Network(GRAPH), 1)
     for (a, b), routers in PATHS.items():
         path = paths[GRAPH.sender_group[a] * paths.network.columns + paths.column[b]]
         assert [*path.carry(a, b, 1, 8)] == [delay_ms(routers) * 1_000_000]
-    assert sum(each.packets[1] for each in paths.crossings.values()) == AT_ROUTERS["B"]
+    returns = sum(len(re.findall("B.(?=B)", "".join(path))) for path in PATHS.values())
+    assert sum(each.packets[1] for each in paths.crossings.values()) == AT_ROUTERS["B"] - returns
 
 
 def test_rerouting_changes_only_the_static_paths_over_the_link():

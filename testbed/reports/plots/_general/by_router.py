@@ -47,6 +47,8 @@ def split_cells(tables: Sequence[RunTables], view: View) -> tuple[list[Cell], Vi
     split_setting = "router" if "router" in user_options else "level"
     metric_names = _choose_metrics(cells, view, user_options[split_setting])
     note = _FOOTNOTES[split_setting]
+    if split_setting == "level" and any(map(_has_returns, tables)):
+        note += " But a packet that the next router returns to the core counts once there."
     graphs = [cell.conditions.graph for cell in cells if _has_router_counts(cell)]
     is_core_only = (
         split_setting == "router"
@@ -78,6 +80,10 @@ def split_cells(tables: Sequence[RunTables], view: View) -> tuple[list[Cell], Vi
             f" Not drawn: {omitted_count} of {len(cells)} cells, which have no counts of routers."
         )
     return router_cells, replace(view, y=metric_names), note
+
+
+def _has_returns(tables: RunTables) -> bool:
+    return "returned_packets" in tables.routers and bool(tables.routers["returned_packets"].any())
 
 
 def _has_router_counts(cell: Cell) -> bool:
@@ -112,23 +118,32 @@ def _make_router_cells(
     router_loads, link_loads = (
         {load.cell: load for load in loads.by_cell(tables, kind)} for kind in loads.KINDS
     )
+    returns = _router_groups.returns_by_cell(tables)
     for cell in filter(_has_router_counts, cells_of([tables])):
         cell_loads = router_loads[cell.row["cell"]], link_loads.get(cell.row["cell"])
         for group_labels, router_group in _group_routers(
             cell, "router" in split_settings, only_core
         ):
             row = dict(cell.row)
-            for metric in (name for name in metric_names if name in row):
-                values = _router_groups.measurements(metric, router_group, *cell_loads)
-                values = _independent_runs.samples(tables, cell_loads[0].batches, values)
-                row[metric] = row[metric] | cell_summary.describe(values)
             cell_settings = {
                 **cell.settings,
                 **{name: group_labels[name] for name in split_settings},
             }
-            yield replace(
-                cell, row=row, settings=cell_settings, lower_bounds={}, routers=router_group
+            group_cell = replace(
+                cell, settings=cell_settings, lower_bounds={}, routers=router_group
             )
+            for metric in (name for name in metric_names if name in row):
+                values = _router_groups.measurements(metric, router_group, *cell_loads)
+                if is_whole_core(group_cell) and row["cell"] in returns:
+                    values -= _router_groups.MEASURES[metric](returns[row["cell"]]).sum(axis=1)
+                values = _independent_runs.samples(tables, cell_loads[0].batches, values)
+                row[metric] = row[metric] | cell_summary.describe(values)
+            yield replace(group_cell, row=row)
+
+
+def is_whole_core(cell: Cell) -> bool:
+    """Whether a split cell stands for level 0. A single router counts every pass of a packet."""
+    return cell.routers == cell.conditions.graph.cores and "router" not in cell.settings
 
 
 def _group_routers(

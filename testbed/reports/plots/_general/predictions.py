@@ -123,10 +123,8 @@ def _predict_load(cell: Cell, metric: str) -> float:
         mean_gossiping_hosts = _reference_means.gossiping_hosts(
             conditions.nodes, {**conditions.settings, "subnets": 2}
         )
-        saturated_load = _select_load(
-            network_load(conditions.graph, UNIFORM, fan_out), cell, metric
-        )
-        return saturated_load * mean_gossiping_hosts / conditions.nodes
+        saturated = network_load(conditions.graph, UNIFORM, fan_out, conditions.counting_returns)
+        return _select_load(saturated, cell, metric) * mean_gossiping_hosts / conditions.nodes
     is_core_load = metric == figures.LOAD or cell.routers == conditions.graph.cores
     has_plain_core = (
         conditions.has_central_core
@@ -155,4 +153,5 @@ def _select_load(load: ExpectedLoad, cell: Cell, metric: str) -> float:
     load_within_group = sum(
         link_load for ends, link_load in load.links.items() if cell.routers.issuperset(ends)
     )
-    return sum(load.routers[name] for name in cell.routers) - load_within_group
+    returned = load.returned if by_router.is_whole_core(cell) else 0.0
+    return sum(load.routers[name] for name in cell.routers) - load_within_group - returned

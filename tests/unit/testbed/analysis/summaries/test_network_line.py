@@ -116,9 +116,10 @@ def reentry_lines(graph, *core):
 @pytest.mark.parametrize(
     ("graph", "core", "route"),
     [
-        (ring.build(10, subnets=5), ("r0", "r2"), "r0, r1, r2"),
+        (ring.build(7, subnets=7), ("r0", "r3"), "r3, r2, r1, r0"),
+        (ring.build(10, subnets=5), ("r0", "r2"), ""),
         (ring.build(10, subnets=5), ("r0", "r1", "r2"), ""),
-        (catalog.build("star"), ("r1", "r2"), "r1, r0, r2"),
+        (catalog.build("star"), ("r1", "r2"), ""),
         (catalog.build("star"), ("r0", "r2"), ""),
     ],
 )

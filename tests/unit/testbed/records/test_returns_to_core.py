@@ -1,0 +1,115 @@
+"""A packet that leaves the core and comes straight back counts once, in every figure."""
+
+import random
+import re
+from collections import Counter
+from dataclasses import replace
+from itertools import pairwise, permutations
+
+import networkx as nx
+import pytest
+
+import testbed
+from testbed.analysis.queries import cell_conditions, streams
+from testbed.analysis.summaries import network_line
+from testbed.analysis.summaries._hierarchy_line import hierarchy_lines
+from testbed.analysis.theory._network_load import network_load
+from testbed.analysis.verdicts._predicted_load import predicted_load
+from testbed.records.fidelity.packet_counts import Count, leaving_core
+from testbed.records.loads import amounts_of
+from testbed.reports.plots._view import View
+from testbed.simulator.events import unicast_paths
+from tests import meshes
+from tests.tiers import first_seeds
+from tests.unit.testbed.reports.plots.test_loads import drawn
+
+
+def generate(seed):
+    """Any routers of a random network as its core. Every third network has static paths."""
+    rng = random.Random(seed)
+    links = nx.connected_watts_strogatz_graph(rng.randint(5, 8), rng.choice([2, 4]), 0.4, seed=seed)
+    graph = meshes.plain([(f"r{a}", f"r{b}") for a, b in links.edges], hosts=len(links) + 3)
+    core = rng.sample(sorted(graph.numbers), rng.randint(1, 4))
+    graph = replace(graph, core_routers=tuple(core), chosen_core=frozenset(core))
+    return graph if seed % 3 else meshes.with_random_paths(graph)
+
+
+def count_by_hand(graph, a, b):
+    """1 if the route has a core router, and 1 more for each detour over several other routers."""
+    route = "".join("C" if name in graph.cores else "x" for name in graph.path(a, b))
+    is_counted = "C" in route and graph.host(a).subnet != graph.host(b).subnet
+    return is_counted + len(re.findall("Cxx+(?=C)", route))
+
+
+def kernel_counts(graph, pairs):
+    """What the routers count if each pair of hosts exchanges a packet of 36 bytes."""
+    counts = Counter()
+    for a, b in pairs:
+        stops = graph.host(a).subnet, *graph.path(a, b), graph.host(b).subnet
+        for (came, router), (_, went) in pairwise(pairwise(stops)):
+            sides = {name: link.side(router) for name, link in graph.adjacent(router).items()}
+            counts[router, sides.get(came, came), sides.get(went, went)] += 1
+    return [Count(*way, 1, packets, 36 * packets) for way, packets in counts.items()]
+
+
+@pytest.mark.parametrize("seed", first_seeds(12, of=300))
+def test_counters_simulator_prediction_and_line_agree_with_a_count_by_hand(seed):
+    graph = generate(seed)
+    by_pair = {pair: count_by_hand(graph, *pair) for pair in permutations(range(graph.nodes), 2)}
+    expected = sum(by_pair.values())
+
+    counts = kernel_counts(graph, by_pair)
+    at_core = leaving_core(graph, counts)
+    assert sum(count.packets for count in at_core) == expected
+    assert sum(count.bytes for count in at_core) == 36 * expected
+    assert {count.router for count in at_core} <= graph.cores | graph.detour_routers
+
+    paths = unicast_paths.Paths(unicast_paths.Network(graph), 1)
+    for a, b in by_pair:
+        paths[graph.sender_group[a] * paths.network.columns + paths.column[b]].carry(a, b, 1, 8)
+    assert sum(each.packets[1] for each in paths.crossings.values()) == expected
+    simulated = paths.traffic.amounts(graph, {1}, with_own=True)
+    assert (simulated == amounts_of(graph, counts, {1}, with_own=True)).all()
+
+    assert network_load(graph, "uniform", graph.nodes - 1).core == pytest.approx(expected)
+    twice = {", ".join(graph.path(*pair)) for pair, count in by_pair.items() if count > 1}
+    named = re.findall("such as (.*);", "\n".join(hierarchy_lines([("mine", graph, None)])))
+    assert {*named} <= twice and bool(named) == bool(twice)
+
+
+def simulate(folder, name, *settings):
+    settings = [f"topology={meshes.write_spines(folder)}", "nodes=12", *settings]
+    return testbed.simulate(name, settings=settings, seed=1, plots=False, results=folder)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("rate", ["", "core=rate_mbit=100"])  # a queue makes packets move by steps
+def test_each_run_and_message_type_has_the_packets_of_the_traces(tmp_path, rate):
+    (tmp_path / "mine.toml").write_text(
+        '[grid]\nprotocol = "pbcast"\n[run]\nkind = "stream"\nmessages = 3\nrepeats = 2\n'
+    )
+    tables = simulate(tmp_path, str(tmp_path / "mine.toml"), *filter(None, [rate])).tables
+    graph, events = cell_conditions.of(tables)[0].graph, tables.events
+    sends = events[events["event"] == "send"]
+    assert tables.routers["returned_packets"].sum() > 0
+    unicasts = meshes.through_core(graph, sends[sends["peer"] >= 0])
+    counted = streams.core_packets(tables).merge(tables.batches[["batch", "first_run"]])
+    by_type = counted.set_index(["first_run", "type"])["packets"]
+    expected = unicasts.groupby(["run", "type"]).size()
+    assert len(expected) and by_type[expected.index].tolist() == expected.tolist()
+
+
+@pytest.mark.long
+def test_the_load_is_predicted_and_a_result_without_the_counts_keeps_its_line(tmp_path):
+    result = simulate(tmp_path, "core_load", "protocol=push", "lan=switched", "rounds=300")
+    tables, load = result.tables, result.summary[0]["core_packets_per_round"]["mean"]
+    once = 12 * 2 * 10 / 11  # every packet to another subnet passes a spine
+    assert predicted_load(cell_conditions.of(tables)[0]).core == pytest.approx(once)
+    assert load == pytest.approx(once, rel=0.02)  # five standard errors
+    levels, _ = drawn(result, View(hue="level"))
+    assert (levels["mean"][0], levels["predicted"][0]) == pytest.approx((load, once))
+    assert "each time" not in "".join(network_line.of_runs([tables]))
+
+    old = replace(tables, routers=tables.routers.drop(columns="returned_packets"))
+    assert predicted_load(cell_conditions.of(old)[0]).core == pytest.approx(once + 2 * 8 / 11)
+    assert "each time" in "".join(network_line.of_runs([old]))
