@@ -26,6 +26,7 @@ from agents.registry import FOLDER
 from testbed import experiment, machine
 from testbed.__main__ import GC_THRESHOLDS
 from testbed.analysis import claims
+from testbed.analysis.verdicts import _three_levels
 from testbed.analysis.verdicts.verdict import NOT_RUN, REFUTED, SUPPORTED, VERIFIED, Verdict
 from testbed.experiment import experiment_file
 from testbed.progress import Progress
@@ -95,7 +96,8 @@ def experiments(protocol: str) -> dict[str, str]:
     for claim in TRIALS[protocol]:
         for name in claims.load(claim).CLAIM.experiments:
             file = tomllib.loads((experiment_file.FOLDER / f"{name}.toml").read_text("utf-8"))
-            if ROLES.get(protocol, protocol) in file["grid"]["protocol"]:
+            takes_copies = name not in _three_levels.EXPERIMENTS  # --replace leaves these out
+            if takes_copies and ROLES.get(protocol, protocol) in file["grid"]["protocol"]:
                 used = file.keys() - {"experiment", "quick", "full"}
                 found[name] = json.dumps({key: file[key] for key in used}, sort_keys=True)
     return found

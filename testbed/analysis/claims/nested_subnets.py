@@ -17,7 +17,7 @@ from testbed.analysis.claims import uniform_core_load
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.stats.estimates import Interval
 from testbed.analysis.theory.target_laws import NESTED
-from testbed.analysis.verdicts import _predicted_load, selection, target_check
+from testbed.analysis.verdicts import _predicted_load, _three_levels, selection, target_check
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts._curves import curve
 from testbed.analysis.verdicts.claim import Claim, Part
@@ -77,6 +77,7 @@ CLAIM = Claim(
             margin=Interval(0.9, 1.1),
             reason="packets a round at the core over m b, at every size, where m is the number "
             "of branches of the core. One branch more or less of 8 would change it by 12%",
+            experiments=("nested_subnets", _three_levels.LOAD),
         ),
         target_check.CHECK: target_check.part(topology_aware=target_check.NESTED),
     },
@@ -86,9 +87,11 @@ CLAIM = Claim(
     expect=(
         "with b = 2: 8 packets a round for 4 subnets, 16 for 8 subnets, and 4 for 4 subnets "
         "in 2 groups",
+        "4 x 0.8 x 0.9 = 2.88 for 2 branches whose two upper levels lose 20% and 10%",
     ),
     family="hierarchies",
-    experiments=("nested_subnets",),
+    experiments=("nested_subnets", *_three_levels.EXPERIMENTS),
+    shown_only=("push",),
 )
 
 

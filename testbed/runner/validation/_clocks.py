@@ -11,7 +11,7 @@ from testbed import _spelling
 from testbed.analysis.queries import _host_clock
 from testbed.analysis.queries._same_records import is_twins_skip
 from testbed.analysis.queries.cell_conditions import from_cell
-from testbed.analysis.verdicts import _real_time
+from testbed.analysis.verdicts import _real_time, _three_levels
 from testbed.analysis.verdicts.verdict import INCONCLUSIVE, Finding, Verdict
 from testbed.experiment import Cell, Experiment, _skipping
 from testbed.experiment._protocol_traits import runs_until_quiet
@@ -24,7 +24,7 @@ NODES, RUNS, ROUNDS, DATAGRAMS_PER_S = 16, 40, 200, 6000
 
 COUNTING = (
     *("atomicity", "infect_and_die", "early_death", "interior_node_dies"),
-    *("core_load", "nested_subnets", "at_scale"),
+    *("core_load", "nested_subnets", *_three_levels.EXPERIMENTS, "at_scale"),
     *("nak_implosion", "nak_provoked", "nak_unsuppressed", "nak_storm", "nak_backoff"),
     *("ack_implosion", "rmtp_status"),
 )

@@ -20,7 +20,7 @@ from testbed.analysis import claims as claim_registry
 from testbed.analysis.queries._same_records import TWINS_SKIP
 from testbed.analysis.stats.alpha_spending import EARLY, POWER, portion, spending
 from testbed.analysis.summaries._hierarchy_line import hierarchy_lines
-from testbed.analysis.verdicts import _larger_sizes, _real_time, target_check
+from testbed.analysis.verdicts import _larger_sizes, _real_time, _three_levels, target_check
 from testbed.analysis.verdicts.claim import Claim
 from testbed.analysis.verdicts.selection import LEAST_RUNS
 from testbed.analysis.verdicts.verdict import ALPHA
@@ -189,7 +189,11 @@ def make(
     A `named` claim that the variant has no experiment for runs as in a longer validation.
     """
     wanted: list[Claim] = [claim_registry.load(name).CLAIM for name in claims]
-    names = list(dict.fromkeys(name for claim in wanted for name in claim.experiments))
+    chosen = [*map(_key, settings)]
+    unmodelled = next((key for key in chosen if key not in _EFFORT), "")
+    registered = dict.fromkeys(name for claim in wanted for name in claim.experiments)
+    unfit = _three_levels.EXPERIMENTS if unmodelled or stand_ins else ()
+    names = [name for name in registered if name not in unfit]
     read = {name: experiment_file.read(name, variant) for name in names}
     # By default, only a named claim can lack experiments.
     variant_of = _choose_variants(wanted, read, variant, named or variant == "default")
@@ -241,7 +245,6 @@ def make(
         loaded = _missing_sizes.complete(partial(load, name), shipped, wanted, chosen)
         return _missing_sizes.pool_runs(loaded, read[name], wanted, chosen, stand_ins)
 
-    chosen = [*map(_key, settings)]
     looks = _looks(wanted, variant)
     steps: list[Step] = []
     absent: dict[str, str] = {}
@@ -310,12 +313,12 @@ def make(
         variant=variant,
         steps=tuple(steps),
         looks=looks if hosts or variant != DIVIDED else {},  # simulated runs are not divided
-        left_out=tuple(name for name in names if name not in (*run, *instead) or name in absent),
+        left_out=tuple(n for n in registered if n not in (*run, *instead) or n in absent),
         stand_in={old: programs.load(new).name for old, new in stand_ins.items()},
         request=_resumption.request_of(claims, variant, settings, stand_ins)
         | ({} if hosts else {"simulated": True}),
         needs_real_time=obstacle,
-        unmodelled=next((key for key in chosen if key not in _EFFORT), ""),
+        unmodelled=unmodelled,
         errors=absent,
     )
 
@@ -329,7 +332,7 @@ def _choose_variants(
     for longer in ("default", _ANY) if judges_all else ():
         known = {n for n, each in read.items() if chosen[n] in (*each.variants, *each.simulated)}
         unserved = (claim for claim in wanted if known.isdisjoint(claim.experiments))
-        chosen |= {name: longer for claim in unserved for name in claim.experiments}
+        chosen |= {n: longer for claim in unserved for n in claim.experiments if n in read}
     return chosen
 
 

@@ -16,7 +16,7 @@ from testbed import _spelling, machine
 from testbed.analysis import claims as claim_registry
 from testbed.analysis.queries._same_records import TWINS_SKIP
 from testbed.analysis.summaries import _settings, cell_summary
-from testbed.analysis.verdicts import user_protocols
+from testbed.analysis.verdicts import _three_levels, user_protocols
 from testbed.experiment import _skipping, replicates
 from testbed.progress import Progress
 from testbed.records import provenance, run_directory
@@ -502,7 +502,7 @@ def _notes(plan: Plan, ledger: ResumeLog) -> tuple[str, ...]:
     if more := ledger.whole.keys() - {step.name for step in plan.steps}:
         again = ", ".join(sorted({name.partition(",")[0] for name in more}))
         notes.append(f"Claims were open at first, so more runs followed: {again}")
-    if not (later := {*plan.left_out} - {*plan.errors}):
+    if not (later := {*plan.left_out} - {*plan.errors, *_three_levels.EXPERIMENTS}):
         return tuple(notes)
     judged = (claim_registry.load(name).CLAIM for name in plan.claims)
     longer = "Without --quick, more" if plan.variant == "quick" else "With --full, more"

@@ -116,6 +116,7 @@ document.querySelectorAll(".epidemic").forEach(revive);
 
 // All epidemics beside each other, on one clock.
 const shown = [...document.querySelectorAll("details.show")];
+const opening = shown.filter((each) => each.open);
 const together = document.querySelector(".together");
 if (together && stages.length > 1) {
   const all = together.querySelector(".controls");
@@ -133,7 +134,7 @@ if (together && stages.length > 1) {
   side.addEventListener("change", () => {
     players.forEach((each) => each.end());
     document.body.classList.toggle("beside", side.checked);
-    shown.forEach((each, place) => { each.open = side.checked || place === 0; });
+    shown.forEach((each) => { each.open = side.checked || opening.includes(each); });
     all.hidden = !side.checked;
   });
 }
@@ -143,6 +144,7 @@ if (together && stages.length > 1) {
 const presents = document.querySelector("button.present");
 function present(on) {
   document.body.classList.toggle("presenting", on);
+  if (on && !document.body.classList.contains("beside")) turn(0); // there is room for one only
   if (on) document.documentElement.requestFullscreen?.().catch(() => {});
   else if (document.fullscreenElement) document.exitFullscreen();
 }

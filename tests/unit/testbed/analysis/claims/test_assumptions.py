@@ -18,6 +18,7 @@ from testbed.analysis import claims
 from testbed.analysis.queries import cell_conditions
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.verdicts import selection
+from testbed.analysis.verdicts._three_levels import SPREAD
 from testbed.analysis.verdicts.claim import Claim
 from testbed.analysis.verdicts.verdict import NOT_RUN, REFUTED, VERIFIED
 from testbed.experiment.faults import Fault
@@ -104,7 +105,7 @@ def still_judged(depart: Any) -> set[str]:
 
 def test_every_claim_applies_to_its_own_experiments() -> None:
     for claim in CLAIMS:
-        for name in claim.experiments:
+        for name in {*claim.experiments} - {SPREAD}:  # its runs are only shown
             assert any(applies(claim, cell) for cell in shipped(name)), (claim.id, name)
 
 

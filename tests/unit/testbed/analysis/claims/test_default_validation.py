@@ -33,6 +33,8 @@ SMALLER = {
     "rumor_residue": {256: 10},
     "core_load": {16: 500, 32: 200, 64: 60, 256: 20, 1024: 10},
     "nested_subnets": {16: 800},
+    "three_levels_load": {24: 800},
+    "three_levels": {48: 3},
     "rmtp_status": {8: 10, 16: 10, 64: 10},
 }
 """The most runs, or measured rounds, of each size. Other experiments run as they are shipped."""

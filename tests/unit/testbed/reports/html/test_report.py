@@ -18,6 +18,7 @@ from PIL import Image
 import testbed
 from testbed.analysis.verdicts.verdict import Verdict
 from testbed.cli import main
+from testbed.errors import Notice
 from testbed.records import run_directory
 from testbed.reports import html
 from testbed.reports.html import charts, epidemics, gif, network_layout
@@ -251,6 +252,23 @@ def test_arrow_keys_move_through_time_and_the_numbers_agree(stored: Path) -> Non
     counts = [int(each.replace(",", "")) for each in said]
     assert counts == sorted(counts, reverse=True) and counts[0] > counts[-1]
     assert not found["open"]
+
+
+@pytest.mark.browser
+def test_a_validation_opens_with_two_maps_of_three_levels_side_by_side(tmp_path: Path) -> None:
+    small = {"rounds": 10, "repeats": 3, "seed": 1, "results": tmp_path}
+    with pytest.warns(Notice, match="rounds = 10 is left out of three_levels"):
+        found = testbed.validate("C22", variant="quick", simulate=True, **small)
+    with chromium.opened(f"file://{html.write(found.run_dir)}", tmp_path / "browser") as page:
+        maps, presented = page.do("""
+            const open = () => [...document.querySelectorAll(".show[open]")];
+            const maps = open().map((each) => [each.querySelector("summary").textContent,
+              each.querySelectorAll(".router").length, each.getBoundingClientRect().top]);
+            document.querySelector("button.present").click();
+            return [maps, open().length];""")
+    names, routers, tops = zip(*maps, strict=True)
+    assert "push" in names[0] and "topology_aware" in names[1]
+    assert routers == (21, 21) and tops[0] == tops[1] and presented == 1
 
 
 @pytest.mark.browser

@@ -1,0 +1,33 @@
+"""Every validation judges C22 on three levels with lossy upper links, and shows that network."""
+
+from __future__ import annotations
+
+import pytest
+
+from testbed.analysis.queries.cell_conditions import from_cell
+from testbed.analysis.verdicts._three_levels import EXPERIMENTS
+from testbed.runner.validation import _plans
+
+
+def test_a_quick_validation_runs_both_experiments_on_hosts_of_one_lossy_network() -> None:
+    steps = {step.name: step for step in _plans.make(["C22"], "quick", (), {}).steps}
+    assert all(steps[name].skips for name in EXPERIMENTS)
+    for name in EXPERIMENTS:
+        for cell in map(from_cell, steps[name].experiment.manifest()["cells"]):
+            assert (len(cell.graph.routers), len(cell.graph.subnets)) == (21, 12)
+            assert cell.path_loss == pytest.approx((0, 1 - (0.8 * 0.9) ** 2))
+
+
+@pytest.mark.parametrize(
+    ("settings", "stand_ins"),
+    [(["nodes=8"], {}), (["fan_out=3"], {}), ([], {"topology_aware": "pull"})],
+)
+@pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
+def test_other_conditions_leave_the_network_out_and_are_not_refused(settings, stand_ins) -> None:
+    plan = _plans.make(["C12", "C22"], "quick", settings, stand_ins, hosts=False)
+    assert {*plan.left_out} == {"nested_subnets", *EXPERIMENTS}
+
+
+def test_a_named_c22_is_judged_under_other_conditions_too() -> None:
+    plan = _plans.make(["C22"], "quick", ["nodes=16"], {}, hosts=False, named=True)
+    assert [step.experiment.name for step in plan.steps] == ["nested_subnets"]
