@@ -54,6 +54,7 @@ nav:
       - reference/verdicts.md
       - reference/claims.md
       - reference/commands.md
+      - reference/table.md
       - reference/experiment-file.md
       - reference/experiments.md
       - reference/topologies.md
