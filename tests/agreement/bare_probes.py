@@ -41,6 +41,8 @@ class Trace(NamedTuple):
     events: list[Event]
     dropped: int
     """As the backend counts them."""
+    forwarded: dict[str, int]
+    """The packets that each router's kernel has forwarded."""
 
 
 def measure(trains: Trains) -> Trace:
@@ -56,7 +58,14 @@ def measure(trains: Trains) -> Trace:
         for port in dropped:  # no old setting may survive a change
             shaper.change(*port, Impairment(delay_ms=1))
         shaper.check()
-    return Trace(events, sum(dropped.values()))
+        forwarded = {router.name: _count_forwarded(router.netns) for router in net.routers}
+    return Trace(events, sum(dropped.values()), forwarded)
+
+
+def _count_forwarded(netns: int) -> int:
+    with in_netns(netns):
+        names, values, *_ = Path("/proc/thread-self/net/snmp").read_text().splitlines()
+    return int(values.split()[names.split().index("ForwDatagrams")])
 
 
 def _socket(netns: int) -> socket.socket:

@@ -4,16 +4,18 @@ from __future__ import annotations
 
 import pickle
 import tempfile
+from collections import Counter
 from pathlib import Path
 
 import pandas as pd
 import pytest
 
 from testbed.records.tables import RunTables
-from tests.agreement import bare_probes, comparison
+from tests.agreement import bare_probes, comparison, levels
 from tests.agreement.figures import ROUNDS
 from tests.agreement.rows import ROWS, SECTIONS
 from tests.vm import stock_kernel
+from topologies import catalog
 
 # At the lowest priority, a minute of processor time can take as long as all other tests.
 pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
@@ -23,19 +25,26 @@ NAMES = [
     *(name for name in SECTIONS["Impairments"] if name not in NOT_BY_NETEM),
     *("core", "switched_unicast_delay"),
 ]
+LEVELS = "levels"
+HIERARCHY = levels.generate(0)
 
 
 def trains(name: str, folder: Path) -> bare_probes.Trains:
+    if name == LEVELS:
+        return bare_probes.Trains(catalog.build("hierarchy", **HIERARCHY.parameters), 1, 25, 0.1, 4)
     (cell,) = ROWS[name].load(folder).cells
     run = cell.run
     return bare_probes.Trains(cell.graph(), run.repeats, ROUNDS, run.round_s, cell.options["train"])
 
 
 @pytest.fixture(scope="module")
-def traces(stock_kernel_here: None) -> dict[str, bare_probes.Trace]:
+def traces(stock_kernel_here: None, request: pytest.FixtureRequest) -> dict[str, bare_probes.Trace]:
+    """One guest measures all the cases that were selected."""
+    selected = (item for item in request.session.items if item.path == request.path)
+    names = [item.callspec.params["name"] for item in selected]
     with tempfile.TemporaryDirectory() as temporary:
         folder = Path(temporary)
-        wanted = {name: trains(name, folder) for name in NAMES}
+        wanted = {name: trains(name, folder) for name in names}
         (folder / "trains.pickle").write_bytes(pickle.dumps(wanted))
         command = ["python", "-c", f"from {bare_probes.__name__} import main; main()"]
         assert stock_kernel.run(command, folder) == 0
@@ -52,3 +61,11 @@ def test_netem_agrees_with_the_simulator(name: str, traces: dict[str, bare_probe
     assert comparison.against_hand(name) == []
     counts = events["event"].value_counts()
     assert traces[name].dropped == max(0, counts["send"] - counts["receive"])
+
+
+@pytest.mark.parametrize("name", [LEVELS])
+def test_each_level_loses_its_own_share(name: str, traces: dict[str, bare_probes.Trace]) -> None:
+    events = traces[name].events
+    received = Counter(f"h{host + 1}" for _, _, host, event, *_ in events if event == "receive")
+    datagrams = sum(event[2:5] == (0, "send", 1) for event in events)
+    assert levels.implausible(HIERARCHY, datagrams, traces[name].forwarded | received) == []

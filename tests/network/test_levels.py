@@ -1,0 +1,32 @@
+"""On hosts, the links of each level lose their own share of the packets."""
+
+from __future__ import annotations
+
+from itertools import permutations
+
+import pytest
+
+import testbed
+from tests.agreement import levels
+from tests.network.traffic import Sockets
+from tests.tiers import first_seeds
+
+pytestmark = [pytest.mark.network, pytest.mark.in_lab, pytest.mark.long]
+
+DATAGRAMS = 100
+"""Of each pair of hosts."""
+
+
+@pytest.mark.parametrize("seed", first_seeds(2, of=10))
+def test_each_router_and_host_counts_what_the_levels_before_it_let_pass(seed: int) -> None:
+    hierarchy = levels.generate(seed)
+    with testbed.Network("hierarchy", **hierarchy.parameters) as net:
+        net.staticArp()
+        sockets = Sockets(net, net.graph)
+        sockets.send([*permutations(range(hierarchy.hosts), 2)], count=DATAGRAMS)
+        sockets.close()
+        counts = {each.name: net.forwarded(each.name, protocol="udp") for each in net.graph.routers}
+    counts |= {f"h{node + 1}": count for node, count in enumerate(sockets.received)}
+    assert levels.implausible(hierarchy, DATAGRAMS, counts) == []
+    swapped = hierarchy._replace(losses=hierarchy.losses[::-1])
+    assert levels.implausible(swapped, DATAGRAMS, counts)
