@@ -41,6 +41,15 @@ def for_unknown_key(key: str, known: Collection[str]) -> str:
     return (guess if is_misspelt else next(topics, guess)) + _PAGES
 
 
+def for_list_in_impairment(settings: Collection[str], error: Exception) -> str:
+    """What to add to an error about a setting such as `level1=loss_ratio=0,0.2`; otherwise ""."""
+    for setting in settings if "write name=value" in str(error) else ():
+        match = re.fullmatch(r"([\w.]+)=(\w+)=([\d.]+(?:,[\d.]+)+)", setting)
+        if match:
+            return f"; for a cell of each value, write {match[1]}.{match[2]}={match[3]}"
+    return ""
+
+
 def for_wrong_value(error: Exception) -> str:
     """What to add to an error about a number of rounds as `retention`; otherwise ""."""
     return f"; {_STOPPING}" if re.search(r"retention = \d+: give .*counter", str(error)) else ""

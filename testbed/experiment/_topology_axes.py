@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import itertools
 import math
+import warnings
 from collections.abc import Mapping
 from typing import Any
 
+from testbed.errors import Notice
 from testbed.experiment.experiment_file import DEFAULT, Document, as_list
 from topologies import catalog
 from topologies.graph import GraphError
@@ -37,6 +39,15 @@ def without_foreign_values(
         return key in declared and key in known and bool(known[key].is_level or known[key].replaces)
 
     return {key: value for key, value in values.items() if key in own_table or not is_foreign(key)}
+
+
+def warn_of_listed_branches(topology: str, axes: Mapping[str, list[Any]]) -> None:
+    """Warns of `branches=2,3,2`, which is three networks of one level."""
+    numbers = axes.get("branches", []) if topology == "hierarchy" else []
+    if len(numbers) > 1 and all(type(each) is int for each in numbers):
+        listed, joined = (mark.join(map(str, numbers)) for mark in ",x")
+        message = f"branches = {listed} makes {len(numbers)} stars; for one tree, write {joined}"
+        warnings.warn(f"warning: {message}", Notice, stacklevel=1)
 
 
 def with_joined_fields(

@@ -19,6 +19,7 @@ from testbed.experiment.experiment_file import DEFAULT, Document, describe_owner
 from testbed.experiment.programs import catalog as programs
 from topologies.graph import Graph, GraphError
 from topologies.parts._core import only_names
+from topologies.parts._setting_names import impairs_level
 
 
 def _warn(text: str) -> None:
@@ -106,26 +107,35 @@ _IMPAIRMENT_PARAMETERS = (
     *("access", "access_up", "core", "core_up", "links", "host_classes"),
 )
 """The parameters that impair links. Each has no effect at 0 or ""."""
+_ZEROS = re.compile(r"\w+=0(,\w+=0)*")
+"""An impairment that asks for nothing, as at the first point of a sweep."""
 
 
 def warn_of_unused_impairments(cells: Sequence[Cell], topologies: Mapping[str, str]) -> None:
     """Warns of each parameter for loss, delay or rate that is set, but changes no link in any
     cell. `topologies` has the name that cells give each topology, by its source."""
-    for topology, key in itertools.product(topologies, _IMPAIRMENT_PARAMETERS):
+    parameters = (pair for cell in cells for pair in cell.parameters.items())
+    levels = sorted({name for name, value in parameters if impairs_level(name, value)})
+    for topology, key in itertools.product(topologies, (*_IMPAIRMENT_PARAMETERS, *levels)):
         impaired_cells = [
             cell
             for cell in sorted(cells, key=lambda cell: cell.nodes)
             if cell.topology == topologies[topology] and cell.parameters.get(key)
         ]
+        if key in levels:
+            impaired_cells = [c for c in impaired_cells if impairs_level(key, c.parameters[key])]
         if key == "core":
             impaired_cells = [
                 cell for cell in impaired_cells if not only_names(cell.parameters[key])
             ]
         # A Topo of Mininet lacks `core_up`, and may have its own parameters of these names.
-        if not impaired_cells or (key != "links" and "core_up" not in impaired_cells[0].parameters):
+        is_for_topos = key in ("links", *levels)
+        if not impaired_cells or not (is_for_topos or "core_up" in impaired_cells[0].parameters):
             continue
         for value in dict.fromkeys(str(cell.parameters[key]) for cell in impaired_cells):
             _warn_of_repeated_field(key, value)
+        if all(_ZEROS.fullmatch(str(cell.parameters[key])) for cell in impaired_cells):
+            continue
         if not any(_changes_network(topology, cell, key) for cell in impaired_cells):
             _warn(
                 f"{key} = {impaired_cells[0].parameters[key]!r}: changes no link of "

@@ -334,14 +334,17 @@ class Document:
         if homes:
             raise UsageError(f"{self.source}: {key}: could be {' or '.join(homes)}; write which")
         bare = [known.partition(".")[2] for known in short]
+        dotted = keys if "." in key else []
         remedy = self._name_other_owners(key) or _setting_hints.for_unknown_key(
-            key, keys if "." in key else bare
+            key, keys if "." in key and key.partition(".")[0] in TABLES else [*bare, *dotted]
         )
         raise UsageError(f"{self.source}: unknown key {key}; {remedy}")
 
     def _name_other_owners(self, key: str) -> str:
         """Names the shipped topologies or protocols that have a key which the grid's lack."""
         table, _, option = key.rpartition(".")
+        if table not in ("", *TABLES):  # such as `access.delay_ms`
+            table, option = "topology", key
         for kind in ("topology", "protocol"):
             if table in ("", kind) and (owners := _shipped_owners(kind, option)):
                 return (

@@ -131,6 +131,7 @@ def load(
             _warnings.warn_of_large_payloads(cells)
     except (OptionError, GraphError) as error:
         hint = _explain_decimal_comma(document, settings, error)
+        hint += _setting_hints.for_list_in_impairment(settings, error)
         raise UsageError(
             f"{name}: {error}{hint or _setting_hints.for_wrong_value(error)}"
         ) from error
@@ -153,6 +154,8 @@ def _parse_setting(document: Document, setting: str) -> tuple[str, Any]:
     key, equals, value = (part.strip() for part in setting.partition("="))
     if not equals or not key:
         raise UsageError(f"--set {setting}: write --set key=value")
+    if re.fullmatch(r"(.+\.)?branches=0x\d+", f"{key}={value}") and document.kind(key) is str:
+        return key, value  # TOML would read 0x3 as 3
     # A script's arguments are one string, also `5` and `star,5`.
     is_script_arguments = key.rpartition(".")[2] == "arguments" and document.kind(key) is str
     stays_text = is_script_arguments and not value.startswith(("[", '"'))
@@ -410,7 +413,10 @@ def _collect_axes(document: Document, kind: str, name: str) -> dict[str, list[An
             raise UsageError(f"{document.source}: {kind}.{name}.{key} = []: name at least one")
     if kind == "topology" and only_names(axes.get("core")):
         axes["core"] = _resolve_cores(name, declared, axes)
-    return _topology_axes.with_joined_fields(name, axes, MOST_CELLS) if kind == "topology" else axes
+    if kind == "protocol":
+        return axes
+    _topology_axes.warn_of_listed_branches(name, axes)
+    return _topology_axes.with_joined_fields(name, axes, MOST_CELLS)
 
 
 def _resolve_cores(

@@ -9,7 +9,7 @@ from typing import Any
 
 import pandas as pd
 
-from testbed.analysis.summaries import _settings
+from testbed.analysis.summaries import _optional_parameters, _settings
 from testbed.analysis.verdicts.verdict import Verdict
 
 _OF_METRIC = {"mean", "sd", "low", "high"}
@@ -24,15 +24,17 @@ _OF_VERDICT = (
 def cells(rows: Sequence[Mapping[str, Any]]) -> pd.DataFrame:
     """The rows of a summary. Each option of a protocol has a column, and so has each parameter of a
     topology in which cells differ."""
+    levels = _optional_parameters.find_levels([row["parameters"] for row in rows])
     parameters = [{name: repr(value) for name, value in row["parameters"].items()} for row in rows]
     varied = {*_settings.differing(parameters)}
     options = {name for row in rows for name in row["options"]}
     cells = [_cell(row, varied, options) for row in rows]
     settings = _settings.all_differences(rows)
     for name in _settings.differing(settings):
-        if " " not in name and not any(name in cell for cell in cells):  # such as `check_ms`
+        column = name.replace(" ", ".") if name.partition(" ")[0] in levels else name
+        if " " not in column and not any(column in cell for cell in cells):  # such as `check_ms`
             for cell, own in zip(cells, settings, strict=True):
-                cell[name] = own.get(name)
+                cell[column] = own.get(name)
     return pd.DataFrame(cells)
 
 

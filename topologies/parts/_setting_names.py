@@ -6,6 +6,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
+from decimal import Decimal
 from typing import Any, TypeVar
 
 from agents.options import OptionInfo
@@ -85,7 +86,9 @@ def with_fields(name: str, text: str, fields: Mapping[str, Any]) -> str:
             raise GraphError(f"{name}{'.' if key in _FIELDS else ': '}{error}") from None
         if checked is not None and not _FIELDS[key].accepts(checked):
             raise GraphError(f"{name}.{_FIELDS[key].refusal(value)}")
-        parts[key] = f"{key}={written.removesuffix('.0')}"
+        if isinstance(checked, float):  # tables and plots read 0.00001 as a number, but not 1e-05
+            written = f"{Decimal(repr(checked)):f}".removesuffix(".0")
+        parts[key] = f"{key}={written}"
     return ",".join(parts.values())
 
 

@@ -166,7 +166,8 @@ class Parameter(NamedSetting):
         if self.replaces and self.kind is str and type(value) is int:  # 12, beside 3x4
             value = str(value)
         if not self.accepts(value):
-            raise GraphError(self.refusal(value))
+            example = ", such as loss_ratio=0.2,delay_ms=5" if self.has_fields else ""
+            raise GraphError(self.refusal(value) + example)
         return self.kind(value) if self.kind is float or isinstance(value, list) else value
 
     def parse(self, text: str) -> Any:

@@ -27,7 +27,8 @@ def choose_group(tables: RunTables, name: str) -> Group:
     ]
     varied = _settings.differing([{key: str(own[key]) for key in own} for own in settings])
     # `--set` also takes longer keys, such as `protocol.push.fan_out` and `run.check_ms`.
-    key = setting if setting in varied else setting.rpartition(".")[2]
+    ends = (setting, ".".join(setting.split(".")[-2:]))
+    key = next((end for end in ends if end in varied), setting.rpartition(".")[2])
     if key not in varied:
         remedy = suggest_names(setting, varied) if varied else "it has only one cell"
         raise UsageError(f"{name}: the run did not vary {setting}; {remedy}")

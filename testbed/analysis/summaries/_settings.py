@@ -17,10 +17,11 @@ from typing import Any
 from testbed._spelling import join_words as join_words
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.queries.networks import UNIMPAIRED
-from testbed.analysis.summaries import _long_values
+from testbed.analysis.summaries import _long_values, _optional_parameters
 from testbed.analysis.verdicts.selection import Arm
 from testbed.experiment.settings import RunSettings
 from testbed.records.tables import CELL
+from topologies.parts._setting_names import level_number
 
 Row = Mapping[str, Any]
 Settings = Mapping[str, Any]
@@ -106,6 +107,7 @@ def all_differences(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[dict
     """
     settings = [_all_settings(row) for row in rows]
     _qualify_parameters(rows, settings)
+    _optional_parameters.complete(settings, [row.get("parameters", {}) for row in rows])
     _split_impairments(rows, settings)
     _choose_fault_settings(rows, settings)
     _add_unequal_rounds(rows, settings)
@@ -119,7 +121,9 @@ def all_differences(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[dict
     shown -= {"size"} if all(own.get("size") == own["nodes"] for own in settings) else set()
     words_in_names = {word for name in shown for word in re.split(r"[. ]", name)}
     for key in swept:
-        if (name := key.rpartition(".")[2]) not in words_in_names:  # `repeats` is no condition
+        *owners, name = key.split(".")
+        is_field = any(each in UNIMPAIRED or level_number(each) is not None for each in owners[-1:])
+        if name not in words_in_names and not is_field:  # `repeats` is no condition
             shown.add(name)
             for own, row in zip(settings, rows, strict=True):
                 own[name] = _hashable(row.get(key))

@@ -16,7 +16,7 @@ import pandas as pd
 
 from testbed.analysis.queries import cell_conditions
 from testbed.analysis.queries.cell_conditions import Conditions
-from testbed.analysis.summaries import _long_values, _settings
+from testbed.analysis.summaries import _long_values, _optional_parameters, _settings
 from testbed.experiment.settings import RunSettings
 from testbed.records.tables import RunTables
 
@@ -115,6 +115,9 @@ def _find_differences(cells: Sequence[_Cell], beside: Collection[str]) -> dict[s
     """The settings that make variants, with the value of each cell."""
     conditions = [cell.conditions for cell in cells]
     parameters = {name for each in conditions for name in each.parameters}
+    if len({each.topology for each in conditions}) == 1:  # then these alone may tell cells apart
+        parameters -= {"branches"}
+    parameters -= {*_optional_parameters.find_levels([each.parameters for each in conditions])}
     differing = {}
     for setting, values in cell_conditions.differences(
         conditions, (*_NEVER_NAMED, *beside)

@@ -16,6 +16,7 @@ from testbed.analysis.verdicts._predicted_load import LECTURES_NETWORK
 from testbed.analysis.verdicts.claim import Claim
 from testbed.analysis.verdicts.selection import Arm
 from testbed.analysis.verdicts.verdict import Finding
+from topologies.parts._setting_names import impairs_level
 
 
 def joined(arms: Sequence[Arm]) -> list[Arm]:
@@ -37,7 +38,8 @@ def _sizing(arm: Arm, arms: Sequence[Arm]) -> set[str]:
     """The parameters of a topology that have another value at each size, as names of settings."""
     own, names = arm.cells[0], set()
     cells = [cell for each in arms for cell in each.cells if cell.topology == own.topology]
-    for name in own.parameters.keys() - UNIMPAIRED.keys():
+    levels = {name for name, value in own.parameters.items() if impairs_level(name, value)}
+    for name in own.parameters.keys() - UNIMPAIRED.keys() - levels:
         pairs = {(cell.nodes, str(cell.parameters.get(name))) for cell in cells}
         if all(len({*column}) == len(pairs) for column in zip(*pairs, strict=True)):
             names.add(f"topology.{name}" if f"topology.{name}" in own.settings else name)

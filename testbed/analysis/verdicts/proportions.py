@@ -21,6 +21,7 @@ from testbed.analysis.verdicts.selection import Arm
 from testbed.analysis.verdicts.verdict import Finding
 from testbed.experiment.settings import RunSettings
 from testbed.records.tables import RunTables
+from topologies.parts._setting_names import impairs_level
 
 
 @selection.cached_arms
@@ -58,8 +59,9 @@ def by_conditions(arms: Sequence[Arm]) -> list[list[Arm]]:
     """Groups of arms with the same evidence, timing, links and settings of `[run]`. Within a group
     are the variants that a claim names together: protocols, options, topologies, faults, losses."""
     shared = {"timing", "network", *networks.UNIMPAIRED, *(f.name for f in fields(RunSettings))}
-    names = {name for arm in arms for cell in arm.cells for name in cell.settings}
-    return selection.alike(arms, but=names - shared)
+    settings = [pair for arm in arms for cell in arm.cells for pair in cell.settings.items()]
+    shared |= {name for name, value in settings if impairs_level(name, value)}
+    return selection.alike(arms, but={name for name, _ in settings} - shared)
 
 
 def findings(

@@ -103,7 +103,7 @@ def _check_model(cell: Cell, engine: str) -> None:
     shaped = [
         f"{name}={value}"
         for name, value in cell.parameters.items()
-        if value != defaults[name] and (own or name not in PLACING)
+        if value != defaults.get(name) and (own or name not in PLACING)
     ]
     exchange, ends = (cell.options.get(name) for name in ("exchange", "termination"))
     wrong = (

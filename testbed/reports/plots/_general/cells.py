@@ -12,11 +12,12 @@ from weakref import WeakKeyDictionary
 from testbed.analysis import metrics
 from testbed.analysis.queries import cell_conditions
 from testbed.analysis.queries.cell_conditions import Conditions
-from testbed.analysis.summaries import _long_values, cell_summary
+from testbed.analysis.summaries import _long_values, _optional_parameters, cell_summary
 from testbed.analysis.summaries.figures import Row
 from testbed.analysis.verdicts import user_protocols
 from testbed.records.tables import RunTables
 from testbed.reports.plots._general import censoring
+from topologies.graph import GraphError
 from topologies.parts._core import split_core
 from topologies.parts.impairments import parse
 
@@ -112,10 +113,12 @@ def make_comparable(cells: Sequence[Cell]) -> list[Cell]:
         for name in cell.conditions.parameters:
             if f"topology.{name}" in prefixed_names - cell_settings.keys():
                 cell_settings[f"topology.{name}"] = cell_settings.pop(name)
-    for name in _IMPAIRMENTS:
+    _optional_parameters.complete(settings, parameters)
+    for name in (*_IMPAIRMENTS, *_optional_parameters.find_levels(parameters)):
+        setting = f"topology.{name}" if f"topology.{name}" in prefixed_names else name
         for field, numbers in _find_varying_fields(cells, name).items():
             for cell_settings, number in zip(settings, numbers, strict=True):
-                cell_settings.pop(name, None)
+                cell_settings.pop(setting, None)
                 cell_settings[f"{name}.{field}"] = number
     for name in _WITH_PLACES:
         if varied := _long_values.find_varied_number([own.get(name) for own in parameters]):
@@ -161,11 +164,14 @@ def _find_varying_fields(cells: Sequence[Cell], parameter: str) -> dict[str, lis
     it counts as `loss_ratio=0`.
     """
     routers_and_fields = [
-        split_core(cell.conditions.parameters.get(parameter) or "") for cell in cells
+        split_core(str(cell.conditions.parameters.get(parameter) or "")) for cell in cells
     ]
     if len({routers for routers, _ in routers_and_fields}) > 1:
         return {}
-    impairments = [parse(fields) for _, fields in routers_and_fields]
+    try:
+        impairments = [parse(fields) for _, fields in routers_and_fields]
+    except GraphError:  # a user's own parameter of this name
+        return {}
     if parameter.startswith("core") and any(impairments):
         impairments = [
             {"loss_ratio": 0.0}

@@ -35,7 +35,7 @@ _SETTING_LABELS = {
     "topology.fan_out": "fan-out of the routers",
     "depth": "depth of the hierarchy",
     "link_loss_ratio": "loss on each link between routers",
-    "core.loss_ratio": "loss on the core's links",
+    "core.loss_ratio": "loss on the links between routers",
     "access.loss_ratio": "loss on the hosts' links",
 }
 """The labels of the settings whose names are not clear enough for a plot."""
@@ -87,6 +87,9 @@ def describe_setting(name: str, cells: Sequence[Cell] = ()) -> tuple[str, str]:
         return label.format(fault_match[1].replace(".", " ")), unit_text
     stem, _, suffix = name.rpartition("_")
     unit_text = _UNITS.get(suffix, "") if stem and not stem.endswith("_per") else ""
+    if level_match := re.fullmatch(r"level(\d+)\.(\w+)", stem if unit_text else name):
+        level, field = level_match.groups()
+        return f"{field.replace('_', ' ')} on the links of level {level}", unit_text
     label = (stem if unit_text else name).replace(".", ": ", 1)
     label = _NAME_DOT.sub(" ", label).replace("_", " ")
     return _SETTING_LABELS.get(name, label), unit_text

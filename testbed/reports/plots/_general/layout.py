@@ -343,6 +343,8 @@ def match_settings(cells: Sequence[Cell], name: str) -> list[str]:
             ["faults"] if field == "kind" else [f"{kind}.{field}", f"{kind}.{occurrence}.{field}"]
         )
         return [match for part in name_parts for match in _match_name_part(setting_names, part)]
+    if table == "topology" and (of_impairment := ".".join(name.split(".")[-2:])) in setting_names:
+        return [of_impairment]
     if table in ("grid", "run", "protocol", "topology"):
         return (
             [f"{table}.{field}"]

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from testbed import experiment
-from testbed.errors import UsageError
+from testbed.errors import Notice, UsageError
 
 OWN_NAMES = """
 from topologies.graph import Router, topology
@@ -89,6 +89,33 @@ def test_only_the_depth_of_a_shipped_experiment_yields_to_branches(tmp_path: Pat
         load("nested_subnets", "depth=2", *settings)
     with pytest.raises(UsageError, match="depth = 2 contradicts branches"):
         load(write(tmp_path, "[topology]\ndepth = 2"), "branches=2x3x2")
+
+
+@pytest.mark.parametrize(
+    ("setting", "message"),
+    [
+        ("level1=loss_ratio=0,0.2", r"write level1\.loss_ratio=0,0\.2"),
+        ("level2.loss=0.2", r"did you mean level2\.loss_ratio"),
+        ("level1=0.2", "such as loss_ratio=0.2"),
+        ("branches=0x3", "a whole number from 1 for each level"),
+    ],
+)
+def test_a_near_miss_leads_to_the_right_spelling(setting: str, message: str) -> None:
+    with pytest.raises(UsageError, match=message):
+        load("latency", "topology=hierarchy", setting)
+
+
+@pytest.mark.parametrize(
+    ("settings", "message"),
+    [
+        (["branches=2,3"], "makes 2 stars; for one tree, write 2x3"),
+        (["level1.delay_ms=1", "links=r1 delay_ms=2; r2 delay_ms=2"], "level1 .* changes no link"),
+    ],
+)
+@pytest.mark.filterwarnings("ignore:.*overrides")
+def test_a_setting_with_a_surprising_effect_gets_a_warning(settings, message) -> None:
+    with pytest.warns(Notice, match=message):
+        load("latency", "topology=hierarchy", "nodes=8", *settings)
 
 
 @pytest.mark.long
