@@ -14,6 +14,7 @@ from typing import Any
 from agents._large_messages import packets, wire_bytes
 from testbed import _spelling
 from testbed.errors import Notice
+from testbed.experiment import _saturation
 from testbed.experiment.cells import Cell, build_graph
 from testbed.experiment.experiment_file import DEFAULT, Document, describe_owner
 from testbed.experiment.programs import catalog as programs
@@ -90,12 +91,13 @@ def warn_of_unused_run_settings(
     for key in ("horizon_rounds", "max_horizon_rounds", "linger_rounds"):
         if key in user_settings and all(cell.run.duration_s for cell in cells):
             _warn(f"{key} is left out of {name}, because duration_s sets the length")
-    saturated = [cell.run for cell in cells if cell.run.kind == "saturated"]
+    saturated = [cell for cell in cells if cell.run.kind == "saturated"]
     if not saturated and isinstance(rounds := user_settings.get("rounds"), int | list):
         option = _spelling.either("--repeats N", "repeats=N")
         reason = f"its runs are not saturated; give {option} or set horizon_rounds"
         _warn(f"rounds = {rounds} is left out of {name}, because {reason}")
-    short = next((run for run in saturated if run.rounds < run.repeats), None)
+    few = (cell for cell in saturated if cell.run.rounds < cell.run.repeats)
+    short = next((cell.run for cell in few if _saturation.is_steady(cell)), None)
     if short and "rounds" in user_settings:
         _warn(
             f"rounds is raised from {short.rounds} to {short.repeats}, because each run needs one"

@@ -122,8 +122,8 @@ class Case:
             'nodes = 20\ntopology = "random_geometric"' if is_radio else "nodes = 8",
             f"[protocol.mine]\ncolour = {[*range(cells)]}\n{options}",
             "[run]",
-            # The subclass stands for push, whose runs divide the rounds.
-            "repeats = 10" * (self.kind == "saturated" and not own_code),
+            # The subclass stands for push, whose runs have 10 rounds.
+            "rounds = 10" if self.kind == "saturated" and not own_code else "",
             f"{KINDS[self.kind]}\n{_MEMORIES[self.memory]}",
             _KILL.format([7], "at_s = 1.0") * (is_detector and "faults" not in self.memory),
         ]

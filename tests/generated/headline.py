@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import math
 import re
+from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from functools import cached_property, partial
 from statistics import fmean
@@ -711,8 +712,16 @@ class Headline:
         require(any(lone), "all cells have several runs")
 
     def _changing_load(self) -> None:
-        loads = ({row.core_packets for row in c.batches} for c in self.cells if c.periods > 1)
+        loads = [{row.core_packets for row in c.batches} for c in self.cells if c.periods > 1]
+        for cell in (each for each in self.cells if not each.graph.cores):
+            sends = (send.time_ns / run.row.round_s for run in cell.runs for send in run.sends)
+            loads.append({*Counter(time_ns // 1e9 for time_ns in sends).values()})
         require(any(len(each) > 1 for each in loads), "all rounds had the same load")
+
+    def _run_length(self, runs: str, rounds: str) -> None:
+        (cell,) = self.cells
+        stated = int((runs or "1").replace(",", "")), int(rounds.replace(",", ""))
+        require(stated == (len(cell.runs), cell.periods), f"{len(cell.runs)} of {cell.periods}")
 
     def _short_runs(self) -> None:
         lengths = [cell.periods for cell in self.cells if cell.kind == "saturated"]
@@ -762,7 +771,9 @@ class Headline:
         "these runs test the load, not delivery: all hosts began with the multicast": _only_load,
         "a load was counted in a single run.*; raise repeats": _lone_run,
         "the load changed during the runs.*; raise warmup_rounds or rounds": _changing_load,
-        "runs lasted under 100 rounds.*; if it has any, set repeats = 10 and .*": _short_runs,
+        "runs lasted under 100 rounds.*; measure it again with at least 100 rounds": _short_runs,
+        r"the load is (?:the mean of ([\d,]+) runs|that of a single run) "
+        r"of ([\d,]+) rounds?": _run_length,
         "runs shared their random faults.*; set concurrent = 1": _shared_faults,
         "runs shared one random field.*": _shared_field,
         "no multicast was sent": _none_sent,

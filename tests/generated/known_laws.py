@@ -20,6 +20,7 @@ from unittest import mock
 from testbed import cli
 
 LOG, CONSTANT, LINEAR = "log N", "constant", "N"
+SHORT_RUN_ROUNDS = 6
 
 WAITS = {
     LOG: ("0", "0.5", "math.log(n) / 4"),
@@ -256,6 +257,9 @@ def _validate(case: Case, folder: Path) -> tuple[str, int]:
         mock.patch("testbed.reports.plots.draw", return_value={}),
         mock.patch("testbed.runner.validation._early_verdicts.draw_plot"),
         mock.patch("testbed.reports.html.write", return_value="no page"),
+        # These protocols have no slow timers, so short runs save most of the time.
+        mock.patch("testbed.experiment._saturation.LONG_RUN_ROUNDS", SHORT_RUN_ROUNDS),
+        mock.patch("testbed.analysis.queries._independent_runs.LONG_RUN_ROUNDS", SHORT_RUN_ROUNDS),
         redirect_stdout(io.StringIO()) as screen,
         redirect_stderr(screen),
     ):

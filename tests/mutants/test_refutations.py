@@ -69,8 +69,8 @@ CASES = [
         "a node gossips in every other round",
         {"C11": "constant", "backbone": "every link"},
         {
-            "core_load": f"{SIZES} rounds=20 concurrent=2",
-            "backbone": "nodes=12 rounds=100 concurrent=2",
+            "core_load": f"{SIZES} rounds=20 repeats=4",
+            "backbone": "nodes=12 rounds=100 repeats=5",
         },
     ),
     Case(
@@ -78,8 +78,8 @@ CASES = [
         "all targets are uniform",
         {"C12": "load: constant", "C22": "load"},
         {
-            "core_load": f"{SIZES} rounds=20 concurrent=2",
-            "nested_subnets": "nodes=16 rounds=40 concurrent=2",
+            "core_load": f"{SIZES} rounds=20 repeats=4",
+            "nested_subnets": "nodes=16 rounds=40 repeats=5",
         },
     ),
     Case(

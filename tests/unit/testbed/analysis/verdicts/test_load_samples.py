@@ -1,5 +1,6 @@
 """A user's protocol gets its true load, and no verdict rests on a doubted load."""
 
+import shlex
 from dataclasses import replace
 from pathlib import Path
 
@@ -7,10 +8,12 @@ import numpy as np
 import pytest
 
 import testbed
+from testbed import cli
 from testbed.analysis import claims
 from testbed.analysis.queries import _load_trend
 from testbed.analysis.verdicts import bounds
 from testbed.experiment import _saturation
+from testbed.records import provenance
 
 pytestmark = pytest.mark.long
 
@@ -111,3 +114,13 @@ def test_an_extension_keeps_the_users_length_or_gives_long_runs(tmp_path: Path) 
         assert "interval_omits" not in result.summary[0]
     (row,) = simulate(tmp_path, text, extend=result, rounds=12).summary
     assert (row["measured_rounds"], row["interval_omits"]) == ([8, 12], ["slow_timers"])
+
+
+def test_a_repeat_of_divided_runs_is_a_new_experiment(tmp_path, monkeypatch, capfd) -> None:
+    with monkeypatch.context() as older:
+        older.setattr(_saturation, "is_steady", lambda cell: True)
+        older.setattr(provenance, "code_hash", lambda *_: "older")
+        stored = simulate(tmp_path, OWN.format(1), repeats=2)
+    monkeypatch.chdir(stored.run_dir)
+    assert cli.main(shlex.split(stored.tables.manifest["command"])[1:]) == 3
+    assert "now last at least 100 rounds; so this" in " ".join(capfd.readouterr().err.split())

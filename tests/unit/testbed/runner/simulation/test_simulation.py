@@ -148,7 +148,9 @@ def test_a_saturated_cell_counts_the_core_every_period(tmp_path: Path) -> None:
     settings = ("run.kind=saturated", "run.sources=all", "run.rounds=40", "repeats=4")
     tables = simulate(small(tmp_path, *settings, "loss_ratio=0.0"), tmp_path)
     assert list(tables.batches["runs"].unique()) == [1]
-    assert len(tables.batches) == 2 * 40 and tables.batches["rounds"].eq(1.0).all()
+    # Only the load of push is known to be steady, so that its runs divide the rounds.
+    assert [*tables.batches.groupby("cell").size()] == [40, 4 * 40]
+    assert tables.batches["rounds"].eq(1.0).all()
     sends = tables.events[tables.events["event"] == "send"]
     subnets = tables.hosts.set_index("node")["subnet"]
     crossing = sends[sends["host"].map(subnets) != sends["peer"].map(subnets)]
@@ -156,7 +158,8 @@ def test_a_saturated_cell_counts_the_core_every_period(tmp_path: Path) -> None:
     cells = tables.runs.set_index("run")["cell"]
     counted = tables.batches.groupby("cell")["core_packets"].sum()
     assert counted.equals(measured.groupby(measured["run"].map(cells)).size().rename_axis("cell"))
-    last = tables.counters[tables.counters["time_ns"] == tables.counters["time_ns"].max()]
+    times_ns = tables.counters["time_ns"]
+    last = tables.counters[times_ns == times_ns.groupby(tables.counters["batch"]).transform("max")]
     assert last["packets"].sum() == len(crossing)
     assert set(last["router"]) == {"r0"} and set(last["input"]) == {"r1", "r2"}
 
