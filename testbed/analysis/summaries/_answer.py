@@ -334,7 +334,7 @@ class _Writer:
         yield from self._cells_without_figures()
         if len(stated) > 1 == max(map(healthy, stated)) and not figures.is_saturated(self.rows):
             yield "each figure is from one run"
-        if unclear := [effect for effect in effects if effect.result == CHANCE]:
+        if unclear := [each for each in effects if each.result == CHANCE and not each.shape]:
             yield _describe_doubt(unclear, is_single=len(table.lines) == 1)
 
     def _cells_without_figures(self) -> Iterator[str]:

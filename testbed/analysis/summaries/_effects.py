@@ -24,7 +24,7 @@ Gaps = Mapping[tuple[str, int], Mean]
 
 HIGHER, LOWER = "higher", "lower"
 _TURNS = ("dip", "peak")
-UNFAIR, NO_TEST = "not comparable", "no test"
+UNFAIR, NO_TEST, FLAT = "not comparable", "no test", "flat"
 FIELDS = (
     *(
         "setting",
@@ -112,7 +112,7 @@ class Effect:
         if self.shape:
             return self.shape
         if self.result != CLEAR:
-            same = "alike" if of_rivals else "flat"
+            same = "alike" if of_rivals else FLAT
             return {SAME: same, CHANCE: "unclear", UNTESTED: NO_TEST}[self.result]
         if self.measure.kind == COVERAGE or not self.ratio > 0:
             return self.verdict
@@ -164,7 +164,8 @@ class Line:
         first, last = map(measure.value, rows)
         if measure.kind == COVERAGE or not first:
             return effect.verdict * is_clear
-        if (is_clear and effect.shape) or (effect.result == SAME and self.axis != RIVALS):
+        is_flat = effect.shape == FLAT or (effect.result == SAME and self.axis != RIVALS)
+        if is_flat or (is_clear and effect.shape):
             return effect.change(of_rivals=False)
         ratio = last / first
         text = figures.numbers([ratio, 1])[0] if is_clear else figures.number(ratio)
@@ -388,29 +389,34 @@ def _examine_middle(ends: Effect, axis: str, cells: Sequence[Cell]) -> Effect:
 
     turns: dict[Cell, str] = {}
     untested: list[Cell] = []
+    may_turn = False
     for word, pick in (("peak", max), ("dip", min)):
         extreme, nearer_end = pick(cells, key=value), pick(first, last, key=value)
         if (result := test(extreme, nearer_end, tests)) == CLEAR:
             turns[extreme] = f"{word} at {extreme.label(axis)}"
         elif result == UNTESTED:
             untested.append(extreme)
+        may_turn |= result == CHANCE
     if turning := [cell for cell in middle if cell in turns]:
         shape = " and ".join(turns[cell] for cell in turning)
         return replace(ends, cells=[first, *turning, last], result=CLEAR, shape=shape)
     if untested:
         return replace(ends, cells=[first, untested[0], last], result=UNTESTED)
-    if ends.result == CLEAR and axis == "nodes" and measure.kind != COVERAGE:
-        means = {cell.row["nodes"]: measure.figure.mean(cell.row).estimate for cell in cells}
-        if (growth := _growth.Growth(means)).law in (_growth.LOG, _growth.LINEAR):
-            law = growth.words.removeprefix("grows ").replace("no faster than", "at most")
-            return replace(ends, shape=law)
-        if growth.law == _growth.CONSTANT and not measure.is_large(first.row, last.row):
-            return replace(ends, shape="flat")
     if ends.result in (CHANCE, SAME):  # the runs of one end may scatter too much to show a change
         parts = [*([first, cell] for cell in middle[::-1]), *([cell, last] for cell in middle)]
         for one, other in parts:
             if test(one, other, 2 * tests) == CLEAR:
                 return replace(ends, cells=[one, other], result=CLEAR, tests=2 * tests)
+    if ends.result != UNTESTED and axis == "nodes" and measure.kind != COVERAGE:
+        means = {cell.row["nodes"]: measure.figure.mean(cell.row).estimate for cell in cells}
+        growth = _growth.Growth(means)
+        if ends.result == CLEAR and growth.law in (_growth.LOG, _growth.LINEAR):
+            law = growth.words.removeprefix("grows ").replace("no faster than", "at most")
+            return replace(ends, shape=law)
+        # All sizes together can show a constant, although the two ends alone scatter too much.
+        is_close = not (may_turn or measure.is_large(first.row, last.row))
+        if growth.law == _growth.CONSTANT and is_close:
+            return replace(ends, shape=FLAT)
     unlike = [cell for cell in middle if measure.test(first.row, cell.row) != SAME]
     if unlike and (ends.result == SAME or ends.is_constant):
         farthest = max(unlike, key=lambda cell: abs(value(cell) - value(first)))

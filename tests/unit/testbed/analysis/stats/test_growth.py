@@ -42,6 +42,17 @@ def test_a_law_gets_its_name(law: Law, name: str, words: str) -> None:
     assert (growth.law, growth.words) == (name, words)
 
 
+@pytest.mark.parametrize(
+    ("law", "error", "sizes"),
+    [(lambda n: 2 - 2 / n, 0, (4, 8, 16, 32)), (lambda n: n / (n + 8), 0.005, SIZES)],
+)
+def test_a_mean_that_levels_off_is_only_bounded_by_log_n(
+    law: Law, error: float, sizes: Sequence[int]
+) -> None:
+    growth = growth_of(law, error, sizes)
+    assert (growth.law, growth.words) == (LOG, "grows no faster than log N")
+
+
 def test_a_small_linear_term_is_neither_constant_nor_logarithmic() -> None:
     assert growth_of(lambda n: 4 + n / 200).law not in (CONSTANT, LOG)
     assert growth_of(lambda n: math.log(n) + n / 200).exceeds_log

@@ -216,6 +216,25 @@ def test_a_law_is_named_only_if_the_runs_show_it(half: float, verb: str) -> None
     assert entries(rows) == {"push from 8 to 256 hosts": [f"3 to 8, {verb}"]}
 
 
+@pytest.mark.parametrize(
+    ("times", "half", "change"),
+    [
+        ((4, 4, 4, 4, 4.2), 0.25, "flat"),
+        ((4, 4, 4, 4, 4.2), 2, "(×1.1)"),
+        ((4, 4, 4.45, 4, 4), 0.45, "(×1.0)"),
+        ((4, 4.1, 4.2, 4.3, 4.5), 0.45, "(×1.1)"),
+        ((1.5, 1.75, 1.875, 1.9375), 0, "at most log N"),
+    ],
+)
+def test_all_sizes_together_decide_on_the_change(times: tuple, half: float, change: str) -> None:
+    rows = [
+        row("push", 10, half, rounds_to_all=x) | {"nodes": 4 * 2**at} for at, x in enumerate(times)
+    ]
+    (line,) = _answer.of(rows).tables[0].lines
+    assert line.between_ends.factor(0) == change
+    assert change != "flat" or headline.of(rows).endswith("from 4 to 4.2 rounds (flat).")
+
+
 def test_a_clear_but_tiny_change_has_its_ratio() -> None:
     rows = [row("push", rounds_to_all=x) | {"nodes": n} for n, x in ((4, 6), (12, 6.2))]
     assert headline.of(rows).endswith("from 6 to 6.2 rounds (1.03 times).")
