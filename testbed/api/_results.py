@@ -289,9 +289,11 @@ class Result(_Judged):
 
         return loads.access_links(self.tables)
 
-    def show(self) -> None:
-        """Prints the answer, the table, the verdicts and the paths, as `testbed run` does."""
-        from testbed.analysis.summaries import wording
+    def show(self, *, details: bool = False) -> None:
+        """Prints the answer, the table, the verdicts and the paths, as `testbed run` does.
+        `details` adds the reason for each verdict, and all about the network."""
+        from testbed import _spelling
+        from testbed.analysis.summaries import _long_note, wording
         from testbed.reports import figures
         from testbed.reports.outcome import Outcome
 
@@ -305,7 +307,8 @@ class Result(_Judged):
             if decided and script.get("shows_open"):
                 notes.append(f"{wording.sum_up(decided)} `testbed report` shows the verdicts.")
             verdicts = []
-        Outcome(
+        details = details or bool(script and script.get("claims"))  # it has asked for verdicts
+        outcome = Outcome(
             run_dir=self.run_dir,
             experiment=manifest["experiment"]["name"],
             seed=manifest["seed"],
@@ -313,9 +316,12 @@ class Result(_Judged):
             summary=self.summary,
             verdicts=verdicts,
             plots={name: drawn[name] for name in ranked},
-            notes=tuple(_in_python_terms(notes)),
+            notes=tuple(_in_python_terms(notes if details else _long_note.shorten(notes))),
+            details=details,
             shows_open=bool(manifest.get("script", {}).get("shows_open")),
-        ).show()
+        )
+        with _spelling.in_python():
+            outcome.show()
 
     def _remarks(self) -> list[str]:
         from testbed.reports.text_tables import health_remarks

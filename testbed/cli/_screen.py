@@ -5,15 +5,23 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import AbstractContextManager, ExitStack, suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
+
+import click
 
 from testbed.cli import exits
 from testbed.progress import Progress, progress_bar
 
 if TYPE_CHECKING:
     from testbed.reports.outcome import Outcome
+
+details_option = click.option(
+    "--details",
+    is_flag=True,
+    help="Also print the reason for each verdict, and all about the network.",
+)
 
 
 @dataclass
@@ -26,6 +34,8 @@ class Screen:
     """Whether plots will be drawn."""
     junit: Path | None
     """The file to which the verdicts are written as JUnit XML, if any."""
+    details: bool = False
+    """Whether the tables of verdicts and the whole notes are printed."""
     _display: ExitStack = field(default_factory=ExitStack)
 
     def present(
@@ -40,7 +50,7 @@ class Screen:
             outcome = work(self._display.enter_context(display))
         if self.as_json:
             return exits.present(outcome, True, self.junit)
-        outcome.show_verdicts()
+        replace(outcome, details=self.details).show_verdicts()
         return exits._experiment_status(outcome, self.junit)
 
     def show_summary(self, outcome: Outcome) -> None:

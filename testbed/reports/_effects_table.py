@@ -6,6 +6,7 @@ with a row for the change from its first cell to its last.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from operator import methodcaller
@@ -27,6 +28,8 @@ MAX_CELLS = 40
 """A terminal or a notebook shows no more cells."""
 _LONGEST_BASELINE = 8
 """A longer name would widen each column of factors, so it stands below the table."""
+INDENT = len("( ) ")
+"""The width of the marks below a table, and the indent of each wrapped line there."""
 _BOUND_WORDS = {SUPPORTED: "kept", VERIFIED: "kept", REFUTED: "broken"}
 
 
@@ -43,7 +46,7 @@ Rows = Sequence[Cell | Change]
 
 def show(console: Terminal, answer: Answer) -> None:
     """Prints the sentences, the table, and the notes on it. A single cell has no table, so a line
-    has the means that its bounds are about."""
+    has the means that its bounds are about, and another one the figures that decided."""
     signs = str.maketrans({"×": "x", "±": "+-"}) if console.options.ascii_only else {}
     if answer.opening:
         console.say(answer.opening, style="bold")
@@ -55,6 +58,11 @@ def show(console: Terminal, answer: Answer) -> None:
         columns = (text_tables.of_figure(each, answer.rows) for each in of_bounds)
         means = ", ".join(f"{each.head} {each.cells[0]}" for each in columns if each.cells[0])
         console.say(f"means: {means}".translate(signs), indent=2)
+    if not answer.tables and len(answer.rows) == 1:
+        for each in answer.rows[0].get("bounds", ()):
+            if each.get("share") and (share := _format_measured(each)):
+                needed = f"{_percent(each['share'])} must"
+                console.say(f"{each['bound']}: {share} of the runs kept it; {needed}", indent=2)
     for table in answer.tables:
         texts = tabulate(table, answer.closing, MAX_CELLS)
         lines = _table_layout.lay_out(texts, console.width, signs)
@@ -62,7 +70,9 @@ def show(console: Terminal, answer: Answer) -> None:
             narrow = tabulate(table, answer.closing, MAX_CELLS, narrow=True)
             lines = min(lines, _table_layout.lay_out(narrow, console.width, signs), key=len)
         console.unbroken("\n".join([""] * bool(answer.opening or table.kind) + [*lines, ""]))
-        console.say(f"{texts.notes} {answer.closing * (table is answer.tables[-1])}")
+        console.say("\n".join(texts.notes), indent=INDENT)
+    for line in dict.fromkeys(answer.footnotes) if answer.tables else ():
+        console.say(line, indent=INDENT)
 
 
 def for_comparison(found: Comparison) -> tuple[Answer, list[Column], list[str]]:
@@ -122,22 +132,29 @@ def tabulate(
     total = len(table.grid.cells)
     settings = text_tables.of_settings(summaries, excluded=table.grid.swept)
     remarks = dict.fromkeys(each.note for each in settings)
-    notes = [
+    opening = [
         f"these are {len(cells)} of {total:,} cells; the report page has all"
         * (len(cells) < total),
         f"{sample}{figures.run_length(summaries)} {conditions}".strip()
-        + ", and their 95% intervals" * ("±" in entries),
+        + ", with 95% intervals" * ("±" in entries),
         f"factors are against {base}" * any(column.head == "factor" for column in columns),
-        _explain_parentheses(table, rows),
-        text_tables.explained(columns),
+        *remarks,
+        *dict.fromkeys(column.terms for column in columns if "*" not in dict(column.marks)),
+    ]
+    marks = [*_explain_parentheses(table, rows), *text_tables._list_marks(columns)]
+    marks += dict.fromkeys(mark for column in columns for mark in column.marks)
+    notes = [
+        " ".join(sentences(opening)),
+        *(f"{sign} ".ljust(INDENT) + meaning for sign, meaning in marks),
+        *sentences(dict.fromkeys(column.note for column in columns)),
     ]
     labels = _name_rows(rows, names, keys)
     if narrow:  # lets a head wrap after an underscore
         labels = [replace(column, head=column.head.replace("_", "_ ")) for column in labels]
-    return Texts(labels, headings, " ".join(sentences([*notes, *remarks])))
+    return Texts(labels, headings, notes)
 
 
-def _explain_parentheses(table: Table, rows: Rows) -> str:
+def _explain_parentheses(table: Table, rows: Rows) -> list[tuple[str, str]]:
     """Only a factor that was tested can be said to lie within chance."""
     lines = (row.line if isinstance(row, Change) else table.rivals.get(row) for row in rows)
     reasons = {
@@ -146,7 +163,7 @@ def _explain_parentheses(table: Table, rows: Rows) -> str:
         for at, effect in enumerate(line.effects)
         if line.factor(at).startswith("(")
     }
-    return f"a factor in parentheses {' or '.join(sorted(reasons))}" if reasons else ""
+    return [("( )", " or ".join(sorted(reasons)))] if reasons else []
 
 
 def _select(table: Table, count: int) -> list[Cell]:
@@ -249,19 +266,46 @@ def _make_headings(table: Table, rows: Rows, versus: str) -> Iterator[Heading]:
     of_bounds = {each.metric: each for each in _cheapest.bound_figures(summaries)}
     bounds = [{each["metric"]: each for each in row.get("bounds", ())} for row in summaries]
     for metric, bound in {k: each for own in bounds for k, each in own.items()}.items():
-        words = [
-            _BOUND_WORDS.get(own[metric]["verdict"], "open") if metric in own else ""
-            for own in bounds
-        ]
-        verdicts = spread(Column("", words), "bound")
-        if {*words} == {"open"} and not any(metric in row for row in summaries):
-            verdicts = replace(verdicts, note=f"these runs have no {metric}")
-        if metric in stated or metric not in of_bounds:
-            yield Heading(bound["bound"], [verdicts])
-        else:
+        has_means = metric in of_bounds and metric not in stated
+        share = bound.get("share")
+        texts = _format_verdicts([own.get(metric) for own in bounds], bool(share) or not has_means)
+        verdicts = spread(Column("", texts), "runs in bound" if share else "bound")
+        needs = f"{_percent(share)} of the runs must keep" if share else ""
+        if has_means:
             means = text_tables.of_figure(of_bounds[metric], summaries, narrow=True)
-            verdicts = replace(verdicts, note=f'"{means.head}" has the bound {bound["bound"]}')
-            yield Heading(means.head, [spread(means, "mean"), verdicts])
+            note = f'"{means.head}" has the bound {bound["bound"]}{needs and f", which {needs}"}'
+            yield Heading(means.head, [spread(means, "mean"), replace(verdicts, note=note)])
+            continue
+        note = needs and f"{needs} the bound {bound['bound']}"
+        if {*texts} == {"open"} and not any(metric in row for row in summaries):
+            note = f"these runs have no {metric}"
+        yield Heading(bound["bound"], [replace(verdicts, note=note)])
+
+
+def _format_verdicts(bounds: Sequence[Mapping[str, Any] | None], with_figures: bool) -> list[str]:
+    """For each cell, the figure that decided its bound, and the verdict: "72% broken"."""
+    words = [_BOUND_WORDS.get(each["verdict"], "open") if each else "" for each in bounds]
+    measured = [_format_measured(each) if each and with_figures else "" for each in bounds]
+    width = max(map(len, words)) if any(measured) else 0  # aligns the figures
+    return [f"{text} {word:<{width}}".lstrip() for text, word in zip(measured, words, strict=True)]
+
+
+def _format_measured(bound: Mapping[str, Any]) -> str:
+    """The share of the runs that kept a bound, or the mean of a load; "" if it decided nothing.
+    A share is not rounded to none, to all, or to the share that is needed."""
+    if (value := bound.get("measured")) is None:
+        return ""
+    if not bound["share"]:
+        return figures.number(value, 3)
+    limits = [limit for limit in (0, bound["share"], 1) if not math.isclose(limit, value)]
+    digits = next(
+        (n for n in range(2, 9) if all(round(value, n) != round(limit, n) for limit in limits)), 9
+    )
+    return _percent(round(value, digits))
+
+
+def _percent(share: float) -> str:
+    return f"{100 * share:.10g}%"
 
 
 def _explain_gap(measure: Measure, row: figures.Row) -> str:
@@ -282,5 +326,5 @@ def _format_means(measure: Measure, rows: Sequence[figures.Row]) -> Column:
         column,
         head=measure.head + "*" * column.head.endswith("*"),
         cells=["-" if gap else next(means) for gap in gaps],
-        note="; ".join(filter(None, [reasons and f'a dash means "{reasons}"', column.note])),
+        marks=(("-", reasons), *column.marks) if reasons else column.marks,
     )

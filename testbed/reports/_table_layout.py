@@ -28,11 +28,11 @@ class Heading:
 
 @dataclass(frozen=True)
 class Texts:
-    """A table: the columns that name the rows, the figures, and the text below."""
+    """A table: the columns that name the rows, the figures, and the lines below."""
 
     keys: Sequence[Column]
     headings: Sequence[Heading]
-    notes: str
+    notes: Sequence[str]
 
 
 def lay_out(texts: Texts, width: int, signs: dict[int, str]) -> list[str]:

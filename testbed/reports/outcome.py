@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import re
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
@@ -15,14 +15,16 @@ from rich.box import SIMPLE_HEAD
 from rich.table import Table
 
 from testbed.analysis.claims import _registry
+from testbed.analysis.queries import _costs
 from testbed.analysis.summaries import (
     _answer,
     _claim_lines,
+    _long_note,
     _settings,
     wording,
 )
 from testbed.analysis.verdicts.verdict import BOUND, NOT_RUN, REFUTED, Verdict
-from testbed.reports import _effects_table, _validation_screen, text_tables
+from testbed.reports import _effects_table, _validation_screen, _verdict_lines, text_tables
 from testbed.reports.terminal import Terminal
 
 STYLE = {"holds": "green", "kept": "green", "refuted": "red", "broken": "red", "open": "yellow"}
@@ -60,8 +62,8 @@ class Outcome:
     engine: str = ""
     """The engine of simulated runs; empty for runs on hosts."""
     details: bool = False
-    """Whether `show` prints the verdict on every part of each claim of a validation, instead of one
-    line for each claim."""
+    """Whether `show` prints the verdict on every part of each claim, instead of one line for each
+    claim. For an experiment, it also prints the table of bounds and the whole notes."""
     shows_open: bool = False
     """Whether `show` also prints the claims that the experiment's runs cannot decide."""
 
@@ -125,13 +127,16 @@ class Outcome:
         if not self.brief:
             if line := _settings.fixed_line(self.summary):
                 console.say(line, indent=2)
-            if remarks := self.remarks:
-                console.say(" ".join(remarks))
+            for remark in self.remarks:
+                console.say(remark, indent=_effects_table.INDENT)
 
     def show_verdicts(self) -> None:
         """Prints the verdicts, the warnings and notes, and the paths of the plots and results."""
         console = Terminal()
-        is_compact = self.brief and not self.details
+        if not (self.brief or self.details):
+            self._show_short_verdicts(console)
+            return
+        is_compact = not self.details
         if is_compact:
             for line in _validation_screen.lines(self.verdicts, explain_not_run=not self.notes):
                 console.say(line.text, style=line.style, indent=line.indent)
@@ -163,6 +168,23 @@ class Outcome:
         if self.brief:  # the tables are longer than a screen
             console.say(self.headline, style="bold")
 
+    def _show_short_verdicts(self, console: Terminal) -> None:
+        """Prints the warnings on an experiment's figures, and then a few lines with labels."""
+        for reason in self._describe_health():
+            console.say(f"not healthy: {reason}", style="yellow", indent=2)
+        warnings = _group_reasons(self.bounds, self.bounds, _list_warnings)
+        for text in (*text_tables.health_remarks(self.health), *warnings):
+            console.say(text, indent=_effects_table.INDENT)
+        console.line()
+        claim_lines = _verdict_lines.of_claims(self._shown_verdicts)
+        for line in (*_verdict_lines.of_bounds(self.bounds), *claim_lines):
+            console.say(line.text, style=line.style, indent=line.indent)
+        for note in _long_note.shorten(self.notes):
+            console.say(note, indent=_verdict_lines.INDENT)
+        if self.plots:
+            console.unbroken(f"plots:   {next(iter(self.plots.values()))}")
+        console.unbroken(f"results: {self.run_dir}")
+
     def _describe_health(self) -> Iterator[str]:
         """Yields the first reasons why runs cannot be trusted, and each of their remedies once."""
         reasons, remedies = self.health["reasons"], set()
@@ -193,17 +215,40 @@ class Outcome:
             if rows:
                 columns = text_tables.of_verdicts(title, rows)
                 console.print(text_tables.table(columns, console.width, STYLE))
-        verdicts_by_reason: dict[str, dict[str, str]] = {}
-        for row in shown_rows if self.brief else self.bounds:
-            bound_notes = row.notes if row.claim == BOUND and row.verdict != REFUTED else ()
-            for reason in () if row.assumption else (*row.reasons, *bound_notes):
-                verdicts_by_reason.setdefault(reason, {})[wording.name(row, shown_rows)] = row.claim
-        for reason, claim_by_name in verdicts_by_reason.items():
-            console.say(f"{', '.join(_list_verdict_names(claim_by_name))}: {reason}")
+        explained_rows = shown_rows if self.brief else self.bounds
+        for text in _group_reasons(explained_rows, shown_rows, _list_reasons):
+            console.say(text)
         for line in () if self.brief else _validation_screen.claim_lines(shown_rows):
             console.say(line.text, style=line.style, indent=line.indent)
         for text in _validation_screen.outside_assumptions(shown_rows):
             console.say(text)
+
+
+def _group_reasons(
+    rows: Sequence[Verdict],
+    among: Sequence[Verdict],
+    reasons_of: Callable[[Verdict], Sequence[str]],
+) -> Iterator[str]:
+    """Yields each reason once, after the names of the verdicts that have it."""
+    verdicts_by_reason: dict[str, dict[str, str]] = {}
+    for row in rows:
+        for reason in reasons_of(row):
+            verdicts_by_reason.setdefault(reason, {})[wording.name(row, among)] = row.claim
+    for reason, claim_by_name in verdicts_by_reason.items():
+        yield f"{', '.join(_list_verdict_names(claim_by_name))}: {reason}"
+
+
+def _list_reasons(row: Verdict) -> Sequence[str]:
+    """Returns the reasons for a verdict. Those of a broken bound include its notes."""
+    bound_notes = row.notes if row.claim == BOUND and row.verdict != REFUTED else ()
+    return () if row.assumption else (*row.reasons, *bound_notes)
+
+
+def _list_warnings(bound: Verdict) -> Sequence[str]:
+    """Returns why a bound has no figure, and what its figure leaves out. The answer has already
+    said until when a cost was counted."""
+    notes = (note for note in bound.notes if not note.startswith(_costs.COUNTED))
+    return (*(bound.reasons if bound.blocked or bound.verdict == NOT_RUN else ()), *notes)
 
 
 def _is_informative(row: Verdict) -> bool:

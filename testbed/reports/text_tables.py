@@ -79,6 +79,8 @@ class Column:
     """A note below the table that explains a symbol in this column."""
     terms: str = ""
     """A note below the table on how the numbers were measured. Several columns may share it."""
+    marks: tuple[tuple[str, str], ...] = ()
+    """The signs of this column for the legend of an answer, each with its meaning."""
 
     @property
     def least(self) -> int:
@@ -144,10 +146,8 @@ def _make_paired_columns(rows: Sequence[Row], excluded: Collection[str] = ()) ->
     paired = [name for name in _settings.paired(settings) if name not in excluded]
     if not paired:
         return []
-    note = (
-        f"{' and '.join(paired)} {'is' if len(paired) == 1 else 'are'} paired with nodes, a value "
-        "for each size (`testbed sweep` tries all combinations)"
-    )
+    verb = "is" if len(paired) == 1 else "are"
+    note = f"{' and '.join(paired)} {verb} paired with the number of hosts"
     return [
         Column(
             name,
@@ -374,7 +374,9 @@ def _annotate_column(column: Column, figure: Figure, rows: Sequence[Row]) -> Col
         words += " (linger_rounds adds the copies still under way)"
     elif any(row.get("runs_cut_short", 0) > row.get("stopped_runs", 0) for row in rows):
         words += " (the protocol had not stopped yet; see horizon_rounds)"
-    column = replace(column, terms=f"{_PARTIAL_COST_MARK} marks a partial cost, counted {words}")
+    mark = _PARTIAL_COST_MARK, f"counted {words.replace('had it', 'had the multicast')}"
+    terms = f"{_PARTIAL_COST_MARK} marks a partial cost, counted {words}"
+    column = replace(column, terms=terms, marks=(mark,))
     if not _equal_terms.mixes_costs(figure.metric, rows):
         return replace(column, head=column.head + _PARTIAL_COST_MARK)
     marks = (
@@ -526,21 +528,27 @@ def mean(cell: Mapping[str, float | None] | None, decimals: int = 0) -> str:
 
 def explained(columns: Sequence[Column]) -> str:
     """Returns a legend for the symbols in these columns, with their notes; "" if there are none."""
+    legend = (f"{sign} {meaning}" for sign, meaning in _list_marks(columns))
+    notes = [*legend, *(each.note for each in columns), *(each.terms for each in columns)]
+    return "; ".join(dict.fromkeys(filter(None, notes)))
+
+
+def _list_marks(columns: Sequence[Column]) -> list[tuple[str, str]]:
+    """Returns each sign for an unfinished time in these columns, with its meaning."""
     meanings = {
         _MORE_THAN: "marks a lower bound: runs were stopped at that point",
         _NOT_YET: "means that runs ended before it happened",
     }
     cells = [cell for column in columns for cell in column.cells]
     used = [sign for sign in meanings if any(cell.startswith(sign) for cell in cells)]
-    legend = [f"{sign} {meanings[sign]}" for sign in used]
+    legend = [(sign, meanings[sign]) for sign in used]
     if example := next(
         (cell.partition(" in ")[2] for cell in cells if _IN_SOME_RUNS.search(cell)), ""
     ):
-        legend.append(f"{example} stands for {example.replace('/', ' of ')} runs")
+        legend.append((example, f"stands for {example.replace('/', ' of ')} runs"))
     if example := next((cell for cell in cells if re.fullmatch(r"\d+ of \d+ runs", cell)), ""):
-        legend.append(f"{example} got that far, and the others did not")
-    notes = [*(each.note for each in columns), *(each.terms for each in columns)]
-    return "; ".join([*legend, *dict.fromkeys(filter(None, notes))])
+        legend.append((example, "got that far, and the others did not"))
+    return legend
 
 
 def common(columns: Sequence[Column], width: float = math.inf) -> tuple[list[Column], str]:

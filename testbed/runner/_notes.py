@@ -9,6 +9,7 @@ from typing import Any
 from testbed.analysis import claims
 from testbed.analysis.queries import loads, networks, notes, program_runs
 from testbed.analysis.summaries import _settings, cell_summary, network_line, wording
+from testbed.analysis.summaries._long_note import LongNote
 from testbed.analysis.verdicts import user_protocols
 from testbed.analysis.verdicts.selection import LEAST_RUNS
 from testbed.experiment.programs import note_names
@@ -34,14 +35,15 @@ def list_notes(
         ]
     asked_claim_files = [] if script and script.get("claims") is None else claim_files
     network_notes = describe_user_networks(experiment["cells"], asked_claim_files, judged_claim_ids)
+    comparisons = user_protocols.compared([tables], _settings.name_arms, max_variants=wording.NAMED)
     return (
         *network_line.of_runs([tables]),
         *_clock_lines.of_runs([tables]),
         *describe_looks(tables.manifest),
-        *network_notes,
+        *map(LongNote, network_notes),
         *_repetition.describe_copies(tables.manifest),
         *(too_few_runs_notes if tables.runs["nodes"].nunique() > 1 or script.get("claims") else ()),
-        *user_protocols.compared([tables], _settings.name_arms, max_variants=wording.NAMED),
+        *map(LongNote, comparisons),
         *_describe_printed_output(run_dir),
         *_describe_program_counts(tables),
         *_describe_program_events(tables),

@@ -52,7 +52,9 @@ def check(
                 raise Untrue(f"column {title!r}: {errors or 'not understood'}")
     keepers = bounds.keepers(screen, cells)
     for row, cell in own.items():
-        words = [text for (_, head), text in row.entries.items() if head == "bound"]
+        texts = [text for (_, head), text in row.entries.items() if head == "bound"]
+        bounds.check_shares(screen, cells, cell, texts)
+        words = [text.rpartition(" ")[2] for text in texts]
         broken = sum(cell in each for each in bounds.breakers(screen, cells).values())
         require(words.count("broken") == broken, f"{cell} broke {broken} bounds, not {words}")
         require(({*words} == {"kept"}) <= (cell in keepers), f"{cell} did not keep the bounds")
@@ -152,7 +154,9 @@ class _Column:
         """Each text with the two cells that a reader takes it to compare."""
         for row in self.screen.table:
             if row.change:
-                paired = " ".join(re.findall(r"[\w ]+ paired with nodes", self.screen.text)).lower()
+                paired = " ".join(
+                    re.findall(r"[\w ]+ paired with the number", self.screen.text)
+                ).lower()
                 outer = [key for key in [*row.keys][:-1] if key not in paired.split()]
                 series = {
                     [*each.keys.values()][-1]: cell

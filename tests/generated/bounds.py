@@ -20,6 +20,7 @@ SUM = (
     rf"(?:, with a cost counted {tables.UNTIL})?\."
 )
 ALPHA = 0.05
+WORDS = {"kept": "holds", "broken": "refuted"}
 
 
 def check(screen: Screen, sentence: str, cells: Sequence[Cell], goes_on: tables.GoesOn) -> int:
@@ -59,6 +60,19 @@ def breakers(screen: Screen, cells: Sequence[Cell]) -> dict[str, set[Cell]]:
         if HEAD in row and row["verdict"] == "refuted":
             found.setdefault(row[HEAD].partition(" (")[0], set()).add(_cell_of(row, cells))
     return found
+
+
+def check_shares(screen: Screen, cells: Sequence[Cell], cell: Cell, texts: Sequence[str]) -> None:
+    """The `texts` in a cell's columns of bounds, such as "72% broken", agree with that table."""
+    rows = [row for row in screen.verdicts if HEAD in row and _cell_of(row, cells) is cell]
+    for text, row in zip(filter(None, texts), rows, strict=True):
+        share, _, word = text.rpartition("% ")
+        require(WORDS.get(word, word) == row["verdict"], f"{text!r} for {row}")
+        require(share or word == "open", f"{text!r} lacks the share that decided")
+        if share:
+            measured = 100 * number(row["measured"].split()[0])  # it has three digits
+            rounding = 0.5 * 10 ** -len(share.partition(".")[2])
+            require(abs(number(share) - measured) <= rounding + 0.051, f"{text!r} for {row}")
 
 
 def _cell_of(row: dict[str, str], cells: Sequence[Cell]) -> Cell:

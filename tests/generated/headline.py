@@ -337,8 +337,9 @@ class Headline:
         if interval:
             mean, half = fmean(values), tables.half_width(values)
             check_numbers(numbers_in(interval), [max(0, mean - half), mean + half], "the interval")
-        for each in re.findall(COST, cost or ""):
-            self._cost(each, topic, cell)
+        amounts, _, shared_terms = (cost or "").partition(", each counted")
+        for each in re.findall(COST, amounts):
+            self._cost(each + shared_terms, topic, cell)
         if cell.kind != "saturated" and not is_whole(cell, topic):
             self._cause(cell, topic, *cause)
 
@@ -737,7 +738,7 @@ class Headline:
 
     FORMS: ClassVar[dict[str, Callable[..., None]]] = {
         rf"({NAME}) ({DID})(?: ({TIME}))?(?: \(95% interval ({RANGE})\))?"
-        rf"(?:, (?:for|and) ({COST}(?:, (?:and )?{COST})*))?"
+        rf"(?:, (?:for|and) ({COST}(?:, (?:and )?{COST})*(?:, each counted{TERMS})?))?"
         rf"(?:: {CAUSE})?": _result,
         rf"(?:(\d+) more cells?|runs (.+)|(.+)) fell short too {COVERAGE}": _short_too,
         rf"(?:each of )?the (?:(\d+) )?failed runs?(?: of ({NAME}))? (?:began in (.+) and )?"

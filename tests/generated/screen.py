@@ -101,7 +101,7 @@ def _add_block(screen: Screen, block: Sequence[str], footnotes: dict[str, str]) 
         return [name, *rest.rjust(len(line)).split(BAR)]
 
     heads = [("protocol",), *[*zip(*map(split, block[:height]), strict=True)][1:]]
-    count = sum(not re.match(r" *(mean|bound)\b", head[-1]) for head in heads)
+    count = sum(not re.match(r" *(mean|(runs in )?bound)\b", head[-1]) for head in heads)
     settings = [_joined(head).replace("_ ", "_") for head in heads]
     rows, names, above = [], [], [""] * count
     for line in block[height:]:
@@ -116,10 +116,10 @@ def _add_block(screen: Screen, block: Sequence[str], footnotes: dict[str, str]) 
         change = keys[-1] if re.fullmatch("change|.+ vs .+", keys[-1]) else ""
         rows.append(TableRow(dict(zip(settings, above, strict=False)), change))
         for (*title, head), text in zip(heads[count:], texts[count:], strict=True):
-            end = re.match(r" *\w+", head).end()
+            end = re.match(r" *(runs in )?\w+", head).end()
             for part in (slice(end), slice(end, None)):
-                if head[part].strip():
-                    rows[-1].entries[_joined(title), head[part].strip()] = text[part].strip()
+                if name := head[part].strip().removeprefix("runs in "):
+                    rows[-1].entries[_joined(title), name] = text[part].strip()
     screen.table = screen.table or rows
     for known, row in zip(screen.table, rows, strict=True):
         require(known.keys == row.keys, "the blocks of the table have different rows")

@@ -1,4 +1,4 @@
-"""Simulates a generated experiment as `testbed simulate` does, and keeps what a user would see."""
+"""Simulates a generated experiment as `testbed simulate --details` does, and keeps the output."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import os
 import warnings
 from collections.abc import Sequence
 from contextlib import chdir, redirect_stdout
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 from unittest import mock
@@ -61,7 +61,7 @@ def simulate(file: Path, seed: int) -> Output:
         loaded = experiment.load(f"./{file.name}")
         folder = file.parent / "results"
         outcome = simulation.run(loaded, folder=folder, progress=Progress(), seed=seed, plots=False)
-        status = present(outcome, as_json=False)
+        status = present(replace(outcome, details=True), as_json=False)
         graphs = [cell.graph() for cell in loaded.cells]
     said = outcome.document()
     answer = said["headline"], said["effects"], said["remarks"]

@@ -82,7 +82,8 @@ def check_cells(screen: Screen, cells: Sequence[Cell], goes_on: GoesOn) -> None:
         for head in paired:
             require(has(cell, f"{head} = {row.pop(head)}"), f"{cell} has another {head}")
             require(
-                re.search(rf"{head}\b[\w ]* paired with nodes", screen.legend), "no line pairs it"
+                re.search(rf"{head}\b[\w ]* paired with the number of hosts", screen.legend),
+                "no line pairs it",
             )
         keys.add((name, row["nodes"], row["loss"]))
         for head, text in row.items():

@@ -8,6 +8,7 @@ from itertools import starmap
 
 from testbed import _spelling
 from testbed.analysis._routed_paths import find_exits, find_returns, routed_paths
+from testbed.analysis.summaries._long_note import LongNote
 from topologies.graph import Graph
 from topologies.parts.elements import LISTED
 
@@ -24,13 +25,37 @@ def hierarchy_lines(networks: Iterable[tuple[str, Graph, frozenset[str] | None]]
             graphs[name, _core_in_words(graph)].append((graph, counting_returns))
     lines = []
     for (name, core), own in graphs.items():
-        lines.append(f"{name}: {core}; {_groups_in_words([graph for graph, _ in own])}")
+        lines.append(LongNote(f"{name}: {core}; {_groups_in_words([graph for graph, _ in own])}"))
         if route := next(filter(None, starmap(_find_route_counted_twice, own)), None):
             lines.append(
                 f"{name}: some routes leave the core and enter it again, such as "
                 f"{', '.join(route)}; the load counts their packets each time"
             )
     return lines
+
+
+def name_cores(graphs: Iterable[Graph]) -> str:
+    """For example "core r0", "core r3 (chosen from the routes)" or "no core"; "" for a radio
+    field."""
+    cores: dict[tuple[str, str], None] = {}
+    for graph in (graph for graph in graphs if not graph.near):
+        remark = ""
+        if graph.core_is_chosen:
+            remark = " (chosen from the routes)"
+        elif _counts_local_packets(graph):
+            remark = " (with the packets within its subnets)"
+        cores[_list_cores(graph), remark if graph.cores else ""] = None
+    return " or ".join(f"core {names}{remark}" if names else "no core" for names, remark in cores)
+
+
+def _list_cores(graph: Graph) -> str:
+    names = [router.name for router in graph.routers if router.name in graph.cores]
+    more = f" and {len(names) - LISTED} more" if len(names) > LISTED else ""
+    return ", ".join(names[:LISTED]) + more
+
+
+def _counts_local_packets(graph: Graph) -> bool:
+    return graph.lan == "routed" and any(map(graph.subnets_of, graph.cores))
 
 
 def _find_route_counted_twice(
@@ -53,11 +78,10 @@ def _core_in_words(graph: Graph) -> str:
     if not cores:
         return "no core router"
     nouns = ("switch", "switches") if all(each.switch for each in cores) else ("router", "routers")
-    more = f" and {len(cores) - LISTED} more" if len(cores) > LISTED else ""
-    words = f"core {nouns[len(cores) > 1]} {', '.join(each.name for each in cores[:LISTED])}{more}"
+    words = f"core {nouns[len(cores) > 1]} {_list_cores(graph)}"
     if graph.core_is_chosen:
         return f"{words}, chosen from the routes (for another: {_spelling.setting('core', 'NAME')})"
-    if graph.lan == "routed" and any(map(graph.subnets_of, graph.cores)):
+    if _counts_local_packets(graph):
         switched = _spelling.setting("lan", "switched")
         return f"{words}, with the packets within the core's subnets (without them: {switched})"
     return words

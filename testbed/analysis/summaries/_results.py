@@ -252,14 +252,19 @@ def _with_interval(mean: figures.Mean) -> tuple[str, str]:
 
 
 def _costs(row: Row, measures: Sequence[Measure]) -> str:
-    """`, for 5 messages a host and 17 packets a round through the core`."""
+    """`, for 5 messages a host and 17 packets a round through the core`. If all counts ended at
+    the same point, that is said once."""
     costs = [each for kind in (MISTAKES, COST, LOAD) for each in measures if each.kind == kind]
-    amounts = []
+    amounts, ends = [], set()
     for each in costs:
         is_topic = not each.shown.topic or each.figure.metric == each.shown.topic.metric
         if not (is_topic or each.obstacle(row)):
             amounts.append(each.describe(row))
+            ends.add(each.figure.counted([row]))
     joint = "and" if figures.is_saturated([row]) else "for"
+    if len(amounts) > 1 and len(ends) == 1 and (end := ends.pop()):
+        amounts = [text.removesuffix(f" {end}") for text in amounts]
+        return f", {joint} {join_clauses(amounts)}, each counted {end}"
     return f", {joint} {join_clauses(amounts)}" * bool(amounts)
 
 

@@ -38,6 +38,7 @@ from testbed.analysis.queries.spread import of_correct
 from testbed.analysis.stats import estimates
 from testbed.analysis.summaries import _settings
 from testbed.analysis.verdicts import bounds
+from testbed.experiment._bound import OF_MEAN
 from testbed.records import _computed
 from testbed.records.tables import CELL, RunTables, cached_frame
 
@@ -172,7 +173,13 @@ def _bounds_by_cell(tables: RunTables) -> dict[int, list[dict[str, Any]]]:
     for verdict in bounds.judge(tables):
         for detail in verdict.details:
             entry = {"bound": verdict.part, "metric": detail["metric"], "hosts": detail["hosts"]}
-            by_cell.setdefault(detail["cell"], []).append(entry | {"verdict": verdict.verdict})
+            has_figure = math.isfinite(verdict.measured) and not verdict.blocked
+            entry |= {
+                "verdict": verdict.verdict,
+                "measured": float(verdict.measured) if has_figure else None,
+                "share": None if detail["metric"] in OF_MEAN else verdict.predicted,
+            }
+            by_cell.setdefault(detail["cell"], []).append(entry)
     return by_cell
 
 

@@ -11,7 +11,8 @@ from numpy import format_float_positional
 
 from testbed.analysis.queries import cell_conditions, networks
 from testbed.analysis.queries.cell_conditions import ENGINES_WITHOUT_NETWORK, from_cell
-from testbed.analysis.summaries._hierarchy_line import hierarchy_lines
+from testbed.analysis.summaries._hierarchy_line import hierarchy_lines, name_cores
+from testbed.analysis.summaries._long_note import LongNote
 from testbed.experiment._path_ranges import (
     DELAY_MS,
     LOSS_RATIO,
@@ -55,7 +56,7 @@ def of_cells(cells: Iterable[Mapping[str, Any]], engine: str = "") -> list[str]:
         }
         faults = ", without its faults" if any(cell.get("faults") for cell in own) else ""
         graphs = [*map(_graph, distinct.values())]
-        lines.append(f"network {name}{faults}: {_describe(graphs)}")
+        lines.append(_describe(name + faults, graphs))
         if name != "two_subnets" or own[0].get("network"):  # the lecture's network needs none
             lines += hierarchy_lines(
                 (name, graph, cell.get("counting_returns"))
@@ -112,7 +113,9 @@ def _graph(cell: Mapping[str, Any]) -> Graph:
     return build_graph(cell["topology"], cell["nodes"], cell["loss_ratio"], parameters)
 
 
-def _describe(graphs: Iterable[Graph]) -> str:
+def _describe(name: str, graphs: Sequence[Graph]) -> LongNote:
+    """The short form has the core in place of the counts of routers and links, and names only the
+    impairments that the network has."""
     counts, ends = defaultdict(list), defaultdict[Quantity, list[float]](list)
     corrupts = radio = False
     for graph in graphs:
@@ -136,7 +139,23 @@ def _describe(graphs: Iterable[Graph]) -> str:
         )
     loss = _range([100 * each for each in losses])
     paths = f"delay {_range(delays)} ms, loss {loss}%{' and corruption' * corrupts}, rate {rate}"
-    return f"{', '.join(filter(None, parts))}; one way between hosts: {paths}"
+    impairments = {
+        f"one-way delay {_range(delays)} ms": any(delays),
+        f"loss {loss}%": any(losses),
+        "corruption": corrupts,
+        f"rate {rate}": min(rates) < math.inf,
+    }
+    absent = [word for word, values in (("loss", losses), ("delay", delays)) if not any(values)]
+    present = [text for text, is_present in impairments.items() if is_present]
+    short = [
+        f"{name}, {parts[0]} in {'a radio field' if radio else parts[1]}",
+        name_cores(graphs),
+        ", ".join([*present, f"no {' or '.join(absent)}"] if absent else present),
+    ]
+    return LongNote(
+        f"network {name}: {', '.join(filter(None, parts))}; one way between hosts: {paths}",
+        f"network: {'; '.join(filter(None, short))}",
+    )
 
 
 def _count(counts: Sequence[int], singular: str, plural: str) -> str:

@@ -5,12 +5,14 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import click
 from click.shell_completion import CompletionItem
 
+from testbed.cli._screen import details_option
 from testbed.cli.exits import present, print_json, say
 from testbed.cli.options import (
     as_json,
@@ -172,7 +174,8 @@ def _concluded(run_dirs: Sequence[Path]) -> list[Outcome]:
 @machine_argument
 @results_option
 @as_json
-def fetch(machine: str, results: Path, as_json: bool) -> int:
+@details_option
+def fetch(machine: str, results: Path, as_json: bool, details: bool = False) -> int:
     """Fetches the results of runs whose connection broke. Waits until the runs have ended."""
     from testbed import progress
     from testbed.runner.remote import dispatch, machines
@@ -186,7 +189,7 @@ def fetch(machine: str, results: Path, as_json: bool) -> int:
         print_json({"schema": 1, "runs": [outcome.document() for outcome in outcomes]})
     else:
         for outcome in outcomes:
-            outcome.show()
+            replace(outcome, details=details).show()
         if not outcomes:
             say(f"{machine}: there is no run to fetch", 0)
     return 0

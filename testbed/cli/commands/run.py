@@ -7,7 +7,7 @@ from typing import Any
 
 import click
 
-from testbed.cli._screen import Screen
+from testbed.cli._screen import Screen, details_option
 from testbed.cli.exits import in_lab
 from testbed.cli.options import (
     experiment_options,
@@ -30,6 +30,7 @@ from testbed.cli.options import (
     "--pcap", is_flag=True, help="Save the packets that reach the core router, for Wireshark."
 )
 @plots_option
+@details_option
 def run(
     results: Path,
     as_json: bool,
@@ -39,6 +40,7 @@ def run(
     live: bool,
     pcap: bool,
     no_plots: bool,
+    details: bool = False,
     **experiment_arguments: Any,
 ) -> int:
     """Runs an experiment on emulated hosts.
@@ -50,7 +52,7 @@ def run(
     """
     from testbed.runner import tasks
 
-    screen = Screen(as_json=as_json, plots=not no_plots, junit=junit)
+    screen = Screen(as_json=as_json, plots=not no_plots, junit=junit, details=details)
     task = tasks.run(
         results=results,
         seed=seed,

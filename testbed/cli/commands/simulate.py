@@ -9,7 +9,7 @@ from typing import Any
 
 import click
 
-from testbed.cli._screen import Screen
+from testbed.cli._screen import Screen, details_option
 from testbed.cli.exits import in_lab
 from testbed.cli.options import (
     experiment_options,
@@ -44,6 +44,7 @@ start, and no matrix here is large. Both settings save a seventh of a small simu
     help="event runs the protocol's code; rounds and counts are simpler models for many nodes.",
 )
 @plots_option
+@details_option
 def simulate(
     results: Path,
     as_json: bool,
@@ -52,6 +53,7 @@ def simulate(
     junit: Path | None,
     engine: str,
     no_plots: bool,
+    details: bool = False,
     **asked: Any,
 ) -> int:
     """Runs an experiment in virtual time, without a network.
@@ -67,7 +69,7 @@ def simulate(
     """
     from testbed.runner import tasks
 
-    screen = Screen(as_json=as_json, plots=not no_plots, junit=junit)
+    screen = Screen(as_json=as_json, plots=not no_plots, junit=junit, details=details)
     task = tasks.simulate(
         results=results,
         seed=seed,

@@ -7,6 +7,7 @@ from typing import Any
 
 import click
 
+from testbed.cli._screen import details_option
 from testbed.cli.exits import INTERRUPTED, in_lab, print_json, say, status_of
 from testbed.cli.options import cluster_options, experiment_options, plots_option, seed_option
 
@@ -43,6 +44,7 @@ KEPT = "finished trials are kept; the same command continues the sweep"
     help="Refuse to begin a new sweep. The same command continues a sweep even without it.",
 )
 @plots_option
+@details_option
 @seed_option(default=1)
 @experiment_options
 def sweep(
@@ -57,6 +59,7 @@ def sweep(
     results: Path,
     as_json: bool,
     no_plots: bool = False,
+    details: bool = False,
     **asked: Any,
 ) -> int:
     """Runs an experiment on a grid or at random points.
@@ -80,7 +83,7 @@ def sweep(
         if as_json:
             print_json(outcome.document())
         else:
-            text_table.show(outcome, outcome.keys)
+            text_table.show(outcome, outcome.keys, details=details)
         return status_of(outcome.rows)
 
     with tasks.sweep(

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from testbed.analysis.summaries import _settings
-from testbed.reports import _effects_table
+from testbed.analysis.summaries import _long_note, _settings
+from testbed.reports import _effects_table, _verdict_lines
 from testbed.reports.terminal import Terminal
 from testbed.runner.sweep.entry import TABLE, Sweep
 
@@ -11,16 +11,17 @@ MOST = _effects_table.MAX_CELLS
 """The most rows that are printed. The files have all of them."""
 
 
-def show(sweep: Sweep, keys: list[str]) -> None:
+def show(sweep: Sweep, keys: list[str], *, details: bool = False) -> None:
     """Prints the answer, and the path of the whole table."""
     console = Terminal()
     _effects_table.show(console, sweep._answer)
     if line := _settings.fixed_line(sweep.rows, keys):
         console.say(line, indent=2)
-    if remarks := sweep.remarks:
-        console.say(" ".join(remarks))
-    for line in sweep.networks:
-        console.say(line)
+    for remark in sweep.remarks:
+        console.say(remark, indent=_effects_table.INDENT)
+    console.line()
+    for line in sweep.networks if details else _long_note.shorten(sweep.networks):
+        console.say(line, indent=_verdict_lines.INDENT)
     new = sweep.trials - sweep.resumed
     console.say(f"trials:  {sweep.trials}, {new} of them new")
     for file in sweep.plots.values():

@@ -9,6 +9,7 @@ import sys
 import pytest
 
 from testbed import experiment
+from testbed.cli import main
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.runner import simulation
@@ -38,6 +39,26 @@ def test_the_answer_is_printed_once_before_plots_and_claims_are_imported(tmp_pat
     assert "through the core" in " ".join(before.split())
     assert "plots:" in after
     assert not any(word in after for word in ("Push reached", "mininet", "paramiko"))
+
+
+def test_details_and_the_json_have_what_the_screen_leaves_out(tmp_path, monkeypatch, capfd):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "mine.py").write_text(
+        "from agents.protocols.push import Push\n\nclass Mine(Push):\n    pass\n"
+    )
+    command = [*SMALL, "--protocol", "./mine.py", "--set", "topology=hierarchy", "--seed", "1"]
+
+    def printed(*options: str) -> str:
+        assert main([*command, "--no-plots", *options]) == 0
+        return capfd.readouterr().out
+
+    assert printed().splitlines()[-4:-1] == [
+        "",
+        "network: hierarchy, 8 hosts in 4 subnets; core r0; no loss or delay",
+        "Kept in sources/: mine.py.",
+    ]
+    for text in (printed("--details"), printed("--json")):
+        assert all(each in text for each in ("7 routers", "groups: 2", "your mine reaches"))
 
 
 def test_ctrl_c_after_the_answer_keeps_the_verdicts_on_bounds(tmp_path):

@@ -115,9 +115,9 @@ def test_a_factor_without_a_test_is_not_said_to_be_chance() -> None:
     push, near = timed("push", 4), timed("pull", 4.1)
     single = row("tree", 1, rounds_to_all=40)
     single["rounds_to_all"] |= {"low": None, "high": None}
-    assert "in parentheses may be chance." in " ".join(words([push, near]))
-    assert "in parentheses has no test." in " ".join(words([push, single]))
-    assert "in parentheses has no test or may be chance." in " ".join(words([push, near, single]))
+    assert "( ) may be chance" in words([push, near])
+    assert "( ) has no test" in words([push, single])
+    assert "( ) has no test or may be chance" in words([push, near, single])
 
 
 def test_queued_bytes_are_named_for_a_cell_that_the_headline_leaves_out() -> None:
@@ -154,6 +154,47 @@ def test_each_bound_has_a_column_also_without_verdicts_as_in_a_sweep() -> None:
     assert {"push 4.0±0.2 1 kept", "pull 4.0±0.2 (×1.0) 3 broken"} < {*words(rows)}
     assert words(rows[:1])[-1] == "means: rounds to half 1"
     assert '"rounds to half" has the bound rounds_to_half at most 2' in " ".join(words(rows))
+
+
+@pytest.mark.parametrize(
+    ("measured", "share", "text"),
+    [
+        (43 / 60, 0.95, "72%"),
+        (0.948, 0.95, "94.8%"),
+        (0.9996, 0.95, "99.96%"),
+        (0.95, 0.95, "95%"),
+        (12.5, None, "12.5"),
+    ],
+)
+def test_the_column_of_a_bound_has_the_figure_that_decided(measured, share, text) -> None:
+    bound = {"bound": "b at most 2", "metric": "rounds_to_all", "hosts": None, "share": share}
+    rows = [
+        timed("push", 4, bounds=[bound | {"verdict": REFUTED, "measured": measured}]),
+        timed("pull", 8, bounds=[bound | {"verdict": INCONCLUSIVE, "measured": None}]),
+    ]
+    assert {f"push 4.0±0.2 {text} broken", "pull 8.0±0.2 ×2.0 open"} < {*words(rows)}
+    if share:
+        assert words(rows)[-1] == "95% of the runs must keep the bound b at most 2."
+        assert words(rows[:1])[-1] == f"b at most 2: {text} of the runs kept it; 95% must"
+
+
+def test_each_mark_has_a_line() -> None:
+    rows = [each | {"cost_until": "until the last host had it"} for each in grid(residue=0.01)]
+    lines = printed(rows)
+    assert lines[-4:] == [
+        "Means of 9 runs with 8 hosts, with 95% intervals.",
+        "( ) may be chance",
+        "-   hosts missed",
+        "*   counted until the last host had the multicast",
+    ]
+
+
+def test_a_single_cell_says_once_when_its_counts_ended() -> None:
+    until = "until 1 round after the last host had it"
+    cell = row("push", rounds_to_all=4, traffic=8, core_packets_per_multicast=17)
+    assert _answer.of([cell | {"cost_until": until}]).headline.endswith(
+        f"8 messages a host, and 17 packets a multicast through the core, each counted {until}."
+    )
 
 
 def test_a_bound_on_a_metric_that_the_runs_lack_is_explained() -> None:

@@ -123,16 +123,17 @@ def test_an_experiment_shows_the_claims_that_its_runs_can_judge(
     ]
     mean = {"mean": 5.123, "sd": 1.0, "low": 4.891, "high": 5.355}
     summary = [summary_row(rounds_to_all=mean)]
-    Outcome(Path("results"), "latency", 1, {"ok": True, "reasons": []}, summary, rows).show()
+    health = {"ok": True, "reasons": []}
+    Outcome(Path("results"), "latency", 1, health, summary, rows, details=True).show()
     text = capsys.readouterr().out
     assert "C2 is still open: " in text and "1 [0.9, 1.1]; some 20 more runs would decide\n" in text
     assert "C5 formula" in text and "C1" not in text
     assert shown(rows, capsys).count("1.1] open") == 2
 
 
-def of_experiment(capsys: pytest.CaptureFixture[str], rows, verdicts=(), reasons=()) -> str:
+def of_experiment(capsys: pytest.CaptureFixture[str], rows, verdicts=(), reasons=(), **more) -> str:
     health = {"ok": not reasons, "reasons": [*reasons]}
-    Outcome(Path("results"), "latency", 1, health, rows, verdicts).show()
+    Outcome(Path("results"), "latency", 1, health, rows, verdicts, **more).show()
     return " ".join(capsys.readouterr().out.split())
 
 
@@ -141,8 +142,29 @@ def test_an_experiment_shows_parts_in_plain_words_and_no_check_that_passed(capsy
         verdict(claim="C11", evidence="simulated", conditions={"sizes": [8, 16, 32, 64, 128]}),
         verdict(claim="C11", evidence="simulated", part="check: targets", check=True),
     ]
-    text = of_experiment(capsys, [summary_row()], rows)
+    text = of_experiment(capsys, [summary_row()], rows, details=True)
     assert "C11 growth with N" in text and "check: targets" not in text
+
+
+def test_a_refuted_claim_has_a_line_and_open_claims_share_one(capsys) -> None:
+    undecided = {"evidence": "simulated", "verdict": INCONCLUSIVE, "reasons": ("a reason",)}
+    rows = [verdict(claim=claim, **undecided) for claim in ("C1", "C12")]
+    rows.append(verdict(claim="C11", evidence="simulated", verdict=REFUTED))
+    assert of_experiment(capsys, [summary_row()], rows).endswith(
+        "claims: C11 is refuted: uniform choice loads the core router O(N) "
+        "C1 and C12 are open; --details says why results: results"
+    )
+
+
+def test_warnings_on_bounds_need_no_details(capsys) -> None:
+    bound = {"claim": "expect", "evidence": "simulated", "verdict": INCONCLUSIVE}
+    rows = [
+        verdict(part="a", blocked=True, reasons=("ended too early",), **bound),
+        verdict(part="b", reasons=("not shown", "9 more runs"), notes=("2 are left out",), **bound),
+    ]
+    assert of_experiment(capsys, [summary_row()], rows).endswith(
+        "a: ended too early b: 2 are left out bounds: 1 is open; 9 more runs results: results"
+    )
 
 
 def test_void_cells_have_no_table_and_their_remedy_stands_once(capsys) -> None:
@@ -170,7 +192,8 @@ def test_a_shortened_table_is_not_followed_by_the_bounds_of_all_cells(capsys, ce
     undecided = {"claim": "expect", "verdict": INCONCLUSIVE, "reasons": ("too few runs",)}
     undecided |= {"evidence": "simulated"}
     bounds = [verdict(conditions={"fan_out": n}, **undecided) for n in range(cells)]
-    Outcome(Path("results"), "mine", 1, {"ok": True, "reasons": []}, rows, bounds).show_verdicts()
+    health = {"ok": True, "reasons": []}
+    Outcome(Path("results"), "mine", 1, health, rows, bounds, details=True).show_verdicts()
     text = capsys.readouterr().out
     assert ("holds if" in text) == (cells == 40)
     assert f"{cells} of the bounds: too few runs" in text

@@ -224,7 +224,7 @@ def test_one_line_and_the_json_name_the_assumption(
 ) -> None:
     loaded = experiment.load("slow_link", settings=["loss_ratio=0.1,0.2", "nodes=8"], repeats=2)
     outcome = simulation.run(loaded, folder=tmp_path, progress=Progress(), seed=1, plots=False)
-    outcome.show()
+    replace(outcome, details=True).show()
     shown = " ".join(capsys.readouterr().out.split())
     assert (
         shown.count("it assumes that nothing is lost (here: loss 10%); leave out loss_ratio") == 1

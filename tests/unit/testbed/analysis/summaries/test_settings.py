@@ -102,7 +102,8 @@ def test_a_list_that_is_paired_with_the_sizes_is_shown(tmp_path: Path) -> None:
     rows = simulated(tmp_path, f'grid = {{ protocol = "pull", nodes = [4, 8] }}\n{run}')
     assert headline.of(rows).startswith("Pull from 4 to 8 hosts and from check_ms = 0 to 400: ")
     assert table(rows)["check_ms"] == ["0", "400"]
-    assert "check_ms is paired with nodes" in text_tables.explained(text_tables.of_cells(rows))
+    legend = text_tables.explained(text_tables.of_cells(rows))
+    assert "check_ms is paired with the number of hosts" in legend
     assert list(frames.cells(rows)["check_ms"]) == [0, 400]
 
 
@@ -110,7 +111,8 @@ def test_a_round_for_each_size_is_shown_also_without_delays(tmp_path: Path) -> N
     run = "run = { repeats = 3, round_s = [0.1, 1] }"
     rows = simulated(tmp_path, f'grid = {{ protocol = "push", nodes = [4, 8] }}\n{run}')
     assert table(rows)["round_s"] == ["0.1", "1"]
-    assert "round_s is paired with nodes" in text_tables.explained(text_tables.of_cells(rows))
+    legend = text_tables.explained(text_tables.of_cells(rows))
+    assert "round_s is paired with the number of hosts" in legend
 
 
 def test_a_footnote_names_unequal_options_and_describes_faults() -> None:

@@ -1,0 +1,63 @@
+"""The few lines on an experiment's bounds and claims. `--details` prints tables in their place."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from testbed import _spelling
+from testbed.analysis.claims import _registry
+from testbed.analysis.summaries import _claim_lines, wording
+from testbed.analysis.verdicts import _standing
+from testbed.analysis.verdicts._standing import Standing
+from testbed.analysis.verdicts.verdict import BOUND, INCONCLUSIVE, Verdict
+from testbed.reports._validation_screen import Line
+
+INDENT = len("results: ")
+"""The width of the labels at the end of the output."""
+_DECIDED = {
+    _standing.HOLDS: "",
+    _standing.HOLDS_IN_SIMULATION: "",
+    _standing.HOLDS_IN_PART: "red",
+    _standing.IS_REFUTED: "red",
+}
+"""The standings that get a line of their own, with its colour."""
+
+
+def of_bounds(bounds: Sequence[Verdict]) -> Iterator[Line]:
+    """A line on the open bounds that only lack runs. It has their remedy, if they share it."""
+    undecided = [row for row in bounds if row.verdict == INCONCLUSIVE and not row.blocked]
+    if undecided:
+        remedies = {reason for row in undecided for reason in row.reasons[-1:]}
+        why = remedies.pop() if len(remedies) == 1 else _point_to_details()
+        count = f"{len(undecided)} {'are' if len(undecided) > 1 else 'is'}"
+        yield Line(f"bounds:  {count} open; {why}", indent=INDENT)
+
+
+def of_claims(verdicts: Sequence[Verdict]) -> Iterator[Line]:
+    """A line for each claim that holds or is refuted, and one for all others."""
+    standings = _registry.standings([row for row in verdicts if row.claim != BOUND])
+    lines = [
+        (_claim_lines.sentence(each, brief=True), _DECIDED[each.word])
+        for each in standings
+        if each.word in _DECIDED
+    ]
+    if others := [each for each in standings if each.word not in _DECIDED]:
+        lines.append((_sum_up(others), ""))
+    for at, (text, style) in enumerate(lines, 1):
+        if at == len(lines) and not all(each.holds for each in standings):
+            text += f"; {_point_to_details()}"
+        yield Line(("claims:" if at == 1 else "").ljust(INDENT) + text, style, INDENT)
+
+
+def _sum_up(standings: Sequence[Standing]) -> str:
+    """For example "C1 and C12 are open; C2 was judged in part"."""
+    clauses = []
+    for one, several in wording.STANDINGS.items():
+        if names := [each.id for each in standings if each.word == one and not each.own]:
+            words = several if len(names) > 1 else one
+            clauses.append(f"{wording.listed(names)} {words.replace('still ', '')}")
+    return "; ".join([*clauses, *(_standing.subject(each) for each in standings if each.own)])
+
+
+def _point_to_details() -> str:
+    return f"{_spelling.either('--details', 'show(details=True)')} says why"
