@@ -29,6 +29,7 @@ def run(
     settings: _Settings = (),
     protocols: _Protocol | Iterable[_Protocol] = (),
     repeats: int | None = None,
+    metrics: str | Iterable[str] = (),
     variant: str = "default",
     seed: int | None = None,
     results: str | Path = "results",
@@ -45,7 +46,8 @@ def run(
     `settings` takes them as a dict, also with keys such as `"protocol.push.fan_out"`, or as strings
     `key=value`. `protocols` are names, paths or classes, and replace those of the experiment.
     `topology` is a name, a path, a Mininet `Topo` or a networkx graph. A `Path` always means a
-    file; a string is a name unless it looks like a path.
+    file; a string is a name unless it looks like a path. `metrics` choose the columns of the table,
+    and the panels of the overview.
 
     `variant` is "quick", "default" or "full". An interrupt keeps the finished cells, and the same
     call with `resume=True` continues. `extend` names a stored run, whose missing repeats or sizes
@@ -54,7 +56,7 @@ def run(
     and `LabError` if no network can be made.
     """
     machine.refuse_windows()
-    from testbed.api._arguments import Arguments, flag, whole, worded
+    from testbed.api._arguments import Arguments, flag, texts, whole, worded
     from testbed.runner import tasks
 
     with worded():
@@ -67,6 +69,7 @@ def run(
             extend=given.extend,
             pcap=flag("pcap", pcap),
             plots=flag("plots", plots),
+            metrics=texts("metrics", metrics),
             **given.experiment(experiment, variant, settings, protocols, repeats, keywords),
         )
         return _result(_carry_out(task, shown))
@@ -78,6 +81,7 @@ def simulate(
     settings: _Settings = (),
     protocols: _Protocol | Iterable[_Protocol] = (),
     repeats: int | None = None,
+    metrics: str | Iterable[str] = (),
     variant: str = "default",
     seed: int | None = None,
     results: str | Path = "results",
@@ -94,7 +98,7 @@ def simulate(
     and "counts" are simpler models for many nodes.
     """
     machine.refuse_windows()
-    from testbed.api._arguments import Arguments, choice, flag, whole, worded
+    from testbed.api._arguments import Arguments, choice, flag, texts, whole, worded
     from testbed.runner import simulation, tasks
 
     with worded():
@@ -107,6 +111,7 @@ def simulate(
             extend=given.extend,
             engine=choice("engine", engine, simulation.ENGINES),
             plots=flag("plots", plots),
+            metrics=texts("metrics", metrics),
             **given.experiment(experiment, variant, settings, protocols, repeats, keywords),
         )
         return _result(_carry_out(task, shown))
@@ -199,6 +204,7 @@ def sweep(
     settings: _Settings = (),
     protocols: _Protocol | Iterable[_Protocol] = (),
     repeats: int | None = None,
+    metrics: str | Iterable[str] = (),
     variant: str = "default",
     seed: int = 1,
     results: str | Path = "results",
@@ -217,7 +223,7 @@ def sweep(
     refuses to begin a new one. The other arguments are those of `run` and `validate`.
     """
     machine.refuse_windows()
-    from testbed.api._arguments import Arguments, flag, machines, whole, worded, wrong
+    from testbed.api._arguments import Arguments, flag, machines, texts, whole, worded, wrong
     from testbed.runner import tasks
 
     with worded():
@@ -226,6 +232,7 @@ def sweep(
         if seed is None:
             raise wrong("seed", seed, "give a whole number; the same call must find its sweep")
         with tasks.sweep(
+            metrics=texts("metrics", metrics),
             **given.experiment(experiment, variant, settings, protocols, repeats, keywords),
             over=given.axes(over),
             plots=flag("plots", plots),

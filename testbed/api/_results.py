@@ -77,16 +77,18 @@ class _Stored:
 
     run_dir: Path
 
-    def report(self, file: str | Path | None = None) -> Path:
+    def report(self, file: str | Path | None = None, *, metrics: str | Iterable[str] = ()) -> Path:
         """Writes one HTML page with verdicts, plots and epidemics to play, and returns its path.
 
-        The default is `report.html` in `run_dir`. A file `NAME.gif` gets an animation instead.
+        The default is `report.html` in `run_dir`. A file `NAME.gif` gets an animation instead, and
+        `NAME.csv` the table. `metrics` replace the table's columns.
         """
         from testbed.api import _arguments
         from testbed.reports import html
 
         with _worded():
-            return html.write(self.run_dir, None if file is None else _arguments.path("file", file))
+            path = None if file is None else _arguments.path("file", file)
+            return html.write(self.run_dir, path, _arguments.texts("metrics", metrics))
 
     def _tables(self) -> list[RunTables]:
         raise NotImplementedError
@@ -497,12 +499,15 @@ def read(folder: Path, notes: Sequence[str] = ()) -> Result | Validation | Sweep
     return Validation(folder, _verdicts(folder), (*_unhealthy([health]), *notes))
 
 
-def _experiment(folder: Path, notes: Sequence[str] = ()) -> Result:
-    from testbed.analysis.summaries import cell_summary
+def _experiment(
+    folder: Path, notes: Sequence[str] = (), metrics: Sequence[str] | None = None
+) -> Result:
+    from testbed.analysis.summaries import _chosen, cell_summary
     from testbed.records import run_directory
     from testbed.reports import _clock_lines
 
     tables = run_directory.load(folder)
+    tables = tables if metrics is None else _chosen.with_choice(tables, metrics)
     notes = notes or tuple(_clock_lines.of_runs([tables]))
     return Result(folder, tables, _verdicts(folder), cell_summary.rows(tables), notes)
 
@@ -515,10 +520,11 @@ def _verdicts(folder: Path) -> list[Verdict]:
 
 def _sweep(folder: Path, notes: Sequence[str]) -> Sweep:
     from testbed.records import run_directory
-    from testbed.reports import _clock_lines
+    from testbed.reports import _clock_lines, _trials
 
     planned, finished = run_directory.trials(folder)
-    trials = [_experiment(path) for _, path in finished]
+    metrics = _trials.chosen_metrics(folder)
+    trials = [_experiment(path, metrics=metrics) for _, path in finished]
     notes = notes or _clock_lines.of_runs([each.tables for each in trials])
     if len(trials) < planned:
         notes = (f"unfinished: {len(trials)} of {planned} trials are complete", *notes)

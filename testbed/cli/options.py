@@ -139,6 +139,17 @@ def seed_option(default: int | None = None) -> Callable[[Any], Any]:
     )
 
 
+def metric_option(help: str) -> Callable[[Any], Any]:
+    return click.option(
+        "--metric",
+        "metrics",
+        multiple=True,
+        metavar="METRIC",
+        shell_complete=names_of("metrics"),
+        help=f"{help} (see `testbed list metrics`); repeatable.",
+    )
+
+
 def _variant(ctx: click.Context, option: click.Parameter, chosen: bool) -> None:
     """Two flags set one parameter `variant`. click itself would silently take the last one."""
     ctx.params.setdefault("variant", "default")
@@ -161,8 +172,9 @@ def _require_experiment(ctx: click.Context, argument: click.Parameter, name: str
 def experiment_options(command: Callable[..., Any]) -> Callable[..., Any]:
     """The options of every command that runs an experiment.
 
-    EXPERIMENT is the parameter `name`. It and `variant`, `protocols`, `settings` and `repeats` are
-    the arguments of `testbed.experiment.load`. `results` and `as_json` are for the command itself.
+    EXPERIMENT is the parameter `name`. It and `variant`, `protocols`, `settings`, `repeats` and
+    `metrics` are the arguments of `testbed.experiment.load`. `results` and `as_json` are for the
+    command itself.
     """
     for option in reversed(
         (
@@ -184,6 +196,9 @@ def experiment_options(command: Callable[..., Any]) -> Callable[..., Any]:
             ),
             set_option,
             click.option("--repeats", type=int, metavar="N", help="Number of runs per cell."),
+            metric_option(
+                "Show this metric in the table and the overview, in place of the usual ones"
+            ),
             variant_option("quick", "Use the experiment's [quick] settings."),
             variant_option("full", "Use the experiment's [full] settings: more sizes and runs."),
             results_option,

@@ -106,6 +106,9 @@ class Experiment:
     origin: Mapping[str, Any] = field(default_factory=dict, compare=False, repr=False)
     """Entries for the manifest on where the experiment came from: the command's arguments, and the
     stored result to which it adds runs, if any."""
+    metrics: tuple[str, ...] = field(default=(), compare=False)
+    """The metrics that were chosen as the columns of the table. They change no run, so `manifest`
+    leaves them out."""
 
     def manifest(self) -> dict[str, Any]:
         """Returns every parameter, with defaults filled in, as plain values for the manifest."""
@@ -115,7 +118,8 @@ class Experiment:
             if cell["dead_ratio"] is None:  # such cells must equal those of older manifests
                 del cell["dead_ratio"]
             cell["run"] |= dict.fromkeys(cell.pop("fixed_autos"))
-        return {key: values[key] for key in values if key not in ("by_size", "sources", "origin")}
+        left_out = ("by_size", "sources", "origin", "metrics")
+        return {key: values[key] for key in values if key not in left_out}
 
 
 def build_graph(

@@ -22,7 +22,7 @@ from agents import registry
 from agents.options import TYPE_WORDS, OptionInfo, describe
 from testbed import _spelling
 from testbed.errors import Notice, UsageError, suggest_names
-from testbed.experiment import _dead_hosts, _setting_hints, expectations, faults
+from testbed.experiment import _dead_hosts, _metric_names, _setting_hints, expectations, faults
 from testbed.experiment.expectations import Bound
 from testbed.experiment.faults import Fault
 from testbed.experiment.files import text, toml
@@ -41,6 +41,7 @@ TABLES = ("experiment", "grid", "protocol", "topology", "run", "faults", "expect
 ABOUT = {
     "name": "names the folder of the results; by default the name of the file",
     "description": "what the experiment measures, in a line",
+    "metrics": "the columns of the table and the panels of the overview; `--metric` replaces them",
     "claims": "the claims that need its runs, such as C1",
     "variants": "the lengths of `testbed validate` that run it on hosts: quick, default, full",
     "simulated": "the lengths that simulate it instead",
@@ -93,6 +94,7 @@ class Document:
     """The parameters of topologies that the user has changed, such as `level1.loss_ratio`."""
     _files: list[Path] = field(default_factory=list)
     """The overlays and weathers that `_path` has found."""
+    metrics: tuple[str, ...] = ()
 
     def is_default(self, name: str) -> bool:
         """Whether a value is that of a shipped experiment, and not the user's."""
@@ -508,7 +510,13 @@ def _head(source: str, path: Path, table: Mapping[str, Any]) -> Document:
             raise UsageError(
                 f"{source}: [experiment] {key} = {table[key]!r}: list some of {', '.join(VARIANTS)}"
             )
-    return Document(source, name, table.get("description", ""), claims, variants, simulated)
+    metrics = table.get("metrics", [])
+    if not isinstance(metrics, list) or not all(isinstance(each, str) for each in metrics):
+        raise UsageError(f'{source}: [experiment] metrics = {metrics!r}: write a list, ["traffic"]')
+    if path.parent != FOLDER:  # a test checks the shipped ones, which spares each command the time
+        metrics = _metric_names.check(metrics, f"{source}: [experiment] metrics: ")
+    description = table.get("description", "")
+    return Document(source, name, description, claims, variants, simulated, metrics=tuple(metrics))
 
 
 def _find_files(document: Document) -> None:

@@ -23,6 +23,7 @@ from testbed.experiment import (
     _dead_hosts,
     _defaults,
     _engines,
+    _metric_names,
     _program_settings,
     _saturation,
     _setting_hints,
@@ -63,13 +64,14 @@ def load(
     repeats: int | None = None,
     network: bool = True,
     reread: bool = True,
+    metrics: Sequence[str] = (),
 ) -> Experiment:
     """Loads an experiment by its name, or from the path of a TOML file. Raises `UsageError`.
 
     `settings` are strings `key=value`, which override the file. `protocols` replace the file's
     protocols, and may be paths of files. If all of them are external programs, the file's first
     protocol stays for comparison. `stand_ins` maps a protocol to one that runs in its place, and
-    takes over the options that both have.
+    takes over the options that both have. `metrics` replace the file's columns of the table.
 
     With `network=False`, no network is built or checked; the engines `rounds` and `counts` need
     none. With `reread=False`, the user's protocols, programs and topologies come from the cache of
@@ -146,6 +148,7 @@ def load(
         programs.load(document.names("protocol")[0]).name if has_baseline else "",
         by_size=document.settings_by_size(),
         sources=collect_sources(document, (cell.protocol_source for cell in cells)),
+        metrics=_metric_names.check(metrics) or document.metrics,
     )
 
 

@@ -110,6 +110,7 @@ def _merged_manifest(
     return {
         **old,
         **{name: new[name] for name in ("arguments", "repeat", "machine", "tools", "sysctls")},
+        "metrics": new["metrics"],
         "experiment": {**new["experiment"], "cells": cells},
         **_merged_files(old, new),
         "extends": {name: extends[name] for name in ("run", "renumberings")},

@@ -81,6 +81,7 @@ _CELL = {
 }
 MANIFEST = {
     "experiment": {"name": TEXT, "cells": [_CELL]},
+    "metrics?": [TEXT],
     "data_types?": [WHOLE],
     "drawn_types?": TABLE,
     "timelines?": [

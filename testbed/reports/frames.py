@@ -49,7 +49,7 @@ def _cell(row: Mapping[str, Any], varied: set[str], options: set[str]) -> dict[s
                 flat[f"topology.{key}" if key in options else own] = value[key]
         elif name == "path_loss":
             flat["path_loss_low"], flat["path_loss_high"] = value
-        elif name in ("fault_kinds", "other_losses"):
+        elif name in ("fault_kinds", "other_losses", "chosen_metrics"):
             flat[name] = ", ".join(value)
         elif name in ("late_faults", "fault_settings", "bounds", "missed_pattern"):
             flat[name] = json.dumps(value)

@@ -20,12 +20,14 @@ from rich.console import Group as Stacked
 from rich.table import Table
 from rich.text import Text
 
+from testbed import _spelling
 from testbed.analysis import metrics as measures
 from testbed.analysis.metrics._registry import shown_in
 from testbed.analysis.queries import _added_load, _costs
 from testbed.analysis.summaries import (
     _answer,
     _cheapest,
+    _chosen,
     _equal_terms,
     _loads,
     _settings,
@@ -175,14 +177,38 @@ def compared(one: Group, other: Group, metrics: Sequence[str] = ()) -> Compariso
         )
         if _loads.CROSSINGS in loads:  # the same load, with an interval
             shown = [name for name in shown if name != figures.LOAD]
-        metrics = [*dict.fromkeys([*shown, *loads])]
+        metrics = [*dict.fromkeys([*_chosen.available(rows), *shown, *loads])]
     comparison = differences.compare(one, other, metrics)
+    lacks = _describe_lacks((one, other), metrics) if has_chosen_metrics else {}
+    if not comparison.rows and lacks.keys() >= {*metrics}:
+        listing = _spelling.either("`testbed list metrics`", "the manual's page on metrics")
+        raise UsageError(f"{'; '.join(lacks.values())}; {listing} says what each one measures")
     if not comparison.rows:
         raise UsageError(
             f"{one.name} and {other.name}: no comparable cells; choose runs with the same number "
             "of nodes, and at least two runs each that were not voided"
         )
-    return replace(comparison, has_chosen_metrics=has_chosen_metrics)
+    left_out = (*comparison._unmeasurable, *lacks.values())
+    return replace(comparison, has_chosen_metrics=has_chosen_metrics, _unmeasurable=left_out)
+
+
+def _describe_lacks(groups: Sequence[Group], metrics: Sequence[str]) -> dict[str, str]:
+    """Returns a sentence for each metric that no valid run of a group has."""
+    valid = [
+        [r for r in cell_summary.rows(group.tables) if group.has(r["cell"]) and figures.healthy(r)]
+        for group in groups
+    ]
+    lacks = {}
+    for name in metrics:
+        lacking = [
+            group.name
+            for group, rows in zip(groups, valid, strict=True)
+            if rows and not any(name in r or _equal_terms.is_unmeasurable(name, r) for r in rows)
+        ]
+        if lacking:
+            subject = "these runs" if len(lacking) > 1 else f"the runs of {lacking[0]}"
+            lacks[name] = _chosen.describe_lack([name], subject)
+    return lacks
 
 
 def of_differences(found: Comparison) -> list[Column]:

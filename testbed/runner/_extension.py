@@ -278,7 +278,7 @@ def _combined(steps: Sequence[Arguments]) -> dict[str, Any]:
         arguments["settings"] = [*arguments["settings"], *step["settings"]]
         if step["repeats"] is not None:  # as a setting, so that a later setting can replace it
             arguments["settings"].append(f"run.repeats={step['repeats']}")
-        arguments |= {key: step[key] for key in ("name", "protocols") if step.get(key)}
+        arguments |= {key: step[key] for key in ("name", "protocols", "metrics") if step.get(key)}
         if step.get("variant", "default") != "default":
             arguments["variant"] = step["variant"]
     return arguments

@@ -26,6 +26,7 @@ def plan_manifest(
         "evidence": evidence,
         **({"engine": engine} if engine else {}),
         "experiment": experiment.manifest(),
+        "metrics": [*experiment.metrics],
         "seed": seed,
         **describe_message_types(experiment),
         "programs": _describe_programs(experiment),

@@ -18,8 +18,8 @@ from testbed.records import atomic_files, unfinished
 from testbed.records._repeat_command import repeat_command
 
 Arguments = Mapping[str, Any]
-"""`name`, `variant`, `protocols`, `settings` and `repeats`, as `testbed.experiment.load` takes
-them."""
+"""`name`, `variant`, `protocols`, `settings`, `repeats` and perhaps `metrics`, as
+`testbed.experiment.load` takes them."""
 
 MODULE_PATH = f"PYTHONPATH={PLACEHOLDER}"
 
@@ -41,7 +41,28 @@ def with_arguments(
         "settings": [*map(sources.relocate_setting, arguments.get("settings", ()))],
         "repeats": arguments.get("repeats"),
     }
+    if arguments.get("metrics"):
+        relocated["metrics"] = [*experiment.metrics]
     return replace(experiment, origin={"arguments": [*earlier, relocated], **more})
+
+
+def without_metrics(steps: Sequence[Arguments]) -> list[Arguments]:
+    """Returns the arguments that decide the runs."""
+    return [{key: step[key] for key in step if key != "metrics"} for step in steps]
+
+
+def describe_metrics(plan: Mapping[str, Any], experiment: Experiment) -> dict[str, Any]:
+    """Returns the manifest's entries that have the chosen metrics. A resumed run has the `plan` of
+    its first command, and gets the metrics of the present one."""
+    entries: dict[str, Any] = {"metrics": [*experiment.metrics]}
+    if "arguments" in plan and "arguments" in experiment.origin:
+        *earlier, last = plan["arguments"]
+        typed = experiment.origin["arguments"][-1].get("metrics")
+        if typed != last.get("metrics"):
+            last = {**without_metrics([last])[0], **({"metrics": typed} if typed else {})}
+            entries["arguments"] = [*earlier, last]
+            entries["repeat"] = commands({**plan, **entries}, experiment.sources)
+    return entries
 
 
 def commands(plan: Mapping[str, Any], sources: Sources) -> list[list[str]]:
@@ -139,8 +160,12 @@ def _format_arguments(arguments: Arguments) -> list[str]:
     words = [arguments["name"]] if arguments["name"] else []
     if arguments["variant"] != "default":
         words.append(f"--{arguments['variant']}")
-    for option, key in (("--protocol", "protocols"), ("--set", "settings")):
-        words += [word for value in arguments[key] for word in (option, value)]
+    for option, key in (
+        ("--protocol", "protocols"),
+        ("--set", "settings"),
+        ("--metric", "metrics"),
+    ):
+        words += [word for value in arguments.get(key, ()) for word in (option, value)]
     if arguments["repeats"] is not None:
         words += ["--repeats", str(arguments["repeats"])]
     return words

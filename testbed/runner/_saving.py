@@ -51,6 +51,7 @@ def write_run_directory(checkpoints: Checkpoints, folder: Path, experiment: Expe
         raise
     _warn_of_edited_data(sources, checkpoints)
     manifest = unfinished.manifest(checkpoints) | sources.describe()
+    manifest |= _repetition.describe_metrics(checkpoints.header, experiment)
     health = unfinished.health(checkpoints, checkpoints.table("runs"))
 
     def write_files(directory: RunDirectory) -> None:

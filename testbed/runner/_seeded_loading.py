@@ -13,6 +13,7 @@ from testbed.records import schema_checks, unfinished
 from testbed.records.checkpoints import Checkpoints
 from testbed.records.schema_checks import RunError
 from testbed.records.tables import FORMAT
+from testbed.runner._repetition import without_metrics
 from topologies._hooks import OTHER_DRAWS, drawing_from
 
 
@@ -34,7 +35,8 @@ def load_with_seed(
     plans = [*_list_unfinished_draws(results)] if seed is None else []
     with drawing_from(plans[0]["seed"] if plans else seed):
         loaded = load()
-    same = [plan for plan in plans if plan.get("arguments") == loaded.origin["arguments"]]
+    own = without_metrics(loaded.origin["arguments"]) if plans else []
+    same = [plan for plan in plans if without_metrics(plan.get("arguments", ())) == own]
     if same and same[0] is not plans[0]:
         with drawing_from(same[0]["seed"]):
             loaded = load()

@@ -7,7 +7,7 @@ too. Caveats and remarks follow the table.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -16,6 +16,7 @@ from testbed.analysis.stats import estimates
 from testbed.analysis.summaries import (
     _baseline,
     _cheapest,
+    _chosen,
     _effects,
     _kinds,
     _loads,
@@ -51,6 +52,8 @@ class Answer:
     rows: list[Row] = field(default_factory=list)
     """The rows that the statements and the main lines are about."""
     given_headline: str | None = None
+    usual: Callable[[], Answer] | None = None
+    """If the user has chosen the metrics, this makes the answer without that choice."""
 
     @property
     def headline(self) -> str:
@@ -78,8 +81,12 @@ class Answer:
 
     @property
     def effects(self) -> list[dict[str, Any]]:
-        """A record for each measure of each comparison."""
-        return [each for table in self.tables for line in table.lines for each in line.records()]
+        """A record for each measure of each comparison. Programs read these, so the usual measures
+        follow the chosen ones."""
+        own = [each for table in self.tables for line in table.lines for each in line.records()]
+        stated = {(each["metric"], each["measure"]) for each in own}
+        usual = self.usual().effects if self.usual else []
+        return own + [each for each in usual if (each["metric"], each["measure"]) not in stated]
 
     def with_headline(self, text: str) -> Answer:
         """This answer. If a caller has given another headline, that stands above the table."""
@@ -100,6 +107,8 @@ def of(
         return Answer([wording.count_up(verdicts) if verdicts else "No run can be judged."])
     bounds = [row for row in verdicts if row.claim == BOUND]
     answer = Answer([wording.sum_up(bounds)] if bounds else [])
+    if _chosen.available(rows):
+        answer.usual = lambda: of(_chosen.without_choice(rows), verdicts, swept, gaps)
     for kind, own in _kinds.answering(rows).items():
         if not any(map(healthy, own)):
             answer.statements += sentences([_join("no run", kind, "can be judged")])
@@ -120,6 +129,8 @@ def of_pairs(firsts: Sequence[Row], seconds: Sequence[Row]) -> Answer:
     if not any(map(figures.has_result, (*firsts, *seconds))):
         return Answer(["No multicast was sent."] if firsts else [])
     writer, answer = _Writer([*firsts, *seconds]), Answer()
+    if _chosen.available(writer.rows):
+        answer.usual = lambda: of_pairs(*map(_chosen.without_choice, (firsts, seconds)))
     cells = writer.grid.cells
     pairs = zip(cells[: len(firsts)], cells[len(firsts) :], strict=True)
     usable = [pair for pair in pairs if {*pair} <= {*writer.cells}]
@@ -138,9 +149,9 @@ class _Writer:
         self.cells = [cell for cell in with_result if _results.has_figures(cell.row, self.shown)]
         self.failed = [cell for cell in self.cells if _results.has_failed(cell.row, self.shown)]
         self.failed.sort(key=lambda cell: self.shown.share(cell.row))
-        self.measures = _measures.of(
-            [cell.row for cell in with_result], self.shown, has_misses=bool(self.failed)
-        )
+        results, has_misses = [cell.row for cell in with_result], bool(self.failed)
+        self.usual_measures = _measures.of(results, self.shown, has_misses=has_misses)
+        self.measures = _chosen.measures(results, self.shown, self.usual_measures)
         self.kind = kind if kind == _kinds.SATURATED else ""
         """If a script has saved several kinds of run, a load says of which kind it is."""
 
@@ -187,6 +198,8 @@ class _Writer:
         results = [*self._failures(with_costs=not has_effects), *map(self._result, alone)]
         if not (results or has_effects):
             results = [self._describe_what_ran()]
+        if len(self.rows) == 1:
+            results += _chosen.describe_means(self.rows[0], self.measures)
         if bounds is not None:
             results = [*self._broken_bounds(bounds), *results, *self._cheapest()]
         answer.statements += sentences(results)
@@ -217,7 +230,7 @@ class _Writer:
         return [cell for cell in cells if cell not in stated or cell.row.get("only_detects")]
 
     def _result(self, cell: Cell, *, with_costs: bool = True) -> str:
-        measures = self.measures if with_costs else []
+        measures = self.usual_measures if with_costs else []
         text = _results.describe(cell.row, self.shown, measures, self.rows)
         size_is_said = f" {cell.row['nodes']:,} hosts" in text
         return self._about([cell], f"{self.grid.names([cell])[0]} {text}", not size_is_said)
@@ -319,6 +332,7 @@ class _Writer:
         effects = [effect for line in lines for effect in line.effects]
         if any(each.measure.figure.metric == "traffic_to_last" for each in effects):
             yield from self._describe_totals()
+        yield from _chosen.describe_missing(self.rows, self.measures)
         yield from _explain_missing_tests(lines)
         if any(measure.kind == _measures.LOAD for measure in self.measures):
             yield from _loads.notes(self.rows)

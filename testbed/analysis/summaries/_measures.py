@@ -201,8 +201,7 @@ def of(rows: Sequence[Row], shown: Figures, *, has_misses: bool) -> list[Measure
             )
     else:
         found = _of_multicasts(rows, shown)
-    alpha = OTHER_ALPHA / max(2, len(found) - 1)
-    found[1:] = [replace(each, alpha=alpha) for each in found[1:]]
+    found = share_error_rate(found)
     if has_misses and shown.topic:
         noun = f"the share of {_SHARES[shown.topic.metric]}"
         if shown.topic is figures.SINGLE:
@@ -210,6 +209,12 @@ def of(rows: Sequence[Row], shown: Figures, *, has_misses: bool) -> list[Measure
         share = figures.figure(shown.topic.metric)
         found.append(Measure(COVERAGE, share, noun, shown, alpha=_COVERAGE_ALPHA))
     return found
+
+
+def share_error_rate(measures: Sequence[Measure]) -> list[Measure]:
+    """The same measures. The first has `FIRST_ALPHA`, and the others share `OTHER_ALPHA`."""
+    alpha = OTHER_ALPHA / max(2, len(measures) - 1)
+    return [replace(each, alpha=alpha if at else FIRST_ALPHA) for at, each in enumerate(measures)]
 
 
 def counted_hosts(rows: Sequence[Row]) -> str:

@@ -213,7 +213,7 @@ def achievement(row: Row, shown: Figures) -> str:
         return topic.whole.format(f"all {nodes:,} hosts" if count == nodes else hosts)
     share = shown.share(row)
     if topic.best is None:
-        load, interval = _with_interval(figures.figure(topic.metric).mean(row))
+        load, interval = with_interval(figures.figure(topic.metric).mean(row))
         return topic.part.format(load, s="s" * (load.removeprefix("about ") != "1")) + interval
     text = topic.part.format(percent(1 - share if topic is figures.FLIPS else share))
     is_stream = figures.STREAM.metric in row  # its shares include hosts that are cut off
@@ -238,12 +238,12 @@ def _remaining(row: Row, *, with_cut_off: bool = False) -> str:
 def _time(row: Row, shown: Figures) -> str:
     if not (shown.topic and shown.time and math.isfinite((mean := shown.time.mean(row)).value)):
         return ""
-    value, interval = _with_interval(mean)
+    value, interval = with_interval(mean)
     time = shown.time.say(value) + interval
     return f" {'in a mean of' if healthy(row) > 1 else shown.topic.took} {time}"
 
 
-def _with_interval(mean: figures.Mean) -> tuple[str, str]:
+def with_interval(mean: figures.Mean) -> tuple[str, str]:
     """`4.5` and ` (95% interval 4.1 to 4.9)`; or `about 4.5`, if the interval reaches below 0."""
     if mean.low < 0 or not mean.scatters:
         return "about " * bool(mean.low < 0) + figures.number(mean.value), ""

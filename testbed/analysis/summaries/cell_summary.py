@@ -139,6 +139,8 @@ def _compute_rows(tables: RunTables) -> list[dict[str, Any]]:
             row["measured_rounds"] = [min(lengths), max(lengths)]
         if omissions := _independent_runs.omissions(tables, row["cell"], batches):
             row["interval_omits"] = omissions
+        if chosen := tables.manifest.get("metrics"):
+            row["chosen_metrics"] = [*chosen]
         row["about_load"] = _added_load.is_asked(tables)
         row["load_not_measurable"] = _added_load.reason(tables, row["cell"])
         row["only_detects"] = bool(streams.is_detection_only(tables)[runs["run"]].any())

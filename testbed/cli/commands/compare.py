@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from testbed.cli.exits import print_json
-from testbed.cli.options import UserPathType, as_json, names_of, results_option, runs
+from testbed.cli.options import UserPathType, as_json, metric_option, results_option, runs
 
 if TYPE_CHECKING:
     from testbed.analysis.summaries.differences import Comparison
@@ -25,14 +25,7 @@ if TYPE_CHECKING:
     shell_complete=runs,
     help="Compare A and B within this result: two protocols, or two of SETTING=VALUE.",
 )
-@click.option(
-    "--metric",
-    "metrics",
-    multiple=True,
-    metavar="METRIC",
-    shell_complete=names_of("metrics"),
-    help="Compare only this metric (see `testbed list metrics`); repeatable.",
-)
+@metric_option("Compare only this metric")
 @click.option(
     "--output",
     type=UserPathType(path_type=Path, dir_okay=False),

@@ -7,7 +7,7 @@ from pathlib import Path
 import click
 
 from testbed.cli.exits import print_json, say
-from testbed.cli.options import UserPathType, as_json, names_of, results_option, runs
+from testbed.cli.options import UserPathType, as_json, metric_option, names_of, results_option, runs
 
 
 @click.command()
@@ -119,12 +119,15 @@ def plot(
     "--output",
     type=UserPathType(path_type=Path, dir_okay=False),
     metavar="FILE",
-    help="Write the page to this file; to NAME.gif, the epidemic as a moving picture for slides. "
-    "[default: report.html in the run directory]",
+    help="Write the page to this file; to NAME.csv, the table; to NAME.gif, the epidemic as a "
+    "moving picture for slides. [default: report.html in the run directory]",
 )
+@metric_option("Show this metric in place of the result's columns")
 @results_option
 @as_json
-def report(run: str, output: Path | None, results: Path, as_json: bool) -> int:
+def report(
+    run: str, output: Path | None, results: Path, as_json: bool, metrics: tuple[str, ...] = ()
+) -> int:
     """Makes one HTML page of a result, to show to others.
 
     The page has the verdicts with their plots, and an epidemic that you can play. It is a single
@@ -139,7 +142,7 @@ def report(run: str, output: Path | None, results: Path, as_json: bool) -> int:
     run_dir = run_directory.sweep(run, results) or run_directory.find(run, results)
     with progress_bar() as progress:
         progress.note("making the page")
-        file = html.write(run_dir, output)
+        file = html.write(run_dir, output, metrics)
     if as_json:
         print_json({"schema": 1, "run_dir": str(run_dir), "report": str(file)})
     else:

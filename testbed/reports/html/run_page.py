@@ -6,46 +6,74 @@ package without pandas.
 
 from __future__ import annotations
 
+import re
 import tempfile
+from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from testbed import _spelling
+from testbed.errors import UsageError
 
 if TYPE_CHECKING:
     from testbed.analysis.summaries.differences import Comparison
 
 NAME = "report.html"
+_OTHER_FORMAT = re.compile(
+    r"\.(csv|docx?|eps|gif|gz|ipynb|jpe?g|json|md|mp4|od[pst]|parquet|pdf|png|pptx?|ps|rst|rtf|svg"
+    r"|tex|toml|tsv|txt|webp|xlsx?|xml|ya?ml|zip)"
+)
+"""A page gets none of these suffixes. Any other name is allowed, such as `lab` or `lab.v2`."""
 
 
-def write(run_dir: Path, file: Path | None = None) -> Path:
+def write(run_dir: Path, file: Path | None = None, metrics: Sequence[str] = ()) -> Path:
     """Writes the report of a run directory to a file, by default into that directory. Returns its
-    path. A file that ends in .gif gets the first epidemics as a moving picture.
+    path. A file that ends in .gif gets the first epidemics as a moving picture, and one that ends
+    in .csv the table. `metrics` replace the stored choice of columns.
 
-    Raises `RunError` for a run that cannot be read, and `ResultsError` if the disk is full.
+    Raises `UsageError` for another format or an unknown metric, `RunError` for a run that cannot be
+    read, and `ResultsError` if the disk is full.
     """
-    if file is not None and file.suffix.lower() == ".gif":
+    from testbed.experiment import _metric_names
+
+    file, metrics = file or run_dir / NAME, _metric_names.check(metrics)
+    if file.suffix.lower() == ".csv":
+        from testbed.reports import _table_csv
+
+        return _put(file, _table_csv.of_stored(run_dir, metrics))
+    if file.suffix.lower() == ".gif":
         from testbed.reports.html import content, gif
 
+        if metrics:
+            raise UsageError(f"{file}: a moving picture shows no metrics; leave them out")
         return _put(file, gif.picture(content.of(run_dir)[0]))
-    return _put(run_dir / NAME if file is None else file, text(run_dir))
+    _refuse_other_format(file, ".html for the page, .csv for the table or .gif for the epidemic")
+    return _put(file, text(run_dir, metrics))
 
 
-def text(run_dir: Path) -> str:
-    """The page of a run directory or a sweep. Raises `RunError` for one that cannot be read."""
+def _refuse_other_format(file: Path, suffixes: str) -> None:
+    if _OTHER_FORMAT.fullmatch(file.suffix.lower()):
+        raise UsageError(f"{file}: cannot write {file.suffix} files; end the name with {suffixes}")
+
+
+def text(run_dir: Path, metrics: Sequence[str] = ()) -> str:
+    """The page of a run directory or a sweep, with these `metrics` in place of the stored choice.
+    Raises `RunError` for one that cannot be read."""
     from testbed.analysis import claims
     from testbed.analysis.summaries import network_line, wording
     from testbed.reports import _effects_table, plots, redraw
     from testbed.reports.html import _claim_charts, charts, content, network_layout, rendering
 
-    page, tables = content.of(run_dir)
+    page, tables = content.of(run_dir, metrics)
     with tempfile.TemporaryDirectory() as folder:
         drawn = {path.stem: path for path in sorted((run_dir / "plots").glob("*.png"))}
+        view = plots.View(random=redraw.random_settings([run_dir]))
         if not drawn and tables:
             several = len(page.experiments) > 1
             of = claims.experiments(tables) if several else None
-            view = plots.View(random=redraw.random_settings([run_dir]))
             drawn = plots.draw(tables, Path(folder), of=of, view=view)
+        elif metrics and "overview" in drawn:
+            drawn |= plots.draw(tables, Path(folder), ["overview"], view=view)
         own = [each.name for each in page.experiments]
         first = sorted(
             drawn,
@@ -76,7 +104,9 @@ def text(run_dir: Path) -> str:
 
 
 def write_comparison(found: Comparison, file: Path) -> Path:
-    """Writes the page of a comparison; returns its path. Raises `ResultsError`."""
+    """Writes the page of a comparison; returns its path. Raises `UsageError` for a file of another
+    format, and `ResultsError`."""
+    _refuse_other_format(file, ".html")
     return _put(file, comparison(found))
 
 

@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Any
 import pandas as pd
 
 from testbed import _spelling, experiment
-from testbed.analysis.summaries import _answer, cell_summary, headline, network_line
+from testbed.analysis.summaries import _answer, _chosen, cell_summary, headline, network_line
 from testbed.errors import TestbedError, UsageError
 from testbed.experiment import Cell, _skipping, experiment_file
 from testbed.experiment.files import spreadsheet
@@ -34,7 +34,7 @@ from testbed.progress import Progress
 from testbed.records import atomic_files, run_directory, schema_checks
 from testbed.records.atomic_files import ResultsError
 from testbed.records.fidelity import health
-from testbed.reports import _clock_lines, text_tables
+from testbed.reports import _clock_lines, _table_csv, text_tables
 from testbed.runner import emulation, fast_imports, simulation
 from testbed.runner._process_pool import Answer, Pool, Workers
 from testbed.runner._repetition import describe_copies
@@ -117,6 +117,7 @@ def prepare(
     settings: Sequence[str] = (),
     protocols: Sequence[str] = (),
     repeats: int | None = None,
+    metrics: Sequence[str] = (),
 ) -> Plan:
     """Loads all trials, so that errors are found before the first one starts. Raises `UsageError`.
 
@@ -144,6 +145,7 @@ def prepare(
                     protocols=protocols,
                     repeats=repeats,
                     reread=False,
+                    metrics=metrics,
                 ),
             )
             for point in points
@@ -197,6 +199,7 @@ def run(
             rows = join(plan, place, plot)
             answer = headline.of(rows, swept=[*plan.trials[0].point])
             run_directory.keep_headline(place, answer)
+            _table_csv.store(place, rows, [*plan.trials[0].point])
             drawn = plot.write(place) if plot else {}
         except ResultsError as error:
             if not run_directory.complete_runs(place):
@@ -372,7 +375,9 @@ def join(plan: Plan, place: Path, plot: SweepPlot | None = None) -> list[dict[st
     for trial in sorted(plan.trials, key=lambda trial: trial.index):
         if trial.index not in whole:
             raise TestbedError(f"{place}: trial {trial.index} is missing; run the sweep again")
-        tables = run_directory.load(whole[trial.index])
+        tables = _chosen.with_choice(
+            run_directory.load(whole[trial.index]), trial.experiment.metrics
+        )
         cells = cell_summary.rows(tables)
         if plot:
             plot.add(tables, cells)

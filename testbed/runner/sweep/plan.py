@@ -100,6 +100,7 @@ class Plan:
             "seed": self.seed,
             "evidence": self.evidence,
             "random": self.random,
+            "metrics": [*self.trials[0].experiment.metrics],
             "commit": described["commit"],
             "modified": described["modified"],
             "command": described["command"],
@@ -170,14 +171,19 @@ def opened(plan: Plan, results_folder: Path) -> Iterator[Path]:
             _check_data(document, folder)
             check(document, plan.code, folder)
             _check_machine(document, plan.machine(), folder)
+            if (metrics := [*plan.trials[0].experiment.metrics]) != document.get("metrics", []):
+                _write(folder, {**document, "metrics": metrics})  # the latest command chooses
         else:
             experiments = (trial.experiment for trial in plan.trials)
             repetition = keep_for_command("sweep", experiments, plan.seed, folder)
-            text = json.dumps(plan.document() | repetition, indent=2, default=str)
-            atomic_files.write_atomically(folder / FILE, text + "\n")
+            _write(folder, plan.document() | repetition)
         yield folder
     finally:
         os.close(lock)
+
+
+def _write(folder: Path, document: Mapping[str, Any]) -> None:
+    atomic_files.write_atomically(folder / FILE, json.dumps(document, indent=2, default=str) + "\n")
 
 
 def check(document: Mapping[str, Any], code: str, place: Path) -> None:

@@ -16,7 +16,7 @@ from typing import Literal
 from testbed._spelling import option
 from testbed.analysis import metrics
 from testbed.analysis.metrics._registry import shown_in
-from testbed.analysis.summaries import _equal_terms, _loads, figures
+from testbed.analysis.summaries import _chosen, _equal_terms, _loads, _results, figures
 from testbed.errors import UsageError
 from testbed.reports.plots._general.cells import (
     REPETITION,
@@ -250,11 +250,16 @@ def _assign_scatter_roles(
 def default_metrics(cells: Sequence[Cell]) -> tuple[list[str], str]:
     """Returns the metrics that get a panel by default, and the value for `Layout.omitted_reach`.
 
-    The metrics are the main ones of the terminal's summary, and each metric with
-    "overview" in `shown_in`.
+    The metrics are those that the user has chosen for the table. Without a choice, they are the
+    main ones of the terminal's summary, and each metric with "overview" in `shown_in`.
     """
     rows = [cell.row for cell in cells if figures.has_result(cell.row)]
     names, omitted_reach = _choose_headline_metrics(rows)
+    if chosen := _chosen.available(rows):
+        shown = _results.choose_figures(rows)
+        if shown.topic and any(_results.has_failed(row, shown) for row in rows):
+            chosen = [*dict.fromkeys([*chosen, shown.topic.metric])]
+        return chosen, "" if omitted_reach in chosen else omitted_reach
     overview_metrics = [name for name in shown_in("overview") if any(name in row for row in rows)]
     return [*dict.fromkeys([*names, *overview_metrics])], omitted_reach
 

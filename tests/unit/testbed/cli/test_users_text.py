@@ -72,7 +72,7 @@ def test_names_stay_text(text: str, tmp_path: Path, monkeypatch, capfd) -> None:
     printed = said("sweep", f"./{text}.toml", "--simulate", "--over", "nodes=4", "--workers", "1")
     assert text in printed.splitlines()[0] and text in printed.splitlines()[-1]
     (trials,) = Path("results").rglob("trials.csv")
-    assert in_csv in cells(trials)
+    assert in_csv in cells(trials) and in_csv in cells(run / "table.csv")
     assert not any("=1+1" in cells(file) for file in Path("results").rglob("*.csv"))
 
     # A student.

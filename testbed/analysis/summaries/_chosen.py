@@ -1,0 +1,140 @@
+"""The metrics that a user has chosen as the columns of a table, with `--metric` or `metrics`.
+
+The manifest has the choice, and each row of a summary repeats it. So the terminal, the page, the
+overview and the CSV file show the same metrics.
+"""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+
+from testbed._spelling import join_words
+from testbed.analysis import metrics
+from testbed.analysis.metrics._registry import display
+from testbed.analysis.summaries import _cheapest, _equal_terms, _measures, _results, figures
+from testbed.analysis.summaries._measures import COST, COVERAGE, LOAD, TIME, Measure
+from testbed.analysis.summaries.figures import Figure, Figures, Row
+from testbed.records.tables import RunTables
+
+OTHER = "other"
+"""The kind of a measure that is no time, load or cost, such as a share or a number of hops."""
+
+_KINDS = {
+    **dict.fromkeys(("seconds", "periods", "one-way"), TIME),
+    **dict.fromkeys(("bytes", "copies", "datagrams", "messages", "packets", "status"), COST),
+}
+"""By the first word of a metric's unit."""
+_TIME_TO_SHARE = re.compile(r"(rounds|seconds)_to_(half|all|reach|p\d+)")
+"""These times are infinite if too few hosts were reached. Others leave out what did not arrive."""
+
+
+@dataclass(frozen=True)
+class ChosenMeasure(Measure):
+    """Any metric. Zero is a value like any other, and more may be better."""
+
+    @property
+    def head(self) -> str:
+        return self.figure.head
+
+    def obstacle(self, row: Row) -> str:
+        value = self.value(row)
+        if math.isnan(value):
+            return "not measured"
+        if _TIME_TO_SHARE.fullmatch(self.figure.metric):
+            if not (value or figures.has_receiver(row)):
+                return "not measured"
+            return "hosts missed" if math.isinf(value) else ""
+        return "did not happen in some runs" if math.isinf(value) else ""
+
+    def applies(self, row: Row) -> bool:
+        """A cell that missed hosts would seem fast or cheap for that reason."""
+        if self.obstacle(row) or self.is_lower_bound(row):
+            return False
+        if self.kind == OTHER or _TIME_TO_SHARE.fullmatch(self.figure.metric):
+            return True
+        if self.kind == TIME:
+            return not _results.has_failed(row, self.shown)
+        return Measure(LOAD, self.figure, self.noun, self.shown).applies(row)
+
+
+def with_choice(tables: RunTables, names: Sequence[str]) -> RunTables:
+    """The same tables with these metrics in place of the stored choice."""
+    if [*names] == tables.manifest.get("metrics", []):
+        return tables
+    return replace(tables, manifest={**tables.manifest, "metrics": [*names]})
+
+
+def without_choice(rows: Sequence[Row]) -> list[Row]:
+    return [{key: row[key] for key in row if key != "chosen_metrics"} for row in rows]
+
+
+def names(rows: Sequence[Row]) -> list[str]:
+    """The chosen metrics, in their order."""
+    return [*dict.fromkeys(name for row in rows for name in row.get("chosen_metrics", ()))]
+
+
+def available(rows: Sequence[Row]) -> list[str]:
+    """The chosen metrics that some row has. Without any, a table has its usual columns."""
+    return [name for name in names(rows) if any(name in row for row in rows)]
+
+
+def measures(rows: Sequence[Row], shown: Figures, usual: list[Measure]) -> list[Measure]:
+    """The columns of a table: the chosen metrics and the coverage, or else the `usual` ones."""
+    if not (chosen := available(rows)):
+        return usual
+    known = {each.figure.metric: each for each in usual if each.kind != COVERAGE}
+    found = [known.get(name) or make_measure(name, rows, shown) for name in chosen]
+    is_stated = shown.topic and shown.topic.best == 1 and shown.topic.metric in chosen
+    coverage = [each for each in usual if each.kind == COVERAGE and not is_stated]
+    return [*_measures.share_error_rate(found), *coverage]
+
+
+def make_measure(name: str, rows: Sequence[Row], shown: Figures) -> Measure:
+    metric = metrics.load(name)
+    kind = LOAD if metric.OF == "batch" else _KINDS.get(metric.UNIT.partition(" ")[0], OTHER)
+    kind = COST if kind == OTHER and display(name).cost else kind
+    of_bounds = {each.metric: each for each in _cheapest.bound_figures(rows)}
+    return ChosenMeasure(kind, with_unit(of_bounds.get(name) or figures.figure(name)), name, shown)
+
+
+def with_unit(figure: Figure) -> Figure:
+    """The figure with a unit for sentences, and with a head that has the unit. The head gets only
+    the part that it lacks: `most sends (messages)`, `control per message (datagrams)`."""
+    unit = metrics.load(figure.metric).UNIT.removesuffix(" and run")
+    unit = unit.replace("period", "round").replace("node", "host")
+    if unit.startswith(("ratio", "share")):
+        return replace(figure, head=f"{figure.head} (0 to 1)", unit="of 1")
+    noun, _, divisor = unit.partition(" per ")
+    lacking = unit if divisor and not re.search(" per | a ", figure.head) else noun
+    is_stated = lacking.split()[-1] in figure.head.split() or figure.factor != 1
+    is_stated |= "/s" in figure.head
+    head = figure.head if is_stated else f"{figure.head} ({lacking})"
+    return replace(figure, head=head, unit=figure.unit or unit)
+
+
+def describe_means(row: Row, chosen: Sequence[Measure]) -> Iterator[str]:
+    """A sentence on each chosen metric of a single cell, which has no table."""
+    for measure in chosen:
+        name = measure.figure.metric
+        if name in names([row]) and measure.kind != COVERAGE and not measure.obstacle(row):
+            _, interval = _results.with_interval(measure.figure.mean(row))
+            yield f"the mean of {name} was {measure.amounts([row])}{interval}"
+
+
+def describe_missing(rows: Sequence[Row], chosen: Sequence[Measure]) -> Iterator[str]:
+    """Names the chosen metrics that get no column."""
+    rows = [*filter(figures.has_result, rows)]
+    lacking = [name for name in names(rows) if name not in available(rows)]
+    if lacking := [n for n in lacking if not any(_equal_terms.is_unmeasurable(n, r) for r in rows)]:
+        yield describe_lack(lacking)
+    for measure in (each for each in chosen if each.figure.metric in names(rows)):
+        if all(reasons := dict.fromkeys(map(measure.obstacle, rows))):
+            yield f"there is no mean of {measure.figure.metric}: {' or '.join(reasons)}"
+
+
+def describe_lack(lacking: Sequence[str], subject: str = "these runs") -> str:
+    noun = "metrics" if len(lacking) > 1 else "metric"
+    return f"{subject} lack the {noun} {join_words(lacking)}"

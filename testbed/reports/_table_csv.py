@@ -1,0 +1,153 @@
+"""The table of a result for a spreadsheet: a row for each cell, with plain numbers.
+
+Each metric has its own name and unit, as in `Result.cells`: seconds and bytes, where the terminal
+shows ms and kB. The terminal's marks, such as `*` and `>`, become a column of notes.
+"""
+
+from __future__ import annotations
+
+import csv
+import io
+import math
+import warnings
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from testbed.analysis import metrics
+from testbed.analysis.summaries import (
+    _cheapest,
+    _chosen,
+    _equal_terms,
+    _kinds,
+    _measures,
+    _results,
+    _settings,
+    cell_summary,
+    figures,
+)
+from testbed.analysis.summaries._measures import Measure
+from testbed.analysis.summaries.figures import Figures, Mean, Row
+from testbed.analysis.verdicts.verdict import REFUTED, SUPPORTED, VERIFIED
+from testbed.errors import Notice
+from testbed.experiment.files import spreadsheet
+from testbed.records import atomic_files, run_directory
+from testbed.reports import _trials, redraw
+
+FILE = "table.csv"
+_BOUND_WORDS = {SUPPORTED: "kept", VERIFIED: "kept", REFUTED: "broken"}
+
+_Record = dict[str, Any]
+
+
+def store(folder: Path, rows: Sequence[Row], swept: Sequence[str] = ()) -> None:
+    """Writes `table.csv` of a result, or of a sweep over the `swept` settings."""
+    atomic_files.write_atomically(folder / FILE, _format([*_list_records(rows, swept)]))
+
+
+def of_stored(folder: Path, chosen: Sequence[str] = ()) -> str:
+    """The table of a stored result or sweep, or the tables of a validation's experiments one below
+    the other. The `chosen` metrics replace the stored choice. A warning names missing ones."""
+    points: list[dict[str, Any]] = []
+    if (folder / run_directory.SWEEP).is_file():
+        trials = _trials.load(folder, chosen)
+        points, tables = [each.point for each in trials], [each.tables for each in trials]
+    else:
+        stored = redraw.tables_of(folder)
+        tables = [_chosen.with_choice(each, chosen) if chosen else each for each in stored]
+    summaries = [*map(cell_summary.rows, tables)]
+    rows = [row for summary in summaries for row in summary]
+    for text in _chosen.describe_missing(rows, ()):
+        warnings.warn(f"warning: {text}", Notice, stacklevel=1)
+    if points:
+        rows = [{**p, **row} for p, own in zip(points, summaries, strict=True) for row in own]
+        return _format([*_list_records(rows, [*points[0]])])
+    if redraw.judged(folder) == [folder]:
+        return _format([*_list_records(rows)])
+    return _format(
+        [
+            {"experiment": each.manifest["experiment"]["name"], "evidence": each.evidence} | record
+            for each, summary in zip(tables, summaries, strict=True)
+            for record in _list_records(summary)
+        ]
+    )
+
+
+def _list_records(all_rows: Sequence[Row], swept: Sequence[str] = ()) -> Iterator[_Record]:
+    for kind, rows in _kinds.divided(all_rows).items():
+        shown = _results.choose_figures(rows)
+        measures = _choose_measures([*filter(figures.has_result, rows)], shown)
+        settings = _settings.all_differences(rows, swept)
+        names = dict.fromkeys([*_settings.IN_COLUMNS, *(name for own in settings for name in own)])
+        for row, own in zip(rows, settings, strict=True):
+            record: _Record = {"while": kind.removeprefix("while ")} if kind else {}
+            record |= {name: own.get(name) for name in names}
+            record |= {"runs": figures.healthy(row), "void_runs": row["voided"]}
+            for measure in measures:
+                record |= _describe_measure(measure, row)
+            if shown.topic and shown.topic.best is not None:
+                record |= _name_parts("coverage", _find_coverage(row, shown))
+            for bound in row.get("bounds", ()):
+                record[f"{bound['metric']}_bound"] = bound["bound"]
+                record[f"{bound['metric']}_verdict"] = _BOUND_WORDS.get(bound["verdict"], "open")
+            yield record
+
+
+def _choose_measures(rows: Sequence[Row], shown: Figures) -> list[Measure]:
+    """The measures of the terminal's table without the coverage, and those of the bounds."""
+    if not rows:
+        return []
+    found = _chosen.measures(rows, shown, _measures.of(rows, shown, has_misses=False))
+    bounded = {bound["metric"] for row in rows for bound in row.get("bounds", ())}
+    bounded -= {each.figure.metric for each in found}
+    of_bounds = (each.metric for each in _cheapest.bound_figures(rows) if each.metric in bounded)
+    return [*found, *(_chosen.make_measure(name, rows, shown) for name in of_bounds)]
+
+
+def _describe_measure(measure: Measure, row: Row) -> _Record:
+    name, mean = measure.figure.metric, replace(measure.figure, factor=1).mean(row)
+    if obstacle := measure.obstacle(row) if figures.has_result(row) else "no result":
+        return _name_parts(name, Mean(math.nan, math.nan, math.nan, 0)) | {f"{name}_note": obstacle}
+    until = measure.figure.counted([row]) or _equal_terms.counted_until(name, row)
+    is_of_some_runs = metrics.load(name).OF == "run" and mean.runs < figures.healthy(row)
+    leaves_out = measure.kind == _measures.TIME and not measure.applies(row)
+    notes = [
+        f"counted {until}" if until else "",
+        "a lower bound" if measure.is_lower_bound(row) else "",
+        f"of {mean.runs} runs" if is_of_some_runs else "",
+        "leaves out what did not arrive" if leaves_out else "",
+    ]
+    return _name_parts(name, mean) | {f"{name}_note": "; ".join(filter(None, notes))}
+
+
+def _find_coverage(row: Row, shown: Figures) -> Mean:
+    """The share that went right, 0..1."""
+    assert shown.topic is not None
+    mean = figures.figure(shown.topic.metric).mean(row)
+    if shown.topic.best == 0:
+        mean = Mean(1 - mean.value, 1 - mean.high, 1 - mean.low, mean.runs)
+    return replace(mean, low=max(mean.low, 0.0), high=min(mean.high, 1.0))  # NaN stays NaN
+
+
+def _name_parts(name: str, mean: Mean) -> _Record:
+    return {f"{name}_mean": mean.value, f"{name}_low": mean.low, f"{name}_high": mean.high}
+
+
+def _format(records: Sequence[_Record]) -> str:
+    """A column of notes is left out if it is empty."""
+    names = dict.fromkeys(name for record in records for name in record)
+    heads = [n for n in names if not n.endswith("_note") or any(r.get(n) for r in records)]
+    text = io.StringIO()
+    writer = csv.writer(text, lineterminator="\n")
+    writer.writerow(map(spreadsheet.plain, heads))
+    writer.writerows([_format_value(record.get(name)) for name in heads] for record in records)
+    return text.getvalue()
+
+
+def _format_value(value: Any) -> str:
+    if value is None or (isinstance(value, float) and not math.isfinite(value)):
+        return ""
+    if isinstance(value, int | float) and not isinstance(value, bool):
+        return f"{value:.12g}"
+    return spreadsheet.plain(value if isinstance(value, str) else _settings.value_words(value))

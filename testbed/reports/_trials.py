@@ -1,0 +1,31 @@
+"""Reads the finished trials of a sweep, for its plots, its page and its table."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from testbed.analysis.summaries import _chosen
+from testbed.records import _analysis_cache, run_directory, schema_checks
+from testbed.records.tables import RunTables
+
+
+class Trial(NamedTuple):
+    point: dict[str, Any]
+    run_dir: Path
+    tables: RunTables
+
+
+def chosen_metrics(folder: Path) -> Sequence[str]:
+    """The choice of the sweep's latest command. Its finished trials may have an earlier one."""
+    return [*schema_checks.document(folder / run_directory.SWEEP).get("metrics", ())]
+
+
+def load(folder: Path, metrics: Sequence[str] = ()) -> list[Trial]:
+    """The trials in the order of the grid. `metrics` replace the stored choice."""
+    metrics = metrics or chosen_metrics(folder)
+    return [
+        Trial(point, path, _chosen.with_choice(_analysis_cache.load_tables(path), metrics))
+        for point, path in run_directory.trials(folder)[1]
+    ]
