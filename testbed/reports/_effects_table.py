@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 from operator import methodcaller
 from typing import Any
 
-from testbed.analysis.summaries import _cheapest, _settings, figures
+from testbed.analysis.summaries import _cheapest, _remarks, _settings, figures
 from testbed.analysis.summaries._answer import Answer, sentences
 from testbed.analysis.summaries._axes import Cell, group
 from testbed.analysis.summaries._effects import Line, Table
@@ -135,7 +135,7 @@ def tabulate(
     opening = [
         f"these are {len(cells)} of {total:,} cells; the report page has all"
         * (len(cells) < total),
-        f"{sample}{figures.run_length(summaries)} {conditions}".strip()
+        f"{sample}{_remarks.describe_length(summaries)} {conditions}".strip()
         + ", with 95% intervals" * ("±" in entries),
         f"factors are against {base}" * any(column.head == "factor" for column in columns),
         *remarks,

@@ -90,11 +90,20 @@ def of_runs(rows: Sequence[Row], shown: Figures) -> Iterator[str]:
     is_described = len(rows) == 1 and _results.has_figures(rows[0], shown)
     if is_described and (shown.is_whole(rows[0]) or figures.is_saturated(rows)):
         yield from _busiest(rows[0])
-    if is_described and (length := figures.run_length(rows)):
+    if is_described and (length := describe_length(rows)):
         runs = healthy(rows[0])
         sample = f"the mean of {runs:,} runs" if runs > 1 else "that of a single run"
         yield f"the load is {sample}{length}"
     yield from of_intervals(rows)
+
+
+def describe_length(rows: Sequence[Row]) -> str:
+    """` of 100 rounds` or ` of 6 to 25 rounds` if all runs are saturated; otherwise ""."""
+    lengths = [row.get("measured_rounds", ()) for row in rows if healthy(row)]
+    if not (lengths and all(lengths)):
+        return ""
+    ends = sorted({min(each[0] for each in lengths), max(each[1] for each in lengths)})
+    return f" of {' to '.join(f'{end:,}' for end in ends)} round{'s' if ends[-1] > 1 else ''}"
 
 
 def of_intervals(rows: Sequence[Row], *, with_remedy: bool = True) -> Iterator[str]:

@@ -374,15 +374,6 @@ def has_programs(rows: Sequence[Row]) -> bool:
     return any(row.get("timing", "") is None for row in rows)
 
 
-def run_length(rows: Sequence[Row]) -> str:
-    """` of 100 rounds` or ` of 6 to 25 rounds` if all runs are saturated; otherwise ""."""
-    lengths = [row.get("measured_rounds", ()) for row in rows if healthy(row)]
-    if not (lengths and all(lengths)):
-        return ""
-    ends = sorted({min(each[0] for each in lengths), max(each[1] for each in lengths)})
-    return f" of {' to '.join(f'{end:,}' for end in ends)} round{'s' if ends[-1] > 1 else ''}"
-
-
 def is_saturated(rows: Sequence[Row]) -> bool:
     """Whether all nodes spread one multicast from the start, so that only the load is measured."""
     return (

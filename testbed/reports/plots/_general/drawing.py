@@ -382,7 +382,7 @@ class Plot:
         intervals_phrase = f", with {_style.LEVEL:.0%} intervals" * has_bars
         sample = "Single runs" if max(run_counts) == 1 else f"Means of {run_range} runs"
         if figures.is_saturated([cell.row for cell in self.cells]):
-            sample += figures.run_length([*cell_rows])
+            sample += _remarks.describe_length([*cell_rows])
             sample += " in which every host spreads a multicast"
         sentences = [f"{sample}{intervals_phrase}."]
         if len({figures.is_saturated([cell.row]) for cell in self.cells if cell.metrics}) > 1:
