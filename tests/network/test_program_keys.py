@@ -10,7 +10,7 @@ import pytest
 
 from testbed import experiment
 from testbed.analysis import metrics
-from testbed.analysis.queries import program_runs
+from testbed.analysis.queries import _polling, program_runs
 from testbed.emulator.hosts.session import Session
 from testbed.progress import Progress
 from testbed.records import run_directory
@@ -115,6 +115,8 @@ def test_a_program_that_must_be_asked_is_described_without_a_script(tmp_path: Pa
     mine = metrics.per_run(tables).query("protocol == 'asked'")
     assert len(mine) == 2 and (mine["delivery_ratio"] == 1).all()
     assert mine["duplicates_per_message"].isna().all()
+    waits = _polling.waits(tables).loc[mine["run"]]
+    assert (waits["seconds_to_last"] > 0).all() and (waits["seconds_to_conviction"] == 0).all()
     # Two multicasts reach two others, in each of two runs.
     assert program_runs.own_events(tables)["name"].tolist() == ["mail"] * 8
     logs = {path: path.read_text().splitlines() for path in folder.glob("logs/*/h*.log")}

@@ -19,15 +19,15 @@ from testbed.analysis.claims import (
     push_latency,
     uniform_core_load,
 )
-from testbed.analysis.queries import _added_load, _costs, cell_conditions, program_runs
+from testbed.analysis.queries import _added_load, _costs, _polling, cell_conditions, program_runs
 from testbed.analysis.stats import estimates
-from testbed.analysis.stats._growth import LINEAR, Growth
+from testbed.analysis.stats._growth import LINEAR, TOLERANCE, Growth
 from testbed.analysis.verdicts import _each_size, _one_size, _predicted_load, rules, selection
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts._size_series import too_few_sizes
 from testbed.analysis.verdicts.claim import Claim
 from testbed.analysis.verdicts.selection import Arm
-from testbed.analysis.verdicts.verdict import Finding
+from testbed.analysis.verdicts.verdict import ALPHA, Finding
 from testbed.records.tables import RunTables
 
 NO_MODEL = "a program need not send like push, so the model of push does not apply"
@@ -60,11 +60,31 @@ def _latency(tables: Sequence[RunTables], program: str) -> list[Finding]:
             assume.CONNECTED,
             assume.NO_QUEUES,
         )
-        grown = rules.log_growth(arm).report(math.nan)
+        growth = rules.log_growth(arm)
+        # The wait does not excuse missed hosts, so their refutation stands.
+        is_incomplete = growth.refutation == _each_size.Reach.of(arm).refutation
+        if late := _describe_wait(tables, arm):
+            growth = replace(growth, shown="", remedy="", doubts=(), notes=(), details=())
+            if not (is_incomplete and growth.p_refute <= ALPHA):
+                growth = replace(growth, exponent=None, blocks=(late, *growth.blocks))
+        grown = growth.report(math.nan)
         words = f"A multicast of {program} reaches all N hosts in a time that grows like log N."
         findings.append(replace(claim.finding("form", arm, **grown), statement=words))
         findings += [*_one_size.judge_reach(claim, "form", [arm]), *_left_out(claim, arm)]
     return findings
+
+
+def _describe_wait(tables: Sequence[RunTables], arm: Arm) -> str:
+    """Says that the wait for `ask` is a larger share of the time at some size than a law of growth
+    tolerates; otherwise ""."""
+    for (place, _), runs in arm.healthy.groupby(["directory", "nodes"]):
+        finished = runs[runs["seconds_to_all"] < math.inf]
+        waits = _polling.of_metric(tables[int(str(place))], "seconds_to_all", finished["run"])
+        if waits.sum() > TOLERANCE * finished["seconds_to_all"].sum():
+            return (
+                f"the times include a wait for ask of up to {waits.max():.2g} s; {_polling.REMEDY}"
+            )
+    return ""
 
 
 def _reliability(tables: Sequence[RunTables], program: str) -> list[Finding]:

@@ -21,6 +21,7 @@ from testbed.analysis.summaries import (
     _kinds,
     _loads,
     _measures,
+    _polled_times,
     _remarks,
     _results,
     cell_summary,
@@ -333,6 +334,7 @@ class _Writer:
         if any(each.measure.figure.metric == "traffic_to_last" for each in effects):
             yield from self._describe_totals()
         yield from _chosen.describe_missing(self.rows, self.measures)
+        yield from _polled_times.warnings(self.rows, [each.figure for each in self.measures])
         yield from _explain_missing_tests(lines)
         if any(measure.kind == _measures.LOAD for measure in self.measures):
             yield from _loads.notes(self.rows)
@@ -407,6 +409,8 @@ def _explain_missing_tests(lines: Sequence[Line]) -> Iterator[str]:
         yield f"{_effects.UNFAIR}: the count ended {ends}"
     if any(measure.mixes_rounds(own) for measure, own in rows):
         yield f"{_effects.UNFAIR}: figures that depend on rounds of different lengths"
+    if any(measure.rests_on_wait(own) for measure, own in rows):
+        yield f"{_effects.UNFAIR}: {_polled_times.REASON}"
 
 
 def _name_by_end_of_count(rows: Sequence[Row]) -> tuple[str, str]:

@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from itertools import combinations
 
 from testbed.analysis.queries import _added_load
-from testbed.analysis.summaries import _equal_terms, _loads, figures
+from testbed.analysis.summaries import _equal_terms, _loads, _polled_times, figures
 from testbed.analysis.summaries.figures import Figure, Figures, Mean, Row, healthy
 from testbed.experiment.faults.kinds import KINDS
 
@@ -122,7 +122,11 @@ class Measure:
     def is_fair(self, rows: Sequence[Row]) -> bool:
         """Whether the rows have the figure on equal terms."""
         is_unequal = self.mixes_rounds(rows) or self.mixes_counts(rows)
-        return not (is_unequal or faults_distort(rows, self.shown))
+        return not (is_unequal or self.rests_on_wait(rows) or faults_distort(rows, self.shown))
+
+    def rests_on_wait(self, rows: Sequence[Row]) -> bool:
+        """Whether a comparison of the rows depends on the wait for a polled program's answers."""
+        return _polled_times.rests_on_wait(self.figure, rows, ALIKE, self.alpha / 2)
 
     def mixes_rounds(self, rows: Sequence[Row]) -> bool:
         """Whether the figure depends on the length of a round, in which the rows differ."""

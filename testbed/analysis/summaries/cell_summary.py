@@ -22,6 +22,7 @@ from testbed.analysis.queries import (
     _costs,
     _independent_runs,
     _missed_hosts,
+    _polling,
     cell_conditions,
     loads,
     membership,
@@ -78,6 +79,7 @@ def _compute_rows(tables: RunTables) -> list[dict[str, Any]]:
         _bounds_by_cell(tables),
         _missed_hosts.describe_by_cell(tables),
     )
+    waits = _polling.waits(tables)
     for cell, runs in per_run.groupby("cell"):
         valid_runs = runs[~runs["voided"].astype(bool)]
         batches = per_batch[(per_batch["cell"] == cell) & ~per_batch["voided"].astype(bool)]
@@ -141,6 +143,10 @@ def _compute_rows(tables: RunTables) -> list[dict[str, Any]]:
             row["interval_omits"] = omissions
         if chosen := tables.manifest.get("metrics"):
             row["chosen_metrics"] = [*chosen]
+        mean_waits = waits.loc[valid_runs["run"]].mean()
+        if late := {name: float(x) for name, x in mean_waits.items() if x > 0 and name in row}:
+            row["late_by_polling"] = late
+            row["ask_s"] = program_runs.programs(tables)[row["protocol"]]["ask_s"]
         row["about_load"] = _added_load.is_asked(tables)
         row["load_not_measurable"] = _added_load.reason(tables, row["cell"])
         row["only_detects"] = bool(streams.is_detection_only(tables)[runs["run"]].any())

@@ -22,6 +22,7 @@ from testbed.analysis.queries import (
     _costs,
     _host_clock,
     _independent_runs,
+    _polling,
     cell_conditions,
     loads,
     outcomes,
@@ -84,7 +85,7 @@ def _finding(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
     healthy, known, trials = _censoring.with_missing_reports(bound, cell.healthy, tables), [], 0
     if bound.metric in rows and len(valued := healthy.dropna(subset=bound.metric)):
         undecided = _censoring.undecided(bound, valued, tables)
-        late_s = _deciding_lateness(bound, valued[~undecided])
+        late_s = _deciding_lateness(bound, valued[~undecided], tables)
         undecided = undecided | valued.index.isin(late_s.index)
         known, trials = valued[bound.metric][~undecided].tolist(), len(valued)
     kept = Proportion(sum(map(bound.keeps, known)), len(known))
@@ -108,7 +109,12 @@ def _finding(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
     if stopped and min(p_support, p_refute) > ALPHA:
         if short := stopped - len(late_s):
             blocks += (_ended_too_early(valued[undecided], short, trials, tables),)
-        if len(late_s):
+        if len(late_s) and bound.metric not in _LATENESS:
+            blocks += (
+                f"in {len(late_s)} of {trials} runs, the wait for ask may have carried the time "
+                f"past the limit; {_polling.REMEDY}",
+            )
+        elif len(late_s):
             blocks += (
                 f"{len(late_s)} of {trials} runs are closer to the limit than the testbed's own "
                 f"lateness of up to {1e3 * late_s.max():.3g} ms; an idle machine is less late",
@@ -167,12 +173,16 @@ def _ended_too_early(rows: pd.DataFrame, short: int, trials: int, tables: RunTab
     return f"{short} of {trials} runs ended too early to tell; {remedy}"
 
 
-def _deciding_lateness(bound: Bound, rows: pd.DataFrame) -> pd.Series[float]:
+def _deciding_lateness(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> pd.Series[float]:
     """The lateness of each run that would be on the other side of the bound without it."""
-    if _LATENESS.get(bound.metric) not in rows:
-        return pd.Series(dtype=float)
-    measured, late_s = rows[bound.metric], rows[_LATENESS[bound.metric]].fillna(0)
-    return late_s[measured.map(bound.keeps) != (measured - late_s).map(bound.keeps)]
+    measured, late = rows[bound.metric], _polling.of_metric(tables, bound.metric, rows["run"])
+    if _LATENESS.get(bound.metric) in rows:
+        late = rows[_LATENESS[bound.metric]].fillna(0)
+    earliest = measured - late
+    crosses = measured.map(bound.keeps) != earliest.map(bound.keeps)
+    if bound.least is not None and bound.most is not None:
+        crosses |= (earliest < bound.least) & (measured > bound.most)
+    return late[crosses]
 
 
 def _of_mean(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:

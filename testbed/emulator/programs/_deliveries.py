@@ -20,6 +20,7 @@ from agents.parts.buffer import DUPLICATES
 from agents.runtime.shared_trace import NodeTrace, SharedTrace
 from agents.streams import due_ns
 from agents.trace import Event
+from testbed.experiment.programs._wait_notes import DELIVERED, WAITS
 from testbed.experiment.programs.note_names import (
     ACKNOWLEDGED,
     BROADCASTS,
@@ -102,8 +103,8 @@ class Runs:
         self._names: dict[str, str] = {}
         """For each id that the system has chosen, the id of the multicast."""
         self._renames = renames
-        self._early: dict[str, dict[int, int]] = {}
-        """When each node has delivered ids that are unknown so far."""
+        self._early: dict[str, dict[int, tuple[int, float]]] = {}
+        """When each node has delivered ids that are unknown so far, and after which wait."""
         self._latest = 0, 0
         """The last timer that fired: its host, and how late it was."""
 
@@ -167,21 +168,30 @@ class Runs:
         has the multicast. Others may have delivered it before the source's command ended."""
         self._names[id] = multicast.id
         # An earlier multicast may have had the same id.
-        early = {node: ns for node, ns in self._early.pop(id, {}).items() if ns >= multicast.due_ns}
-        self.deliver(multicast.source, id, min([now_ns, *early.values()]), asked=True)
-        for node, at_ns in early.items():
-            self.deliver(node, id, at_ns, asked=node == multicast.source)
+        early = {n: at for n, at in self._early.pop(id, {}).items() if at[0] >= multicast.due_ns}
+        first_ns = min([now_ns, *(at_ns for at_ns, _ in early.values())])
+        self.deliver(multicast.source, id, first_ns, asked=True)
+        for node, (at_ns, wait_s) in early.items():
+            self.deliver(node, id, at_ns, asked=node == multicast.source, wait_s=wait_s)
 
     def deliver(
-        self, node: int, id: str, now_ns: int, *, asked: bool = False, lag_ns: int = 0
+        self,
+        node: int,
+        id: str,
+        now_ns: int,
+        *,
+        asked: bool = False,
+        lag_ns: int = 0,
+        wait_s: float = 0.0,
     ) -> None:
         """Records that a program has delivered the multicast with that id.
 
         `asked` says that the program did not report it by itself. If it does so as well, that is no
-        duplicate. `lag_ns` is how much earlier a question would have found the multicast."""
+        duplicate. `lag_ns` is how much earlier a question would have found the multicast. `wait_s`
+        is how much earlier a polled program may have had it."""
         self.has_deliveries = True
         if self._renames and self._names.get(id, id) not in self._known:
-            self._early.setdefault(id, {}).setdefault(node, now_ns)
+            self._early.setdefault(id, {}).setdefault(node, (now_ns, wait_s))
             if len(self._early) > EARLY:
                 del self._early[next(iter(self._early))]
         id = self._names.get(id, id)
@@ -205,6 +215,8 @@ class Runs:
         had.add(id)
         if asked:
             run.asked.add((node, id))
+        if wait_s and node != source:
+            self.note(node, WAITS[DELIVERED], wait_s, now_ns, run.number)
         if not run.witnessed:  # the run may be over before the next timer fires
             self.tick(*self._latest, now_ns)
         if id in run.told:

@@ -51,6 +51,7 @@ from testbed.emulator.programs._output_parser import ProgramEvent
 from testbed.emulator.programs._polling import Get
 from testbed.emulator.programs._start_order import StartOrder
 from testbed.experiment.programs import description
+from testbed.experiment.programs._wait_notes import WAITS
 from testbed.experiment.programs.note_names import (
     EXCHANGED,
     MEMORY,
@@ -109,6 +110,8 @@ class Driver:
         self._unsent_reports: list[dict[str, Any]] = []
         self._sent_before: dict[int, list[int]] = {}
         """For each stream, the bytes that each host had sent at its start."""
+        self._asked_ns: dict[int, int] = {}
+        """By node, when the question of its last answer was sent."""
         self._reports_failures = FAILED in self.program.patterns
         """Whether the program is known to report failures."""
         # Three timers visit the nodes in turn, so that no turn of the loop takes long.
@@ -355,35 +358,40 @@ class Driver:
             return
         assert node.life is not None
         words = self.program.filled(self.program.questions, node.values)
+        record = partial(self._record_answer, node, monotonic_ns())
         if isinstance(self.program.ask, tuple):
             node.state.owes_answer = True
-            self._commands.run(node, words, lambda result: self._record_answer(node, result.said))
+            self._commands.run(node, words, lambda result: record(result.said))
             return
         namespace = os.open(f"/proc/{node.life.pid}/ns/net", os.O_RDONLY | os.O_CLOEXEC)
         with self._enter_and_close(namespace):
             request = Get(words[0])
         node.state.owes_answer = True
-        self._loop.read(request.fileno(), partial(self._read_http_answer, node, request))
+        self._loop.read(request.fileno(), partial(self._read_http_answer, request, record))
 
-    def _read_http_answer(self, node: HostProgram, request: Get, _now_ns: int) -> None:
+    def _read_http_answer(self, request: Get, record: Callable[[str], None], _now_ns: int) -> None:
         """Reads more of the answer to a question by HTTP."""
         answer = request.read()
         if answer is not None:
             self._loop.forget(request.fileno())
             request.close()
-            self._record_answer(node, answer)
+            record(answer)
 
-    def _record_answer(self, node: HostProgram, answer: str) -> None:
-        """Records what is new in a program's answer to `ask`."""
+    def _record_answer(self, node: HostProgram, asked_ns: int, answer: str) -> None:
+        """Records what is new in a program's answer to `ask`, and how late that may be."""
         node.state.owes_answer = False
         now_ns = monotonic_ns()
+        wait_s = (now_ns - self._asked_ns.get(node.number, node.since_ns)) / 1e9
+        self._asked_ns[node.number] = asked_ns
         if node.life is None or not answer:
             return
         for event in node.hear_answer(answer):
             if event.kind == "delivered":
-                self._runs.deliver(node.number, event.what, now_ns, asked=True)
+                self._runs.deliver(node.number, event.what, now_ns, asked=True, wait_s=wait_s)
                 self._diagnosis.note_answer(event.what)
             else:
+                if event.kind in WAITS:
+                    self._runs.note(node.number, WAITS[event.kind], wait_s, now_ns)
                 self._record_event(node, event, now_ns)
 
     # Measurements
@@ -427,6 +435,8 @@ class Driver:
         is_new = run not in self._runs.active
         for multicast in self._runs.begin(order, at_ns):
             self._loop.at(multicast.due_ns, partial(self._start_multicast, multicast))
+        for name in WAITS.values() if is_new and self.program.ask else ():
+            self._runs.note(0, name, 0.0, at_ns, run)
         if is_new and order["settle"]:
             self._loop.at(at_ns, partial(self._count_bytes, run))
         for node in self.nodes:
