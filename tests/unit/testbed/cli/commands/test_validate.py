@@ -56,7 +56,7 @@ def test_simulations_can_be_asked_for_where_hosts_could_run(tmp_path, capfd, mon
 @pytest.mark.parametrize("other", [["--hosts"], ["--cluster", "2"], ["--remote", "lab"]])
 def test_simulations_exclude_options_for_hosts(other, tmp_path, capfd) -> None:
     assert cli.main(["validate", "C18", "--simulate", *other, "--results", str(tmp_path)]) == 2
-    assert capfd.readouterr().err.endswith(f"leave out {other[0]}\n")
+    assert capfd.readouterr().err.endswith(f"cannot be combined with {other[0]}; remove one\n")
 
 
 @pytest.mark.parametrize("more", [[], ["--registered"]])
