@@ -24,7 +24,7 @@ HEADER_BYTES = 20 + 8 + 40
 """IP, UDP and the agents' envelope."""
 PAYLOAD_BYTES, ROUND_S, ROUNDS = 64, 0.5, 100
 """The defaults, as in the reference of the experiment file."""
-REAL_ROUND_S = 0.1
+REAL_ROUND_S = 0.2
 MULTICASTS, DURATION_ROUNDS = 3, 60
 BROKEN_BY = 1.1
 
