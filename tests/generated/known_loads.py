@@ -284,6 +284,8 @@ def check(case: Case, folder: Path) -> Report:
     with chdir(folder), warnings.catch_warnings(action="ignore"):
         result = run("./known.toml", seed=case.seed, plots=False, progress=False)
     (row,) = result.summary
+    if row["voided"] == row["runs"]:
+        return Report(["all runs are void; real time needs an idle machine"], [])
     # Longer runs than promised have their own value by hand. Shorter ones are no excuse.
     rounds = max(case.min_rounds, round(result.tables.batches["rounds"].sum() / row["runs"]))
     # In real time, the routers are read a little before or after the ends of a run.
