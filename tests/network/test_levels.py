@@ -30,3 +30,11 @@ def test_each_router_and_host_counts_what_the_levels_before_it_let_pass(seed: in
     assert levels.implausible(hierarchy, DATAGRAMS, counts) == []
     swapped = hierarchy._replace(losses=hierarchy.losses[::-1])
     assert levels.implausible(swapped, DATAGRAMS, counts)
+
+
+@pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
+def test_a_network_from_a_file_takes_the_fields_of_a_level_as_a_table(tmp_path) -> None:
+    (file := tmp_path / "links.csv").write_text("source,target\nc,a\nc,b\n")
+    net = testbed.Network(file, core="c", level1={"loss_ratio": 0.2})
+    assert [link.up.loss_ratio for link in net.graph.links] == [0.2, 0.2]
+    assert net._origin.parameters["level1"] == "loss_ratio=0.2"
