@@ -65,18 +65,18 @@ def test_what_is_typed_into_mininet_needs_only_make_setup(
         text=True,
     )
     assert done.returncode == 0, done.stderr
-    assert "bytes from" in done.stderr or "reached 16 of 16" in done.stdout, done.stderr
+    assert "bytes from" in done.stderr or "reached 48 of 48" in done.stdout, done.stderr
     assert "not found" not in done.stderr, done.stderr
 
 
 def test_the_topology_script_has_its_loss() -> None:
     (command,) = re.findall(r"^    .*sudo python3 (.*)$", README, re.M)
-    typed = "h1 ping -q -c 200 -i 0.002 -W 0.2 h8\n"
+    typed = "h1 ping -q -c 200 -i 0.002 -W 0.2 h48\n"
     done = subprocess.run(
         [sys.executable, *command.split()], cwd=ROOT, input=typed, capture_output=True, text=True
     )
     (received,) = re.findall(r"(\d+) received", done.stdout + done.stderr)
-    assert 90 < int(received) < 165  # 20% each way leave 128, with a standard deviation of 7
+    assert 45 < int(received) < 120  # four lossy links leave 82, with a standard deviation of 7
 
 
 @pytest.mark.long
