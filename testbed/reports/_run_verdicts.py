@@ -8,6 +8,7 @@ from testbed.analysis import claims
 from testbed.analysis.verdicts.verdict import Verdict
 from testbed.records import run_directory, schema_checks
 from testbed.records.tables import RunTables, select_runs
+from testbed.reports._doubted_loads import reopen_doubted
 
 FILE = "verdicts.json"
 
@@ -30,8 +31,8 @@ def judge_claims(tables: RunTables) -> list[Verdict]:
 
 def read_verdicts(run_dir: Path) -> list[Verdict]:
     """Returns the verdicts stored in a run directory. They are computed here if a script saved the
-    runs without judging them."""
+    runs without judging them. Those of another version are open if they rest on a doubted load."""
     unjudged = run_directory.is_complete_run(run_dir) and not (run_dir / FILE).exists()
     if unjudged and "script" in schema_checks.document(run_dir / run_directory.MANIFEST):
         return judge_claims(run_directory.load(run_dir))
-    return [*map(Verdict.of_row, run_directory.verdicts(run_dir))]
+    return reopen_doubted(run_dir, [*map(Verdict.of_row, run_directory.verdicts(run_dir))])

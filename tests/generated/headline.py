@@ -772,7 +772,7 @@ class Headline:
         "these runs test the load, not delivery: all hosts began with the multicast": _only_load,
         "a load was counted in a single run.*; raise repeats": _lone_run,
         "the load changed during the runs.*; raise warmup_rounds or rounds": _changing_load,
-        "runs lasted under 100 rounds.*; measure it again with at least 100 rounds": _short_runs,
+        "runs lasted under 100 rounds.*, measure it again with at least 100 rounds": _short_runs,
         r"the load is (?:the mean of ([\d,]+) runs|that of a single run) "
         r"of ([\d,]+) rounds?": _run_length,
         "runs shared their random faults.*; set concurrent = 1": _shared_faults,

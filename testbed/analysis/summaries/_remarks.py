@@ -39,8 +39,8 @@ _OMISSIONS = {
     "alone; {more_runs}",
     "later_rounds": "the load changed during the runs{cells}, so it depends on their length; raise "
     "warmup_rounds or rounds",
-    "slow_timers": f"runs lasted under {LONG_RUN_ROUNDS} rounds{{cells}}, so the load may miss a "
-    "protocol's slow timers or its steady state; measure it again with at least "
+    "slow_timers": f"runs lasted under {LONG_RUN_ROUNDS} rounds{{cells}}, so the load is that "
+    "of these rounds alone; to include slow timers, measure it again with at least "
     f"{LONG_RUN_ROUNDS} rounds",
     "faults": "runs shared their random faults{cells}, so intervals and tests leave out how other "
     "draws would differ; set concurrent = 1",
@@ -88,12 +88,12 @@ def of_runs(rows: Sequence[Row], shown: Figures) -> Iterator[str]:
     for name in dict.fromkeys(silent):
         yield f"{name} reported no delivery, so it counts only as a failure detector"
     is_described = len(rows) == 1 and _results.has_figures(rows[0], shown)
-    if is_described and (shown.is_whole(rows[0]) or figures.is_saturated(rows)):
-        yield from _busiest(rows[0])
     if is_described and (length := describe_length(rows)):
         runs = healthy(rows[0])
         sample = f"the mean of {runs:,} runs" if runs > 1 else "that of a single run"
         yield f"the load is {sample}{length}"
+    if is_described and (shown.is_whole(rows[0]) or figures.is_saturated(rows)):
+        yield from _busiest(rows[0])
     yield from of_intervals(rows)
 
 

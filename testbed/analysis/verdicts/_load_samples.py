@@ -24,7 +24,6 @@ COLUMNS = ["sample", "has_memory"]
 
 SINGLE_RUN = "the interval of a single run describes that run alone"
 
-
 _BLOCKS = {
     "divided": "the runs were too short, and may have missed a timer or measured only the start; "
     "run it again",
@@ -33,11 +32,13 @@ _BLOCKS = {
 """These loads are biased in an unknown direction, so they decide nothing."""
 
 _DOUBTS = {
-    "slow_timers": f"longer runs may have another load; set rounds to {LONG_RUN_ROUNDS} or more",
+    "short": f"longer runs may have another load; set rounds to {LONG_RUN_ROUNDS} or more",
     "other_runs": "other runs may have another load; raise repeats",
     "links": "runs shared the bursts of their links; set concurrent = 1",
 }
-"""These loads are those of the runs that the user asked for. They may refute, but not support."""
+"""These loads may refute, but not support."""
+
+REASONS = frozenset([*_BLOCKS.values(), *_DOUBTS.values()])
 
 
 @cached_frame
@@ -54,12 +55,21 @@ def batches(tables: RunTables) -> pd.DataFrame:
             keys = _independent_runs.omissions(tables, index, valid)
             if _independent_runs.is_divided_too_far(tables, index, valid):
                 keys.append("divided")
+            # The user's own short runs have a true load, unless they saw no packet at all. A
+            # script's cell does not record whether the user chose their length.
+            if "slow_timers" in keys and ("script" in tables.manifest or _has_no_load(valid)):
+                keys.append("short")
             omissions[index] = " ".join(keys)
     return rows.assign(
         sample=_independent_runs.numbers(tables).to_numpy(),
         has_memory=rows["cell"].isin(with_memory),
         omissions=[omissions.get(index, "") for index in rows["cell"]],
     )
+
+
+def _has_no_load(rows: pd.DataFrame) -> bool:
+    loads = rows.filter(["core_packets_per_round", "between_groups_packets_per_round"])
+    return bool(loads.astype(float).max().max() == 0)
 
 
 def blocks(rows: pd.DataFrame) -> tuple[str, ...]:
@@ -73,6 +83,11 @@ def doubts(rows: pd.DataFrame) -> tuple[str, ...]:
     if any(rows.get("has_memory", ())) and has_single_run(rows):
         keys.add("other_runs")
     return tuple(text for key, text in _DOUBTS.items() if key in keys)
+
+
+def has_doubted_load(tables: RunTables) -> bool:
+    """Returns whether some cell has one of the `REASONS`."""
+    return any(blocks(rows) or doubts(rows) for _, rows in batches(tables).groupby("cell"))
 
 
 def _collect_omissions(rows: pd.DataFrame) -> set[str]:

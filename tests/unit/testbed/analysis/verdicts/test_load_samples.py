@@ -10,8 +10,9 @@ import pytest
 import testbed
 from testbed import cli
 from testbed.analysis import claims
-from testbed.analysis.queries import _load_trend
+from testbed.analysis.queries import _independent_runs, _load_trend
 from testbed.analysis.verdicts import bounds
+from testbed.analysis.verdicts.verdict import VERIFIED
 from testbed.experiment import _saturation
 from testbed.records import provenance
 
@@ -66,8 +67,8 @@ def test_divided_runs_of_an_older_version_decide_no_bound(tmp_path, monkeypatch,
     assert verdict == "inconclusive" and "run it again" in reason
 
 
-@pytest.mark.parametrize(("most", "verdict"), [(1, "refuted"), (9, "inconclusive")])
-def test_the_users_own_short_runs_keep_no_bound(tmp_path: Path, most, verdict) -> None:
+@pytest.mark.parametrize(("most", "verdict"), [(1, "refuted"), (9, VERIFIED)])
+def test_the_users_own_short_runs_decide_a_bound(tmp_path: Path, most, verdict) -> None:
     assert judge(simulate(tmp_path, OWN.format(most), rounds=10).tables)[0] == verdict
 
 
@@ -76,11 +77,26 @@ def test_claims_have_the_doubts_of_bounds(tmp_path: Path) -> None:
     experiment = tables.manifest["experiment"]
     cells = [cell | {"run": cell["run"] | {"rounds": 1500}} for cell in experiment["cells"]]
     manifest = {**tables.manifest, "experiment": experiment | {"cells": cells}}
-    for each in tables, replace(tables, manifest=manifest):
+    divided = replace(tables, manifest=manifest)
+    of_script = replace(tables, manifest={**tables.manifest, "script": {}})
+    for each, verdict in (tables, VERIFIED), (divided, "inconclusive"), (of_script, "inconclusive"):
         verdicts = claims.judge(["C12"], [each], {"topology_aware": "repairing"})
         (load,) = (row for row in verdicts if row.part == "load: constant")
         assert (load.verdict, " ".join(load.reasons)) == judge(each)
-        assert load.verdict == "inconclusive"
+        assert load.verdict == verdict
+
+
+def test_a_stored_verdict_on_divided_runs_is_shown_as_open(tmp_path, monkeypatch) -> None:
+    text = OWN.format(5).replace('"./repairing.py"', '["./repairing.py", "topology_aware"]')
+    with monkeypatch.context() as older:
+        older.setattr(_saturation, "is_steady", lambda cell: True)
+        older.setattr(_independent_runs, "is_divided_too_far", lambda *_: False)
+        older.setattr(provenance, "code_hash", lambda *_: "older")
+        stored = simulate(tmp_path, text, repeats=10)
+    assert [row.verdict for row in stored.verdicts] == [VERIFIED, VERIFIED]
+    divided, steady = testbed.load(stored.run_dir).verdicts
+    assert divided.verdict == "inconclusive" and "run it again" in divided.reasons[0]
+    assert steady == stored.verdicts[1]
 
 
 @pytest.mark.parametrize("topology", ["star", "./sites.csv"])

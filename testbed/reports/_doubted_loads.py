@@ -1,0 +1,67 @@
+"""Reopens the stored verdicts that rest on a load which this version doubts.
+
+Tables and remarks are computed from the runs, but verdicts are stored. A page must not doubt a load
+and call its bound kept. All other verdicts stay as they were stored, and no file changes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from testbed.analysis import claims
+from testbed.analysis.verdicts import _load_samples, bounds
+from testbed.analysis.verdicts.verdict import REFUTED, Verdict
+from testbed.records import provenance, run_directory, schema_checks
+from testbed.records.schema_checks import RunError
+from testbed.records.tables import RunTables
+from testbed.reports import redraw
+
+
+def reopen_doubted(run_dir: Path, stored: list[Verdict]) -> list[Verdict]:
+    """Returns the `stored` verdicts of a run or a validation. One on a doubted load is replaced by
+    the present verdict, which has the remedy."""
+    if not (stored and run_directory.is_complete_run(run_dir)):
+        return stored
+    manifest = schema_checks.document(run_dir / run_directory.MANIFEST)
+    if manifest.get("testbed_code") == provenance.code_hash():
+        return stored
+    tables = [*_load_saturated(run_dir)]
+    if not any(map(_load_samples.has_doubted_load, tables)):
+        return stored
+    judged = _judge_again({row.claim for row in stored}, tables, manifest)
+    doubted = [row for row in judged if _load_samples.REASONS & {*row.reasons}]
+    return [next((new for new in doubted if _replaces(new, row)), row) for row in stored]
+
+
+def _load_saturated(run_dir: Path) -> Iterator[RunTables]:
+    """Yields the tables of each judged experiment that has a saturated cell."""
+    for path in redraw.judged(run_dir):
+        try:
+            if "saturated" in {*schema_checks.table(path / "runs.parquet", "runs")["kind"]}:
+                yield run_directory.load(path)
+        except RunError:  # a validation still has its verdicts if its runs are gone
+            continue
+
+
+def _judge_again(
+    claim_ids: set[str], tables: Sequence[RunTables], manifest: Mapping[str, Any]
+) -> list[Verdict]:
+    names = [name for name in claims.names() if claims.load(name).CLAIM.id in claim_ids]
+    if "experiment" not in manifest:  # a validation
+        stand_in = manifest.get("stand_in")
+        return claims.decide_claims([f for n in names for f in claims.on_runs(n, tables, stand_in)])
+    findings = [each for name in names for each in claims.on_experiment(name, tables[0])]
+    return [*claims.decide_claims(findings), *bounds.judge(tables[0])]
+
+
+def _replaces(new: Verdict, old: Verdict) -> bool:
+    """Returns whether both judge the same runs, and the doubt applies to the old verdict. Versions
+    may name different conditions, and a validation may have judged further sizes."""
+    if (new.claim, new.part, new.evidence) != (old.claim, old.part, old.evidence):
+        return False
+    ours, theirs = new.row()["conditions"], old.row()["conditions"]
+    shared = (ours.keys() & theirs.keys()) - {"sizes"}
+    is_same = all(ours[name] == theirs[name] for name in shared)
+    return is_same and (new.blocked or old.verdict != REFUTED)
