@@ -23,7 +23,7 @@ def hierarchy_lines(networks: Iterable[tuple[str, Graph, frozenset[str] | None]]
     for name, graph, counting_returns in networks:
         if not graph.near:
             graphs[name, _core_in_words(graph)].append((graph, counting_returns))
-    lines = []
+    lines: list[str] = []
     for (name, core), own in graphs.items():
         lines.append(LongNote(f"{name}: {core}; {_groups_in_words([graph for graph, _ in own])}"))
         if route := next(filter(None, starmap(_find_route_counted_twice, own)), None):

@@ -48,7 +48,7 @@ def of_cells(cells: Iterable[Mapping[str, Any]], engine: str = "") -> list[str]:
     cells, by_topology = [*cells], defaultdict(list)
     for cell in cells:
         by_topology[cell["topology"]].append(cell)
-    lines = []
+    lines: list[str] = []
     for name, own in by_topology.items():
         distinct = {
             (cell.get("network"), cell["nodes"], cell["loss_ratio"], repr(cell["parameters"])): cell
