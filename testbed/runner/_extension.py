@@ -295,13 +295,11 @@ def _length_settings(kind: str) -> tuple[str, ...]:
 
 def _key(cell: StoredCell) -> str:
     """Equal for cells with the same conditions, wherever their files lie."""
-    unlike = ("index", "protocol_source", "checked", "left_out", "first_repeat", "fixed_autos")
-    labels = ("dead_ratio",)  # it is also among the faults
+    unlike = ["index", "protocol_source", "checked", "left_out", "first_repeat", "fixed_autos"]
+    unlike.append("dead_ratio")  # it is also among the faults
     lengths = dict.fromkeys(_length_settings(cell["run"]["kind"]), 0)
     run = {**cell["run"], **lengths, "overlay": ""}
-    conditions = {name: cell[name] for name in cell if name not in (*unlike, *labels)} | {
-        "run": run
-    }
+    conditions = {name: cell[name] for name in cell if name not in unlike} | {"run": run}
     return json.dumps(conditions, sort_keys=True, default=str)
 
 
