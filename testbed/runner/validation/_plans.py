@@ -186,14 +186,19 @@ def make(
     """Loads every experiment that the claims register and the variant runs. Raises `UsageError`.
 
     Without `hosts`, the experiments are simulated, and those that can't be are left out.
-    A `named` claim that the variant has no experiment for runs as in a longer validation.
+    A `named` claim that the variant has no experiment for runs as in a longer validation. Such an
+    experiment is left out if it refuses the settings, which may be meant for another claim.
     """
     wanted: list[Claim] = [claim_registry.load(name).CLAIM for name in claims]
     chosen = [*map(_key, settings)]
     unmodelled = next((key for key in chosen if key not in _EFFORT), "")
     registered = dict.fromkeys(name for claim in wanted for name in claim.experiments)
-    unfit = _three_levels.EXPERIMENTS if unmodelled or stand_ins else ()
-    names = [name for name in registered if name not in unfit]
+    absent: dict[str, str] = {}
+    if unmodelled or stand_ins:
+        change = f"the setting {unmodelled}" if unmodelled else _spelling.option("replace")
+        because = f"the runs on three levels are fixed, so {change} leaves them out"
+        absent = {name: because for name in _three_levels.EXPERIMENTS if name in registered}
+    names = [name for name in registered if name not in absent]
     read = {name: experiment_file.read(name, variant) for name in names}
     # By default, only a named claim can lack experiments.
     variant_of = _choose_variants(wanted, read, variant, named or variant == "default")
@@ -245,19 +250,28 @@ def make(
         loaded = _missing_sizes.complete(partial(load, name), shipped, wanted, chosen)
         return _missing_sizes.pool_runs(loaded, read[name], wanted, chosen, stand_ins)
 
+    def leave_out(name: str, error: UsageError) -> None:
+        warnings.warn(f"{error}; {name} is left out", PluginWarning, stacklevel=3)
+        absent[name] = str(error)
+
+    borrowed = {name for name in names if variant == "quick" and variant_of[name] != variant}
     looks = _looks(wanted, variant)
     steps: list[Step] = []
-    absent: dict[str, str] = {}
     for name in run:
-        loaded = load_with_enough_sizes(name)
+        try:
+            loaded = load_with_enough_sizes(name)
+        except UsageError as error:
+            if name not in borrowed:
+                raise
+            leave_out(name, error)
+            continue
         if name == TWINS_SKIP and not _clocks.is_comparable(loaded):
             continue
         if not foreign:
             try:
                 loaded = experiment.installed(loaded)
             except UsageError as error:  # this machine has no program of the experiment
-                warnings.warn(f"{error}; {name} is left out", PluginWarning, stacklevel=2)
-                absent[name] = str(error)
+                leave_out(name, error)
                 continue
         users = {claim.family for claim in wanted if name in claim.experiments}
         at = looks.get(next(iter(users)), ONCE) if variant == DIVIDED else ONCE
@@ -294,10 +308,9 @@ def make(
                 Step(simulation.without_programs(load_with_enough_sizes(name)), simulated=True)
             )
         except UsageError as error:
-            if hosts:
+            if hosts and name not in borrowed:
                 raise
-            warnings.warn(f"{error}; {name} is left out", PluginWarning, stacklevel=2)
-            absent[name] = str(error)
+            leave_out(name, error)
     _check_used(stand_ins, steps, wanted)
     # A quick validation takes the time for larger sizes only for a replaced protocol.
     timed = [_larger_sizes.PROTOCOLS.get(claim.id, "") for claim in wanted]

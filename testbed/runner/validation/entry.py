@@ -182,6 +182,7 @@ def _conclude(
                 "clock": plan.clock,
                 "clock_notes": clock_notes,
                 "left_out": list(plan.left_out),
+                "left_out_because": dict(plan.errors),
                 "seed": ledger.seed,
                 "runs": [str(ledger.whole[name]) for name in runs],
                 "spoilt": {name: str(path) for name, path in ledger.spoilt.items()},
@@ -502,7 +503,9 @@ def _notes(plan: Plan, ledger: ResumeLog) -> tuple[str, ...]:
     if more := ledger.whole.keys() - {step.name for step in plan.steps}:
         again = ", ".join(sorted({name.partition(",")[0] for name in more}))
         notes.append(f"Claims were open at first, so more runs followed: {again}")
-    if not (later := {*plan.left_out} - {*plan.errors, *_three_levels.EXPERIMENTS}):
+    if because := plan.errors.get(_three_levels.LOAD):
+        notes.append(f"C22: {because}.")
+    if not (later := {*plan.left_out} - {*plan.errors}):
         return tuple(notes)
     judged = (claim_registry.load(name).CLAIM for name in plan.claims)
     longer = "Without --quick, more" if plan.variant == "quick" else "With --full, more"

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 import pytest
 
 from testbed.analysis.queries.cell_conditions import from_cell
 from testbed.analysis.verdicts._three_levels import EXPERIMENTS
+from testbed.cli import main
 from testbed.runner.validation import _plans
 
 
@@ -31,3 +34,15 @@ def test_other_conditions_leave_the_network_out_and_are_not_refused(settings, st
 def test_a_named_c22_is_judged_under_other_conditions_too() -> None:
     plan = _plans.make(["C22"], "quick", ["nodes=16"], {}, hosts=False, named=True)
     assert [step.experiment.name for step in plan.steps] == ["nested_subnets"]
+
+
+@pytest.mark.long
+@pytest.mark.filterwarnings("ignore")
+def test_screen_and_page_say_why_the_network_is_left_out(tmp_path: Path, capsys) -> None:
+    settings = ["--set=topology=star", "--set=subnets=2", "--set=nodes=4", "--set=rounds=100"]
+    main(["validate", "C22", "--simulate", "--seed=1", f"--results={tmp_path}", *settings])
+    screen = " ".join(capsys.readouterr().out.split())
+    (page,) = (path.read_text("utf-8") for path in tmp_path.glob("validation/2*/report.html"))
+    for text in (screen, page):
+        assert "three levels are fixed, so the setting topology leaves them out" in text
+        assert "longer validation" not in text and "With --full" not in text

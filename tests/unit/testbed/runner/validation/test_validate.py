@@ -15,7 +15,7 @@ from testbed.analysis import claims
 from testbed.analysis.stats.alpha_spending import EARLY, spending
 from testbed.analysis.verdicts.model_samples import ModelSampler
 from testbed.analysis.verdicts.verdict import INCONCLUSIVE, NOT_RUN, SUPPORTED, VERIFIED
-from testbed.errors import UsageError
+from testbed.errors import PluginWarning, UsageError
 from testbed.experiment import experiment_file
 from testbed.progress import Progress
 from testbed.records import run_directory
@@ -292,6 +292,14 @@ def test_a_named_claim_that_a_quick_validation_leaves_out_runs_as_by_default(cla
 
     assert steps("quick", named=True) == steps("default", named=True) != []
     assert steps("quick", named=False) == []
+
+
+@pytest.mark.parametrize("hosts", [True, False])
+def test_a_named_claim_does_not_refuse_the_settings_for_another_one(hosts: bool) -> None:
+    with pytest.warns(PluginWarning, match="unknown key fan_out.*slow_link is left out"):
+        plan = _plans.make(["C1", "C13"], "quick", ["fan_out=3"], {}, hosts, named=True)
+    assert "latency" in {step.experiment.name for step in plan.steps}
+    assert "unknown key fan_out" in plan.errors["slow_link"]
 
 
 @pytest.mark.parametrize(
