@@ -90,6 +90,8 @@ def _list_records(all_rows: Sequence[Row], swept: Sequence[str] = ()) -> Iterato
                 record |= _name_parts("coverage", _find_coverage(row, shown))
             for bound in row.get("bounds", ()):
                 record[f"{bound['metric']}_bound"] = bound["bound"]
+                if bound["share"]:
+                    record[f"{bound['metric']}_runs_in_bound"] = bound["measured"]
                 record[f"{bound['metric']}_verdict"] = _BOUND_WORDS.get(bound["verdict"], "open")
             yield record
 

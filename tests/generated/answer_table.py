@@ -21,6 +21,17 @@ SHARES = {
     "failure reports made": "noticed",
     "hosts without wrong data": "misled",
 }
+CHOSEN = {
+    "residue (0..1)": "residue",
+    "reach (0..1)": "reach",
+    "delivery ratio (0..1)": "delivery_ratio",
+    "duplicate share (0..1)": "duplicate_share",
+    "traffic (messages per host)": "traffic",
+    "data per message (datagrams)": "data_per_message",
+    "control per message (datagrams)": "control_per_message",
+    "on busiest link (packets per round)": "busiest_link_packets_per_round",
+}
+"""The titles of chosen metrics whose heads get their unit."""
 
 
 def check(
@@ -60,6 +71,32 @@ def check(
         require(({*words} == {"kept"}) <= (cell in keepers), f"{cell} did not keep the bounds")
 
 
+def check_choice(screen: Screen, cells: Sequence[Cell], chosen: Sequence[str]) -> None:
+    """The chosen metrics are the first columns, in their order. The text names all others."""
+    if not screen.table or not any(run.sent for cell in cells for run in cell.runs):
+        return
+    named = " ".join(re.findall(r"lack the metrics? [\w, ]+|no mean of \w+", screen.text))
+    left_out = [name for name in chosen if name in re.findall(r"\w+", named)]
+    for name in left_out:
+        require(f"no mean of {name}" in named or not is_due(name, cells), f"the runs have {name}")
+    due = [name for name in chosen if name not in left_out]
+    titles = [title.rstrip("*") for title, head in screen.table[0].entries if head == "mean"]
+    require(len(titles) >= len(due), f"the columns {titles} are not {due}")
+    for name, title in zip(due, titles, strict=False):
+        require(name in [*_find_metrics(title)], f"the column {title!r} is not {name}")
+
+
+def is_due(metric: str, cells: Sequence[Cell]) -> bool:
+    """Whether these runs surely have a metric. The recount also has some that do not apply."""
+    of_kind = {
+        "dissemination": ("rounds_to_half", "rounds_to_all", "reach", "residue", "traffic"),
+        "stream": ("delivery_ratio", "data_per_message", "control_per_message", "t_last"),
+        "saturated": ("busiest_link_packets_per_round",),
+    }
+    sending = (cell for cell in cells if cell.kind == "saturated" or any(r.sent for r in cell.runs))
+    return any(metric in of_kind[cell.kind] and cell.values(metric) for cell in sending)
+
+
 def find_cells(screen: Screen, cells: Sequence[Cell]) -> dict[TableRow, Cell]:
     """The cell of each row that is no row of change. Each cell must have one."""
     found: dict[TableRow, Cell] = {}
@@ -85,6 +122,7 @@ def _has(cell: Cell, head: str, text: str) -> bool:
 
 def _find_metrics(title: str) -> Iterator[str]:
     """The metrics that a title may mean."""
+    yield from (metric for words, metric in CHOSEN.items() if words == title)
     yield from (metric for words, metric in SHARES.items() if re.fullmatch(words, title))
     yield from (m for words, (m, _) in comparisons.COSTS.items() if re.fullmatch(words, title))
     title = re.sub(f"^hosts {tables.DEAD}$", "hosts dead", title)

@@ -12,7 +12,16 @@ from functools import cached_property
 from pathlib import Path
 
 from testbed.errors import Notice, PluginWarning, UsageError
-from tests.generated import answer_table, bounds, comparisons, completeness, recount, screen, tables
+from tests.generated import (
+    answer_table,
+    bounds,
+    comparisons,
+    completeness,
+    recount,
+    screen,
+    table_file,
+    tables,
+)
 from tests.generated.generator import Case
 from tests.generated.headline import Headline
 from tests.generated.recount import Run
@@ -32,20 +41,23 @@ def check(case: Case, folder: Path) -> Report:
     finding."""
     file = case.write(folder.resolve())
     try:
-        output = simulate(file, case.seed)
+        output = simulate(file, case.seed, case.metrics)
     except UsageError as error:
         return Report(findings=[f"refused: {error}"])
     except Exception:
         return Report(findings=[f"traceback: {traceback.format_exc(limit=-3)}"])
-    reader = _Reader(file, case.seed, output)
+    reader = _Reader(file, case.seed, output, case.metrics)
     warned = "".join(f"testbed: {each.message}\n" for each in output.warnings)
-    report = Report(warned + output.screen.replace(screen.BAR, " "))
+    screens = output.screen + (output.chosen.screen if output.chosen else "")
+    report = Report(warned + screens.replace(screen.BAR, " "))
     parts: Sequence[Callable[[], object]] = (
         reader.warnings,
         reader.hosts,
         reader.table,
         reader.headline,
         reader.answer_table,
+        reader.chosen_table,
+        reader.table_file,
         reader.status,
         reader.claims,
     )
@@ -61,8 +73,8 @@ def check(case: Case, folder: Path) -> Report:
 class _Reader:
     """Each public method checks one part of an output, and raises `Untrue`."""
 
-    def __init__(self, file: Path, seed: int, output: Output) -> None:
-        self.file, self.seed, self.output = file, seed, output
+    def __init__(self, file: Path, seed: int, output: Output, chosen: Sequence[str]) -> None:
+        self.file, self.seed, self.output, self.chosen = file, seed, output, chosen
         self.cells = recount.read(output.run_dir, output.graphs)
         self.bounded = "[expect]" in file.read_text()
 
@@ -120,6 +132,28 @@ class _Reader:
 
     def answer_table(self) -> None:
         answer_table.check(self._screen, self.cells, self.output.effects, self._goes_on)
+
+    def chosen_table(self) -> None:
+        """The choice changes the columns, takes no effect away, and leaves the status."""
+        if output := self.output.chosen:
+            require(output.status == self.output.status, f"the exit status is {output.status}")
+            own, usual = ({e["metric"] for e in each.effects} for each in (output, self.output))
+            require(usual <= own, f"the effects lack {usual - own}")
+            answer_table.check(output.read(), self.cells, self._printed_effects, self._goes_on)
+            answer_table.check_choice(output.read(), self.cells, self.chosen)
+
+    def table_file(self) -> None:
+        file = self.output.run_dir / "table.csv"
+        found = table_file.check(file, self._screen, self.cells, self._printed_effects)
+        due = {name for name in self.chosen if answer_table.is_due(name, self.cells)}
+        require(due <= found, f"it lacks {due - found}")
+
+    @cached_property
+    def _printed_effects(self) -> list[comparisons.Effect]:
+        if self.output.chosen:
+            own = (each for each in self.output.chosen.effects if each["measure"] != "coverage")
+            return [each for each in own if each["metric"] in self.chosen]
+        return [*self.output.effects]
 
     def headline(self) -> None:
         names = tables.names(self._screen, self.cells)

@@ -59,7 +59,8 @@ LOADS = {
 }
 PLACE = r"(?:the (?:core|busiest (?:link|router|switch))|[\w-]+)"
 NOUN = (
-    "the time to (?:reach all (?:live |remaining )?hosts|the last receiver|agreement"
+    "the time to (?:reach (?:all|half of the) (?:live |remaining )?hosts|the last receiver"
+    "|agreement"
     f"|detect a failure)|{PLACE}'s load|the cost|the (?:number|rate) of mistakes"
     "|the load between groups|the share of [a-z ]+?"
 )
@@ -82,6 +83,8 @@ def samples(kind: str, text: str, topic: str, cells: Sequence[Cell]) -> list[Sam
         require(all(is_whole(cell, topic) for cell in cells), "a time, but hosts were missed")
         units = {unit: each for (of, unit), each in TIMES.items() if of == topic}
         choices = {f"{unit}s?": [each] for unit, each in units.items()}
+    elif kind == "half":
+        choices = {"rounds?": [("rounds_to_half", 1)], "ms": [("seconds_to_half", 1e3)]}
     elif kind == "cost":
         choices = {unit: [each] for unit, each in COSTS.items()}
     else:
@@ -165,6 +168,7 @@ def check_sentence(text: str, effects: Sequence[Effect], cells: Sequence[Cell], 
             kind = {"time": "time", "load": re.sub("'s load|the load ", "", noun)}.get(
                 effect["measure"], "cost"
             )
+            kind = "half" if "half" in noun else kind
             ends = [cells[effect["cells"][at]] for at in (0, -1)]
             candidates = samples(kind, f"0{unit}", topic, ends)
             check_any(partial(_check_ends, effect), candidates)
@@ -183,7 +187,7 @@ def check_effect(effect: Effect, cells: Sequence[Cell], topic: str, tests: int) 
     if effect["text"].endswith(("hosts missed", "data outdated", "reports missing")):
         require(effect["measure"] == "time", "only a time can be missing for this reason")
         require(not all(is_whole(cell, topic) for cell in cells), "nothing was missed")
-    if effect["measure"] == "time" and is_tested:
+    if _is_time_to_all(effect) and is_tested:
         require(all(is_whole(cell, topic) for cell in cells), "a time, but hosts were missed")
     if effect["measure"] == "coverage":
         shares = [[100 * abs((metric in FAILURES) - x) for x in c.values(metric)] for c in cells]
@@ -194,6 +198,10 @@ def check_effect(effect: Effect, cells: Sequence[Cell], topic: str, tests: int) 
         check_any(partial(_check_entry, effect, [cell.nodes for cell in cells], tests), candidates)
     elif ", " in effect["text"]:
         check_any(partial(_check_untested, effect), candidates)
+
+
+def _is_time_to_all(effect: Effect) -> bool:
+    return effect["measure"] == "time" and not effect["metric"].endswith("_to_half")
 
 
 def _check_untested(effect: Effect, values: Samples) -> None:
@@ -220,7 +228,7 @@ def _check_entry(effect: Effect, sizes: Sequence[int], tests: int, values: Sampl
         check_range(text, [mean], "the mean", 100 if is_share else math.nan)
     low, high = sorted((values[0], values[-1]), key=fmean)
     if change == "unclear":
-        check_unclear([low, high], (0.01 if effect["measure"] == "time" else 0.003) / tests)
+        check_unclear([low, high], (0.01 if _is_time_to_all(effect) else 0.003) / tests)
     elif change in ("flat", "alike"):
         is_level = is_below(high, low, 0.1 * fmean(low) + 1e-6) or effect["verdict"] != "alike"
         require(is_level and fmean(high) <= 1.1 * fmean(low) + 1e-6, f"{means} are not level")

@@ -126,6 +126,14 @@ BOUNDS: dict[str, dict[str, Sequence[Table]]] = {
     },
 }
 
+METRICS = (
+    *("rounds_to_half", "rounds_to_all", "seconds_to_p95", "t_last", "seconds_to_last"),
+    *("longest_to_last", "residue", "reach", "delivery_ratio", "hosts_missed", "traffic"),
+    *("sent_bytes", "duplicate_share", "data_per_message", "control_per_message"),
+    *("core_packets_per_multicast", "busiest_link_packets_per_round"),
+)
+"""Times, shares, costs and loads that the reader can recount."""
+
 
 @dataclass
 class Case:
@@ -134,6 +142,11 @@ class Case:
     seed: int
     tables: Table
     files: dict[str, str] = field(default_factory=dict)
+
+    @property
+    def metrics(self) -> list[str]:
+        """The columns that every third case chooses. Its runs may lack some."""
+        return Random(self.seed).sample(METRICS, 4) if self.seed % 3 == 1 else []
 
     def write(self, folder: Path) -> Path:
         """Writes all files into a folder. Returns the path of the experiment."""
@@ -146,7 +159,8 @@ class Case:
 
     @property
     def text(self) -> str:
-        lines = [f"# testbed simulate ./case_{self.seed}.toml --seed {self.seed}"]
+        options = "".join(f"--metric {name} " for name in self.metrics)
+        lines = [f"# testbed simulate ./case_{self.seed}.toml {options}--seed {self.seed}"]
         for name, body in self.tables.items():
             if name == "faults":
                 parts = [("[[faults]]", fault) for fault in body]

@@ -70,7 +70,8 @@ LOAD = rf"packets? a (?:round|multicast) (between groups|through {comparisons.PL
 COST = rf">?{NUMBER} (?:{LOAD.replace('(between', '(?:between')}|{'|'.join(COSTS)})(?:{TERMS})?"
 RUNS = rf"({NUMBER}) of ({NUMBER}) runs?(?: overall| of ({NAMES}))?({SETTINGS})"
 CAUSE = (
-    r"(the multicast died out(?: in (\d+) of \d+ runs)?)?(?:, (?:and )?)?"
+    r"(the multicast (?:died out|stopped spreading and missed hosts)(?: in (\d+) of \d+ runs)?)?"
+    r"(?:, (?:and )?)?"
     rf"(?:(the runs?|\d+ of \d+ runs) ended at horizon_rounds(?:, after ({RANGE}) rounds?)?"
     rf"|no host sent another payload in the last ({NUMBER}) rounds of (the runs?|\d+ of \d+ runs)"
     rf" \(stopped after {RANGE} rounds?\))?"
@@ -358,6 +359,9 @@ class Headline:
         short = [run for run in cell.runs if run.sent and run.hosts["missed"]]
         stopped = int([*numbers_in(which), len(cell.runs)][0]) if which else 0
         dead = int(count or len(cell.runs)) if died else 0
+        if died and "died out" in died:
+            lost = abs((topic not in FAILURES) - mean_of(cell, topic))
+            require(2 * lost * len(cell.values(topic)) >= dead - 1e-9, "most hosts were reached")
         if idle:
             silent = [run for run in short if run.rounds_since_payload >= number(idle) - 1e-6]
             require(len(silent) >= stopped, f"only {len(silent)} runs were silent for so long")

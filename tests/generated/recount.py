@@ -552,15 +552,25 @@ def _last_notices(run: Run) -> Iterator[float]:
             yield max(reported)
 
 
+def _only_source(run: Run) -> list[float]:
+    """The source of a single multicast counts as a receiver without a delay."""
+    return [0.0] if run.cell.kind == "dissemination" and run.hosts["reached"] else []
+
+
 OF_RUN: dict[str, Callable[[Run], float | None]] = {
     "hosts_reached": lambda run: len(run.hosts["reached"]),
-    "hosts_missed": lambda run: len(run.hosts["missed"]),
+    "hosts_missed": lambda run: 0 if run.cell.kind == "saturated" else len(run.hosts["missed"]),
     "hosts_dead": lambda run: len(run.hosts["dead"]),
     "hosts_cut_off": lambda run: len(run.hosts["cut_off"]),
     "residue": lambda run: run.residue,
-    "reach": lambda run: mean(len(each) / run.cell.nodes for each in run.arrivals.values()),
+    "reach": lambda run: (
+        1
+        if run.cell.kind == "saturated"
+        else mean(len(each) / run.cell.nodes for each in run.arrivals.values())
+    ),
     "rounds_to_half": _in_rounds(lambda run: run.seconds_to(0.5)),
     "rounds_to_all": _in_rounds(lambda run: run.seconds_to(1)),
+    "seconds_to_half": lambda run: run.seconds_to(0.5),
     "seconds_to_p50": lambda run: run.seconds_to(0.5),
     "seconds_to_p95": lambda run: run.seconds_to(0.95),
     "seconds_to_all": lambda run: run.seconds_to(1),
@@ -575,7 +585,7 @@ OF_RUN: dict[str, Callable[[Run], float | None]] = {
     "duplicate_share": lambda run: run.duplicate_share if run.sent else None,
     "delivery_ratio": Run.delivery_ratio,
     "delivery_while_up": lambda run: run.delivery_ratio(while_up=True),
-    "t_last": _in_rounds(lambda run: mean(run.to_last)),
+    "t_last": _in_rounds(lambda run: mean(run.to_last or _only_source(run))),
     "seconds_to_last": lambda run: mean(run.to_last),
     "median_to_last": lambda run: median(run.to_last) if run.to_last else None,
     "longest_to_last": lambda run: max(run.to_last, default=None),

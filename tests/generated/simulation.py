@@ -15,9 +15,11 @@ from unittest import mock
 from rich.box import SIMPLE_HEAD
 
 from testbed import experiment
+from testbed.analysis.summaries import _chosen
 from testbed.cli.exits import present
 from testbed.progress import Progress
 from testbed.reports import _table_layout, text_tables
+from testbed.reports.outcome import Outcome
 from testbed.runner import simulation
 from testbed.runner.preflight import allow_encoding
 from tests.generated.screen import BAR, COLUMNS, Screen, read
@@ -39,6 +41,8 @@ class Output:
     """The network of each cell."""
     metrics: list[text_tables.Column]
     """The page's table of all metrics."""
+    chosen: Output | None = None
+    """If metrics were chosen, this is the real output, and the rest is that without the choice."""
 
     def read(self) -> Screen:
         heads = [column.head for column in self.metrics]
@@ -47,22 +51,31 @@ class Output:
         return read(self.screen, rows, text_tables.explained(self.metrics))
 
 
-def simulate(file: Path, seed: int) -> Output:
+def simulate(file: Path, seed: int, metrics: Sequence[str] = ()) -> Output:
     """Runs in this process, because a new one would take ten times as long. Draws no plots."""
+    with chdir(file.parent), warnings.catch_warnings(record=True) as warned:
+        warnings.simplefilter("always")
+        loaded = experiment.load(f"./{file.name}", metrics=metrics)
+        folder = file.parent / "results"
+        outcome = simulation.run(loaded, folder=folder, progress=Progress(), seed=seed, plots=False)
+        graphs = [cell.graph() for cell in loaded.cells]
+        output = _present(outcome, warned, graphs)
+        if not metrics:
+            return output
+        usual = replace(outcome, summary=[*map(dict, _chosen.without_choice(outcome.summary))])
+        return replace(_present(usual, warned, graphs), chosen=output)
+
+
+def _present(
+    outcome: Outcome, warned: list[warnings.WarningMessage], graphs: list[Graph]
+) -> Output:
     with (
-        chdir(file.parent),
-        warnings.catch_warnings(record=True) as warned,
         mock.patch.dict(os.environ, COLUMNS=str(COLUMNS), TTY_COMPATIBLE="0"),
         mock.patch.multiple(SIMPLE_HEAD, head_vertical=BAR, mid_vertical=BAR, foot_vertical=BAR),
         mock.patch.object(_table_layout, "_GAPS", (f" {BAR}", BAR)),
         redirect_stdout(io.StringIO()) as screen,
     ):
-        warnings.simplefilter("always")
-        loaded = experiment.load(f"./{file.name}")
-        folder = file.parent / "results"
-        outcome = simulation.run(loaded, folder=folder, progress=Progress(), seed=seed, plots=False)
         status = present(replace(outcome, details=True), as_json=False)
-        graphs = [cell.graph() for cell in loaded.cells]
     said = outcome.document()
     answer = said["headline"], said["effects"], said["remarks"]
     metrics = text_tables.of_cells(outcome.summary)

@@ -23,6 +23,7 @@ PLAIN = """rounds_to_half rounds_to_all rounds_to_agreement residue traffic outd
 HEADS = {name.replace("_", " "): (name, 1.0) for name in PLAIN.split()} | {
     "false per host-hour": ("false_conviction_rate", 1),
     "rounds to last": ("t_last", 1),
+    "ms to half": ("seconds_to_half", 1e3),
     "ms to 50%": ("seconds_to_p50", 1e3),
     "ms to 95%": ("seconds_to_p95", 1e3),
     "ms to all": ("seconds_to_all", 1e3),

@@ -25,7 +25,7 @@ SEEDS = range(80)
 FOUND = sorted(Path(__file__).with_name("found").glob("*.toml"))
 """Generated experiments that once showed a fault. The first line of each ends with its seed."""
 READER = ("recount", "screen", "tables", "figures", "comparisons", "headline", "bounds")
-READER += ("completeness", "answer_table")
+READER += ("completeness", "answer_table", "table_file")
 
 
 @pytest.mark.parametrize("seed", [short_if(seed < 6, seed) for seed in SEEDS])

@@ -144,7 +144,14 @@ def control_per_message(tables: RunTables) -> pd.Series[float]:
     return streams.per_message(tables, "send", data=False)
 
 
-@metric(unit="datagrams per multicast", traced=True, needs=streams.has_streams, cost=True)
+@metric(
+    unit="datagrams per multicast",
+    traced=True,
+    needs=streams.has_streams,
+    cost=True,
+    head="data datagrams from the source per multicast",
+    words="data from the source",
+)
 def source_data_per_message(tables: RunTables) -> pd.Series[float]:
     """Datagrams with data that the sources send."""
     return streams.per_message(tables, "send", data=True, by_sources=True)
@@ -156,7 +163,14 @@ def source_control_per_message(tables: RunTables) -> pd.Series[float]:
     return streams.per_message(tables, "send", data=False, by_sources=True)
 
 
-@metric(unit="datagrams per multicast", traced=True, needs=streams.has_streams, cost=True)
+@metric(
+    unit="datagrams per multicast",
+    traced=True,
+    needs=streams.has_streams,
+    cost=True,
+    head="control datagrams to the source per multicast",
+    words="control datagrams to the source",
+)
 def source_heard_control_per_message(tables: RunTables) -> pd.Series[float]:
     """Datagrams without data that the sources hear.
 

@@ -32,6 +32,27 @@ def request_peak(tables: RunTables) -> pd.Series[float]:
     return srm_losses.per_run(tables, "peak")
 
 
+@metric(unit="requests", needs=message_types.known(SrmData))
+def late_requests_per_loss(tables: RunTables) -> pd.Series[float]:
+    """SRM: requests for a lost multicast that come more than 12 one-way delays after the first.
+
+    If a repair takes long, backoff makes them fewer.
+    """
+    return srm_losses.per_run(tables, "late")
+
+
+@metric(
+    unit="ratio of multicasts",
+    needs=message_types.known(SrmData),
+    words="multicasts requested",
+    head="multicasts requested",
+)
+def requested_ratio(tables: RunTables) -> pd.Series[float]:
+    """SRM: share of the multicasts for which some node requested a repair."""
+    shares = srm_losses.multicasts(tables).groupby("run")["asked"].mean()
+    return shares.reindex(tables.runs["run"]).astype(float)
+
+
 @metric(unit="one-way delays", needs=message_types.known(SrmData))
 def request_delay(tables: RunTables) -> pd.Series[float]:
     """SRM: time from when a node notices a loss until it sends the first request for it."""
@@ -44,7 +65,12 @@ def repairs_per_loss(tables: RunTables) -> pd.Series[float]:
     return srm_losses.per_run(tables, "repairs")
 
 
-@metric(unit="status messages per multicast", needs=message_types.known(RmtpData))
+@metric(
+    unit="status messages per multicast",
+    needs=message_types.known(RmtpData),
+    head="status messages per multicast",
+    words="status messages",
+)
 def status_per_message(tables: RunTables) -> pd.Series[float]:
     """RMTP: status messages in the whole network while the source sends.
 
@@ -53,7 +79,12 @@ def status_per_message(tables: RunTables) -> pd.Series[float]:
     return rmtp_statuses.per_multicast(tables, at_source=False)
 
 
-@metric(unit="status messages per multicast", needs=message_types.known(RmtpData))
+@metric(
+    unit="status messages per multicast",
+    needs=message_types.known(RmtpData),
+    head="status messages to the source per multicast",
+    words="status messages to the source",
+)
 def source_status_per_message(tables: RunTables) -> pd.Series[float]:
     """RMTP: status messages that the source itself hears while it sends.
 

@@ -12,7 +12,7 @@ import numpy as np
 import pandas as pd
 from numpy.typing import NDArray
 
-from testbed.analysis.metrics import metric
+from testbed.analysis.metrics import Metric, metric
 from testbed.analysis.queries import outcomes, spread, streams
 from testbed.analysis.queries.by_run import by_row, count_per_run, events_of, of_run
 from testbed.analysis.queries.program_runs import in_periods
@@ -115,7 +115,31 @@ def reach(tables: RunTables) -> pd.Series[float]:
     return shares.where(no_stream(tables) & outcomes.has_multicast(tables))
 
 
-@metric(unit="periods", words="mean time to a receiver")
+@metric(unit="ratio of runs", words="runs that reached all hosts")
+def reached_all(tables: RunTables) -> pd.Series[float]:
+    """1 if all correct nodes have the multicast at the end, else 0."""
+    missed = _read_or_compute(tables, residue)
+    return (missed == 0).astype(float).where(missed.notna())
+
+
+@metric(unit="ratio of runs", words="runs that died out early")
+def died_early(tables: RunTables) -> pd.Series[float]:
+    """1 if the multicast reached fewer than a tenth of the nodes, else 0.
+
+    An epidemic reaches almost nobody or a large part of the group [Harris 1963]. `died_out` also
+    counts a multicast that has missed a single node. Missing for a stream.
+    """
+    reached = _read_or_compute(tables, reach)
+    return (reached < 0.1).astype(float).where(reached.notna())
+
+
+def _read_or_compute(tables: RunTables, other: Metric) -> pd.Series[float]:
+    """A thin run directory stores the metrics of its version, and has no events for newer ones."""
+    name = other.compute.__name__
+    return of_run(tables, name) if name in tables.runs else other.compute(tables)
+
+
+@metric(unit="periods", words="mean time to a receiver", head="mean rounds to a receiver")
 def t_ave(tables: RunTables) -> pd.Series[float]:
     """Mean delay until the multicast arrives, over the nodes that it reaches.
 

@@ -23,7 +23,7 @@ OTHER = "other"
 """The kind of a measure that is no time, load or cost, such as a share or a number of hops."""
 
 _KINDS = {
-    **dict.fromkeys(("seconds", "periods", "one-way"), TIME),
+    **dict.fromkeys(("seconds", "periods", "rounds", "one-way"), TIME),
     **dict.fromkeys(("bytes", "copies", "datagrams", "messages", "packets", "status"), COST),
 }
 """By the first word of a metric's unit."""
@@ -106,13 +106,14 @@ def with_unit(figure: Figure) -> Figure:
     unit = metrics.load(figure.metric).UNIT.removesuffix(" and run")
     unit = unit.replace("period", "round").replace("node", "host")
     if unit.startswith(("ratio", "share")):
-        return replace(figure, head=f"{figure.head} (0 to 1)", unit="of 1")
+        return replace(figure, head=f"{figure.head} (0..1)")
     noun, _, divisor = unit.partition(" per ")
     lacking = unit if divisor and not re.search(" per | a ", figure.head) else noun
     is_stated = lacking.split()[-1] in figure.head.split() or figure.factor != 1
     is_stated |= "/s" in figure.head
     head = figure.head if is_stated else f"{figure.head} ({lacking})"
-    return replace(figure, head=head, unit=figure.unit or unit)
+    in_sentence = unit.replace(noun, re.sub(r"(?<!ie)s$", "{s}", noun), 1)
+    return replace(figure, head=head, unit=figure.unit or in_sentence)
 
 
 def describe_means(row: Row, chosen: Sequence[Measure]) -> Iterator[str]:

@@ -111,6 +111,8 @@ class Measure:
             return True
         if metric == _PAUSE_NOTICE:
             return figures.figure("pause_noticed").mean(row).value == 1
+        if metric.endswith("_to_half"):  # it is 0 if the source is half of the hosts that count
+            return self.value(row) > 0 or self.shown.is_whole(row)
         if self.kind == TIME:
             return self.shown.is_whole(row)
         if topic is None or topic.best is None or topic is figures.MEMBERS:
@@ -235,6 +237,7 @@ def _of_multicasts(rows: Sequence[Row], shown: Figures) -> list[Measure]:
         hosts = counted_hosts(rows) if shown.topic is figures.SINGLE else "hosts"
         noun = _TIME_NOUNS[shown.topic.metric].format(hosts=hosts)
         found.append(Measure(TIME, shown.time, noun, shown, hosts=hosts))
+        found += _of_half(found[0], rows)
     if shown.topic is figures.MEMBERS:
         return [*found, *_of_detectors(rows, shown, times=False)]
     loads = _of_loads(rows, shown)
@@ -247,6 +250,17 @@ def _of_multicasts(rows: Sequence[Row], shown: Figures) -> list[Measure]:
     if cost and any(cost.metric in row for row in rows):
         found.append(Measure(COST, cost, "the cost", shown))
     return found
+
+
+def _of_half(to_all: Measure, rows: Sequence[Row]) -> list[Measure]:
+    """The time to half of the hosts, if a row has that one but no time to all."""
+    metric = to_all.figure.metric.replace("_to_all", "_to_half")
+    if to_all.shown.topic is not figures.SINGLE or metric == to_all.figure.metric:
+        return []
+    figure = replace(figures.figure(metric), unit=to_all.figure.unit)
+    half = replace(to_all, figure=figure, noun=f"the time to reach half of the {to_all.hosts}")
+    has_use = any(to_all.obstacle(row) and not half.obstacle(row) for row in rows)
+    return [half] if has_use else []
 
 
 def _of_detectors(rows: Sequence[Row], shown: Figures, *, times: bool = True) -> list[Measure]:

@@ -97,7 +97,11 @@ def cause_of_misses(row: Row, shown: Figures, among: Sequence[Row]) -> str:
     died_out = figures.figure("died_out").mean(row)
     if died_out.value > 0:
         count = round(died_out.value * died_out.runs)
-        causes.append("the multicast died out" + f" in {count:,} of {runs:,} runs" * (count < runs))
+        has_missed_most = 1 - shown.share(row) > died_out.value / 2
+        end = "died out" if has_missed_most else "stopped spreading and missed hosts"
+        causes.append(
+            f"the multicast {end}" + (f" in {count:,} of {runs:,} runs" if count < runs else "")
+        )
     if count := figures.stopped(row, among):
         which = _count_runs(count, runs)
         limit = "duration_s" if row.get("duration_s") else "horizon_rounds"

@@ -97,7 +97,7 @@ class Figure:
 
     def say(self, numbers: str) -> str:
         """One number or several, with the unit."""
-        return f"{numbers} {self.unit.format(s='s' * (numbers != '1'))}"
+        return f"{numbers} {self.unit.format(s='s' * (numbers != '1'))}".rstrip()
 
 
 _FALSE_RATE, _BANDWIDTH = "false_conviction_rate", "sent_bytes_per_second"

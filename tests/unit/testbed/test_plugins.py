@@ -23,6 +23,7 @@ from agents.protocols.pbbf import AWAKE
 from testbed import experiment
 from testbed.analysis import claims, metrics, theory
 from testbed.analysis.queries import notes
+from testbed.analysis.summaries import _answer, cell_summary
 from testbed.analysis.theory import chain
 from testbed.analysis.verdicts import target_check
 from testbed.analysis.verdicts.claim import Claim
@@ -31,7 +32,7 @@ from testbed.analysis.verdicts.verdict import INCONCLUSIVE, NOT_RUN, REFUTED, SU
 from testbed.errors import PluginWarning
 from testbed.experiment.programs.note_names import MEMORY, PROCESSOR, TRANSIT
 from testbed.records.tables import RunTables
-from testbed.reports import plots
+from testbed.reports import _effects_table, plots
 from tests import synthetic
 from tests.unit.testbed.reports.plots.small_runs import Runs
 
@@ -254,6 +255,28 @@ def test_a_metric_has_a_unit_and_one_number_for_each_run_or_batch(name: str, mad
         assert len(values) == len(tables.runs if metric.OF == "run" else tables.batches)
         whole.append(values.notna().all())
     assert any(whole), "there are runs to which it applies"
+
+
+@pytest.mark.long
+def test_each_metric_can_be_a_column_of_the_table(made) -> None:
+    """It has the mean of the summary, below a head that has its unit."""
+    (row,) = cell_summary.rows(made["batch"][2])
+    for name in metrics.names():
+        metric = metrics.load(name)
+        computed = (metric.compute(each).astype(float) for each in made[metric.OF])
+        values = next(own for own in computed if len(own) and own.abs().lt(float("inf")).all())
+        first = row | {name: cell_summary.describe(values), "chosen_metrics": [name]}
+        answer = _answer.of([first, first | {"protocol": "rival"}])
+        heading = _effects_table.tabulate(answer.tables[0], "").headings[0]
+        measure, text = answer.tables[0].measures[0], heading.columns[0].cells[0]
+        assert measure.figure.metric == name and answer.headline
+        unit = metric.UNIT.replace("period", "round").replace("node", "host")
+        noun = unit.partition(" per ")[0].split()[-1]
+        assert re.search(rf"{noun}|\(0\.\.1\)|\bms\b|kB|/s|false per", measure.head), name
+        shown = re.match(r">?([\d.]+)", text)[1]
+        rounding = 0.5 * 10 ** -len(shown.partition(".")[2])
+        mean = measure.figure.factor * first[name]["mean"]
+        assert float(shown) == pytest.approx(mean, rel=0.05, abs=rounding), name
 
 
 @pytest.mark.long

@@ -11,8 +11,11 @@ import pandas as pd
 import pytest
 
 import testbed
+from testbed import experiment
+from testbed.analysis import metrics
 from testbed.cli import main
 from testbed.errors import Notice, UsageError
+from testbed.experiment import experiment_file
 from testbed.runner import _saving
 
 pytestmark = pytest.mark.long
@@ -134,6 +137,7 @@ def test_the_file_has_each_cells_verdict_and_the_status_stays(command) -> None:
     table = rows("results/mine/latest/table.csv")
     found = [(row["most_sends_mean"], row["most_sends_verdict"]) for row in table]
     assert found == [("3", "kept"), ("15", "broken")]
+    assert [row["most_sends_runs_in_bound"] for row in table] == ["1", "0"]
 
 
 def test_results_of_an_earlier_release_get_their_table() -> None:
@@ -157,3 +161,43 @@ def test_a_page_never_gets_the_suffix_of_another_format(command) -> None:
     assert all(suffix in refusal for suffix in (".html", ".csv", ".gif"))
     assert "end the name with .html" in command("compare latency latency --output lab.csv", 2)
     assert not [*Path().glob("lab.*")]
+
+
+@pytest.mark.short
+def test_shipped_experiments_name_metrics_that_exist() -> None:
+    named = {
+        n for name in experiment.names() for n in experiment_file.read(name, "default").metrics
+    }
+    assert {"busiest_node", "requests_per_loss"} <= named <= {*metrics.names()}
+
+
+@pytest.mark.parametrize(
+    ("name", "asked", "subject", "means"),
+    [
+        ("ack_implosion", {"protocols": "centralized"}, "source_heard_control_per_message", [3, 7]),
+        # The source sends a copy to each other host, and hears its acknowledgement. The count ends
+        # before some acknowledgements of the last of five multicasts, which are a tenth.
+        ("at_scale", {"protocols": "centralized", "loss_ratio": 0}, "busiest_node", [6, 14]),
+        ("nak_storm", {}, "requests_per_loss", [3, 7]),
+    ],
+)
+def test_a_shipped_table_begins_with_its_subject(name, asked, subject, means) -> None:
+    small = {"nodes": [4, 8], "repeats": 1, "concurrent": 1, "plots": False, "progress": False}
+    file = testbed.simulate(name, seed=1, **small, **asked).run_dir / "table.csv"
+    assert columns(file)[0] == subject
+    assert pd.read_csv(file)[f"{subject}_mean"].tolist() == pytest.approx(
+        means, rel=0.1 if name == "at_scale" else 1e-9
+    )
+
+
+def test_missed_hosts_leave_the_time_to_half(command) -> None:
+    screen = command("simulate reliability --set nodes=32 --repeats 10 --seed 1 --no-plots")
+    assert "missed hosts in" in screen and "died out" not in screen
+    table = rows("results/reliability/latest/table.csv")
+    assert all(row["rounds_to_half_mean"] for row in table)
+    assert (table[-1]["rounds_to_all_mean"], table[-1]["rounds_to_all_note"]) == (
+        "",
+        "hosts missed",
+    )
+    complete = testbed.simulate("latency", seed=1, **SMALL)
+    assert "rounds_to_half" not in columns(complete.run_dir / "table.csv")

@@ -136,5 +136,5 @@ def test_a_sweep_leaves_never_to_the_page_and_cuts_no_name(
     text = capsys.readouterr().out
     assert ["never"] * 2 in [column.cells for column in text_tables.of_trials(rows, [key])]
     assert "rounds to all" not in text and "inf " not in text and "topology_aware" in text
-    assert text.count("12.3±0.3") == 4
+    assert text.count("12.3±0.3") == 6  # the time to half, the load and the cost
     assert "4 of 5" in text

@@ -45,6 +45,8 @@ def tables() -> RunTables:
         ("rounds_to_all", 4.0, math.inf),
         ("residue", 0.0, 0.25),
         ("reach", 1.0, 0.75),
+        ("reached_all", 1.0, 0.0),
+        ("died_early", 0.0, 0.0),
         ("traffic", 6 / 4, 2 / 4),
         ("updates", 3 / 4, 2 / 4),
         ("sends_to_last_infection", 5.0, math.nan),
@@ -71,6 +73,13 @@ def test_sends_end_with_the_datagram_that_infects_the_last_node(
     found = synthetic.tables(runs=tables.runs, deliveries=tables.deliveries, events=events)
     value = metrics.load("sends_to_last_infection").compute(found)
     assert list(value) == pytest.approx([counted, math.nan], nan_ok=True)
+
+
+def test_a_thin_directory_gets_newer_metrics_from_its_stored_ones(tables: RunTables) -> None:
+    runs = tables.runs.assign(reach=[0.09, 1.0], residue=[0.91, 0.0])
+    thin = dataclasses.replace(tables, runs=runs, deliveries=tables.deliveries[:0])
+    assert list(metrics.load("died_early").compute(thin)) == [1, 0]
+    assert list(metrics.load("reached_all").compute(thin)) == [0, 1]
 
 
 def test_half_of_an_odd_group_is_rounded_up(tables: RunTables) -> None:

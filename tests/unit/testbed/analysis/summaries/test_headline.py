@@ -667,7 +667,8 @@ def test_a_rumor_that_nobody_spreads_has_died_out_although_hosts_still_call(
         f'horizon_rounds = {horizon}\n[protocol.rumor]\nk_counter = 1\ndirection = "{direction}"'
     )
     rows = simulated(tmp_path, SMALL.format('protocol = "rumor"\nloss_ratio = 0.2', options))
-    assert ": the multicast died out" in headline.of(rows) and "horizon" not in headline.of(rows)
+    assert ": the multicast stopped spreading and missed hosts" in headline.of(rows)
+    assert "horizon" not in headline.of(rows)
     assert not table(rows)["rounds to all"][0].startswith(">")
 
 
