@@ -19,7 +19,7 @@ from testbed.analysis.summaries._effects import Line, Table
 from testbed.analysis.summaries._measures import COVERAGE, UNTESTED, Measure
 from testbed.analysis.summaries.differences import Comparison
 from testbed.analysis.verdicts.verdict import REFUTED, SUPPORTED, VERIFIED
-from testbed.reports import _table_layout, text_tables
+from testbed.reports import _marks, _table_layout, text_tables
 from testbed.reports._table_layout import Heading, Texts
 from testbed.reports.terminal import Terminal
 from testbed.reports.text_tables import Column
@@ -141,7 +141,8 @@ def tabulate(
         *remarks,
         *dict.fromkeys(column.terms for column in columns if "*" not in dict(column.marks)),
     ]
-    marks = [*_explain_parentheses(table, rows), *text_tables._list_marks(columns)]
+    marks = _explain_parentheses(table, rows)
+    marks += _marks.explain([cell for column in columns for cell in column.cells])
     marks += dict.fromkeys(mark for column in columns for mark in column.marks)
     notes = [
         " ".join(sentences(opening)),

@@ -42,15 +42,13 @@ from testbed.analysis.summaries.figures import Figure, Row
 from testbed.analysis.verdicts.verdict import Verdict
 from testbed.errors import UsageError
 from testbed.records.fidelity._balance import NOT_CHECKED
+from testbed.reports import _marks
 
-_MORE_THAN, _NOT_YET = ">", "not yet"
-"""The marks for a time that is unknown because runs ended before the event."""
 _PER_HOST_COSTS = ("traffic", "sent_bytes")
 """Costs that are divided by N, although dead hosts send nothing."""
 _PARTIAL_COST_MARK = "*"
 """Marks a cost that was counted for only part of a run: in the heading if that holds for all rows,
 or else in the entry."""
-_IN_SOME_RUNS = re.compile(r" in \d+/\d+$")
 _SPREAD_TIMES = (
     *("rounds_to_half", "rounds_to_all", "seconds_to_half", "seconds_to_all"),
     *("seconds_to_p50", "seconds_to_p95", "seconds_to_p99"),
@@ -477,20 +475,20 @@ def _format_entry(figure: Figure, row: Row, decimals: int = 0) -> str:
         text = mean({"mean": estimate.value, "low": None, "high": None, **interval}, decimals)
         has_backlog = _equal_terms.omits_backlog(figure.metric, row)
         if has_backlog or _equal_terms.is_lower_bound(figure.metric, row):
-            text = _MORE_THAN + figures.number(estimate.value).replace(",", "")
+            text = _marks.MORE_THAN + figures.number(estimate.value).replace(",", "")
         lacks_runs = (
             estimate.runs < figures.healthy(row) and measures.load(figure.metric).OF == "run"
         )
         return f"{text} (n={estimate.runs})" if lacks_runs else text
-    word = "never" if figure.metric in _SPREAD_TIMES else _NOT_YET
+    word = "never" if figure.metric in _SPREAD_TIMES else _marks.NOT_YET
     if figure.metric in _SPREAD_TIMES and row.get("stopped_runs"):
         period = row["round_s"] * figure.factor if figure.metric.startswith("seconds") else 1
-        word = f"{_MORE_THAN}{figures.horizon(row, period)}"
+        word = f"{_marks.MORE_THAN}{figures.horizon(row, period)}"
     unfinished_runs = row[figure.metric].get("infinite", estimate.runs)
     if figure.metric == "rounds_to_agreement" and figures.figure("died_out").mean(row).value == 1:
         word = "never"
     is_stopped_and_died_out = (
-        word.startswith(_MORE_THAN) and figures.figure("died_out").mean(row).value > 0
+        word.startswith(_marks.MORE_THAN) and figures.figure("died_out").mean(row).value > 0
     )
     if is_stopped_and_died_out or (word == "never" and unfinished_runs < estimate.runs):
         return f"{estimate.runs - unfinished_runs} of {estimate.runs} runs"
@@ -554,27 +552,10 @@ def mean(cell: Mapping[str, float | None] | None, decimals: int = 0) -> str:
 
 def explained(columns: Sequence[Column]) -> str:
     """Returns a legend for the symbols in these columns, with their notes; "" if there are none."""
-    legend = (f"{sign} {meaning}" for sign, meaning in _list_marks(columns))
+    marks = _marks.explain([cell for column in columns for cell in column.cells])
+    legend = (f"{sign} {meaning}" for sign, meaning in marks)
     notes = [*legend, *(each.note for each in columns), *(each.terms for each in columns)]
     return "; ".join(dict.fromkeys(filter(None, notes)))
-
-
-def _list_marks(columns: Sequence[Column]) -> list[tuple[str, str]]:
-    """Returns each sign for an unfinished time in these columns, with its meaning."""
-    meanings = {
-        _MORE_THAN: "marks a lower bound: runs were stopped at that point",
-        _NOT_YET: "means that runs ended before it happened",
-    }
-    cells = [cell for column in columns for cell in column.cells]
-    used = [sign for sign in meanings if any(cell.startswith(sign) for cell in cells)]
-    legend = [(sign, meanings[sign]) for sign in used]
-    if example := next(
-        (cell.partition(" in ")[2] for cell in cells if _IN_SOME_RUNS.search(cell)), ""
-    ):
-        legend.append((example, f"stands for {example.replace('/', ' of ')} runs"))
-    if example := next((cell for cell in cells if re.fullmatch(r"\d+ of \d+ runs", cell)), ""):
-        legend.append((example, "got that far, and the others did not"))
-    return legend
 
 
 def common(columns: Sequence[Column], width: float = math.inf) -> tuple[list[Column], str]:
