@@ -9,7 +9,7 @@ the windows differ at all these widths.
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Hashable, Sequence
 
 import numpy as np
 import pandas as pd
@@ -19,6 +19,8 @@ from testbed.analysis.queries import _core_counts, cell_conditions, outcomes
 from testbed.analysis.queries.by_run import by_row, events_of, of_run
 from testbed.analysis.stats.estimates import Estimate, Floats
 from testbed.records.tables import RunTables, cached_frame
+
+_PACKETS = "core_packets_per_round"
 
 _MARGIN = 0.05
 """A smaller change does not count. Claims on loads have the same margin."""
@@ -31,16 +33,24 @@ _BLOCKS = 4
 three runs could show only a drastic change."""
 
 
-def has_trend(tables: RunTables, cell: int, batches: pd.DataFrame, samples: ArrayLike) -> bool:
+def has_trend(
+    tables: RunTables, cell: int, batches: pd.DataFrame, samples: ArrayLike, metric: str = _PACKETS
+) -> bool:
     """`batches` are the cell's valid rows of `metrics.per_batch`, and `samples` number their runs.
 
-    Routers are not read in each round if there is no core, or a large one. The packets that hosts
-    sent to other subnets then stand for the load.
+    Only the core's routers are read in each round, and only if the core is small. For any other
+    load, the packets that hosts sent to other subnets stand in. A router also forwards the packets
+    within its own subnets, so all sends stand in for the busiest router.
     """
+    in_bytes = metric.endswith(("mbit_per_second", "bytes_per_second"))
     is_counted = batches["core_packets"].notna().all() and batches["rounds"].median() < 1.5
-    if not (is_counted or tables.events.empty or tables.hosts.empty):
-        return is_changing(_count_crossings(tables, cell))
-    by_run = batches["core_packets_per_round"].groupby(np.asarray(samples))
+    has_traces = not (tables.events.empty or tables.hosts.empty)
+    if has_traces and (metric.startswith("busiest") or not is_counted):
+        sends = _list_sends(tables)
+        if not metric.startswith("busiest_router"):
+            sends = sends[sends["crosses"]]
+        return is_changing(_sum_by_round(tables, cell, sends, "bytes" if in_bytes else "packets"))
+    by_run = batches["core_bytes_per_round" if in_bytes else _PACKETS].groupby(np.asarray(samples))
     return is_changing([rates.dropna().to_numpy() for _, rates in by_run])
 
 
@@ -71,25 +81,31 @@ def _estimate_variance(loads: Floats) -> tuple[float, int]:
     return width * float((residuals**2).sum()) / df, df
 
 
-def _count_crossings(tables: RunTables, cell: int) -> list[Floats]:
-    """Returns, for each valid run, the packets sent to other subnets in each measured round."""
+def _sum_by_round(tables: RunTables, cell: int, sends: pd.DataFrame, column: str) -> list[Floats]:
+    """Returns, for each valid run, the sum of a column of `sends` in each measured round."""
     runs = tables.runs["run"][(tables.runs["cell"] == cell) & ~tables.runs["voided"].astype(bool)]
     first = cell_conditions.of(tables)[cell].run.warmup_rounds
     windows = outcomes.by_run(tables)["window_rounds"][runs].fillna(0).round().astype(int)
-    sends = _crossing_sends(tables)
-    rounds_by_run = dict(iter(sends["round"][sends["run"].isin(runs)].groupby(sends["run"])))
-    return [
-        np.histogram(rounds_by_run.get(run, ()), first + np.arange(window + 1))[0].astype(float)
-        for run, window in windows[windows > 0].items()
-    ]
+    sends = sends[sends["run"].isin(runs)]
+    sends_by_run: dict[Hashable, pd.DataFrame] = dict(iter(sends.groupby("run")))
+    sums = []
+    for run, window in windows[windows > 0].items():
+        rows, edges = sends_by_run.get(run, sends[:0]), first + np.arange(window + 1)
+        sums.append(np.histogram(rows["round"], edges, weights=rows[column].astype(float))[0])
+    return sums
 
 
 @cached_frame
-def _crossing_sends(tables: RunTables) -> pd.DataFrame:
-    """Returns the run and the time in rounds of each send to another subnet or to a group."""
-    run, time_ns, host, peer = events_of(tables, "send", "run", "time_ns", "host", "peer")
+def _list_sends(tables: RunTables) -> pd.DataFrame:
+    """Returns a row for each send, with its time in rounds. It `crosses` if it goes to another
+    subnet or to a group."""
+    run, time_ns, host, peer, size = events_of(
+        tables, "send", "run", "time_ns", "host", "peer", "bytes"
+    )
     subnet_of = _core_counts.map_nodes_to_subnets(tables)
     boot = np.nan_to_num(by_row(of_run(tables, "boot"), run)).astype(int)
     crosses = (peer < 0) | (subnet_of[boot, host] != subnet_of[boot, np.maximum(peer, 0)])
     rounds = (time_ns + 0.5) / np.rint(1e9 * by_row(of_run(tables, "round_s"), run))
-    return pd.DataFrame({"run": run[crosses], "round": rounds[crosses]})
+    return pd.DataFrame(
+        {"run": run, "round": rounds, "crosses": crosses, "packets": np.int8(1), "bytes": size}
+    )

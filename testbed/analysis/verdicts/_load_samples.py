@@ -13,7 +13,7 @@ import pandas as pd
 from numpy.typing import ArrayLike
 
 from testbed.analysis import metrics
-from testbed.analysis.queries import _independent_runs, cell_conditions
+from testbed.analysis.queries import _independent_runs, _load_trend, cell_conditions
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate
 from testbed.experiment._steady_state import LONG_RUN_ROUNDS
@@ -92,6 +92,17 @@ def has_doubted_load(tables: RunTables) -> bool:
 
 def _collect_omissions(rows: pd.DataFrame) -> set[str]:
     return {key for keys in {*rows.get("omissions", ())} for key in keys.split()}
+
+
+def with_trend(tables: RunTables, rows: pd.DataFrame, metric: str) -> pd.DataFrame:
+    """Returns some valid rows of `batches`, with a trend of this load among their omissions. Bytes,
+    or the packets of one router, can rise while the packets through the core stay the same."""
+    for index in rows["cell"].unique():
+        cell, valid = cell_conditions.of(tables)[index], rows[rows["cell"] == index]
+        is_unsteady = cell.run.kind == "saturated" and not cell.is_steady
+        if is_unsteady and _load_trend.has_trend(tables, index, valid, valid["sample"], metric):
+            return rows.assign(omissions=rows["omissions"] + " later_rounds")
+    return rows
 
 
 def rate(rows: pd.DataFrame, counts: ArrayLike, exposures: ArrayLike) -> Estimate:

@@ -45,7 +45,8 @@ _LATENESS = {
     "max_stable_latency": "max_stable_lateness",
 }
 """For a time, the metric with the part of it that the testbed has added."""
-_FROM_SENDERS = ("core_crossings_per_round", "core_peak_mbit_per_second")
+_PEAK = "core_peak_mbit_per_second"
+_FROM_SENDERS = ("core_crossings_per_round", _PEAK)
 """Metrics that are named after the core, but come from the senders' traces."""
 
 
@@ -132,6 +133,12 @@ def _finding(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
     if bound.metric in _FROM_SENDERS:
         stated += " as sent"
         left_out += ("this is what hosts sent, and not what the core counted",)
+    is_decided = blocks or min(p_support, p_refute) <= ALPHA
+    doubts: tuple[str, ...] = () if is_decided else (_remedy(kept, bound.share),)
+    if bound.metric == _PEAK and conditions.run.kind == "saturated":
+        # Later rounds may have a higher peak, but they cannot undo the one that was seen.
+        batches = _load_samples.with_trend(tables, _select_batches(cell, tables), _PEAK)
+        doubts = _load_samples.blocks(batches) or doubts
     return Finding(
         claim=BOUND,
         part=str(bound),
@@ -153,7 +160,7 @@ def _finding(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
         p_support=p_support,
         p_refute=p_refute,
         blocks=blocks,
-        doubts=() if blocks or min(p_support, p_refute) <= ALPHA else (_remedy(kept, bound.share),),
+        doubts=doubts,
         refutation="; ".join(
             [f"{broken} of {trials} runs broke it{_span(bound, known)}", *left_out]
         ),
@@ -214,7 +221,7 @@ def _of_mean(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
     p_refute = min(1.0, 2 * mean.p_below(margin.low), 2 * among * mean.p_above(margin.high))
     if mean.se == 0 and bound.keeps(mean.value):  # also a load that is exactly the bound
         p_support = 0.0
-    batches = _select_batches(cell, tables)
+    batches = _load_samples.with_trend(tables, _select_batches(cell, tables), bound.metric)
     blocks = (*cell.blocks(least=1), *_load_samples.blocks(batches))
     cut_short = cell.healthy[_costs.is_cut_short(cell.healthy) & display(bound.metric).cost]
     if len(cut_short) and (mean.value < least if bound.most is None else mean.value <= bound.most):

@@ -111,6 +111,46 @@ def test_a_fading_load_keeps_no_bound_with_or_without_a_core(tmp_path, topology)
     assert verdict == "inconclusive" and "the load changed" in reason
 
 
+GROWING = """
+from dataclasses import replace
+from agents.api import Send
+from agents.protocols.push import Push
+
+class Growing(Push):
+    def draw(self):
+        return [(self.view.me + 4) % 8]
+
+    def on_round(self, k, now):
+        (send,) = (each for each in super().on_round(k, now) if isinstance(each, Send))
+        return {}
+"""
+"""Each of 8 hosts sends one packet a round through the core."""
+LONGER_PACKETS = "[Send(send.to, replace(send.message, body=send.message.body + bytes(10 * k)))]"
+MORE_LOCAL_PACKETS = "[send, *[Send(self.view.me ^ 1, send.message)] * (k // 10)]"
+
+
+@pytest.mark.parametrize(
+    ("sends", "rising"),
+    [
+        (LONGER_PACKETS, {"core_mbit_per_second", "core_peak_mbit_per_second"}),
+        (MORE_LOCAL_PACKETS, {"busiest_router_packets_per_round"}),
+    ],
+    ids=["bytes", "within_subnets"],
+)
+def test_only_the_load_that_rises_keeps_no_bound(tmp_path: Path, sends, rising) -> None:
+    (tmp_path / "growing.py").write_text(GROWING.format(sends))
+    text = (
+        '[grid]\nnodes = 8\nprotocol = "./growing.py"\n[protocol.default]\nretention = "forever"\n'
+        f"{SATURATED}[expect]\n{LOAD}.most = 99\ncore_mbit_per_second.most = 99\n"
+        "busiest_router_packets_per_round.most = 99\nbusiest_link_packets_per_round.most = 99\n"
+        "core_peak_mbit_per_second = { most = 99, share = 0.1 }"
+    )
+    verdicts = bounds.judge(simulate(tmp_path, text, repeats=3).tables)
+    undecided = [each for each in verdicts if each.verdict != "verified (model)"]
+    assert {each.part.split()[0] for each in undecided} == rising
+    assert all("the load changed" in " ".join(each.reasons) for each in undecided)
+
+
 @pytest.mark.short
 @pytest.mark.parametrize("period", [2, 7, 20, 33, 40, 50])
 def test_a_steady_timer_is_a_change_only_with_a_trend(period: int) -> None:
