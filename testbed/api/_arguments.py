@@ -25,7 +25,7 @@ from agents.options import OptionError
 from testbed import _spelling
 from testbed.api import _class_source
 from testbed.errors import TestbedError, UsageError, suggest_names
-from testbed.experiment import experiment_file, loader, plugin_index
+from testbed.experiment import _metric_names, experiment_file, loader, plugin_index
 from testbed.experiment.files import text
 from testbed.records import run_directory, schema_checks
 from testbed.runner import _plugin_exit
@@ -240,6 +240,18 @@ class Arguments:
             "settings": self.settings(settings, keywords),
             "repeats": whole("repeats", repeats),
         }
+
+    def with_metrics(self, asked: dict[str, Any], metrics: Any) -> dict[str, Any]:
+        """Adds `metrics` to the arguments from `experiment`. A value that names no metrics is a
+        setting, if the user's protocol or topology has one of that name."""
+        try:
+            return asked | {"metrics": _metric_names.check(texts("metrics", metrics))}
+        except UsageError:
+            with suppress(UsageError), drawing_from(self._find_network_seed()):
+                asked = asked | {"settings": [*asked["settings"], self._line("metrics", metrics)]}
+                loader.load(**asked)
+                return asked
+            raise
 
     def stored_run(self, argument: str, value: Any) -> str | None:
         if value is None:

@@ -56,12 +56,13 @@ def run(
     and `LabError` if no network can be made.
     """
     machine.refuse_windows()
-    from testbed.api._arguments import Arguments, flag, texts, whole, worded
+    from testbed.api._arguments import Arguments, flag, whole, worded
     from testbed.runner import tasks
 
     with worded():
         given = Arguments(results, whole("seed", seed), resume=resume, extend=extend)
         shown = flag("progress", progress)
+        asked = given.experiment(experiment, variant, settings, protocols, repeats, keywords)
         task = tasks.run(
             results=given.results,
             seed=given.seed,
@@ -69,8 +70,7 @@ def run(
             extend=given.extend,
             pcap=flag("pcap", pcap),
             plots=flag("plots", plots),
-            metrics=texts("metrics", metrics),
-            **given.experiment(experiment, variant, settings, protocols, repeats, keywords),
+            **given.with_metrics(asked, metrics),
         )
         return _result(_carry_out(task, shown))
 
@@ -98,12 +98,13 @@ def simulate(
     and "counts" are simpler models for many nodes.
     """
     machine.refuse_windows()
-    from testbed.api._arguments import Arguments, choice, flag, texts, whole, worded
+    from testbed.api._arguments import Arguments, choice, flag, whole, worded
     from testbed.runner import simulation, tasks
 
     with worded():
         given = Arguments(results, whole("seed", seed), resume=resume, extend=extend)
         shown = flag("progress", progress)
+        asked = given.experiment(experiment, variant, settings, protocols, repeats, keywords)
         task = tasks.simulate(
             results=given.results,
             seed=given.seed,
@@ -111,8 +112,7 @@ def simulate(
             extend=given.extend,
             engine=choice("engine", engine, simulation.ENGINES),
             plots=flag("plots", plots),
-            metrics=texts("metrics", metrics),
-            **given.experiment(experiment, variant, settings, protocols, repeats, keywords),
+            **given.with_metrics(asked, metrics),
         )
         return _result(_carry_out(task, shown))
 
@@ -223,7 +223,7 @@ def sweep(
     refuses to begin a new one. The other arguments are those of `run` and `validate`.
     """
     machine.refuse_windows()
-    from testbed.api._arguments import Arguments, flag, machines, texts, whole, worded, wrong
+    from testbed.api._arguments import Arguments, flag, machines, whole, worded, wrong
     from testbed.runner import tasks
 
     with worded():
@@ -231,9 +231,9 @@ def sweep(
         shown = flag("progress", progress)
         if seed is None:
             raise wrong("seed", seed, "give a whole number; the same call must find its sweep")
+        asked = given.experiment(experiment, variant, settings, protocols, repeats, keywords)
         with tasks.sweep(
-            metrics=texts("metrics", metrics),
-            **given.experiment(experiment, variant, settings, protocols, repeats, keywords),
+            **given.with_metrics(asked, metrics),
             over=given.axes(over),
             plots=flag("plots", plots),
             number=whole("random", random, 1),
