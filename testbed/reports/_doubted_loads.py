@@ -28,7 +28,8 @@ def reopen_doubted(run_dir: Path, stored: list[Verdict]) -> list[Verdict]:
     if manifest.get("testbed_code") == provenance.code_hash():
         return stored
     tables = [*_load_saturated(run_dir)]
-    if not any(map(_load_samples.has_doubted_load, tables)):
+    has_bounds = any(row.claim == bounds.BOUND for row in stored)  # each tests its own load
+    if not any(has_bounds or _load_samples.has_doubted_load(each) for each in tables):
         return stored
     judged = _judge_again({row.claim for row in stored}, tables, manifest)
     doubted = [row for row in judged if _load_samples.REASONS & {*row.reasons}]

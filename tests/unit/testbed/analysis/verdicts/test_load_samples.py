@@ -137,7 +137,7 @@ MORE_LOCAL_PACKETS = "[send, *[Send(self.view.me ^ 1, send.message)] * (k // 10)
     ],
     ids=["bytes", "within_subnets"],
 )
-def test_only_the_load_that_rises_keeps_no_bound(tmp_path: Path, sends, rising) -> None:
+def test_only_the_load_that_rises_keeps_no_bound(tmp_path, monkeypatch, sends, rising) -> None:
     (tmp_path / "growing.py").write_text(GROWING.format(sends))
     text = (
         '[grid]\nnodes = 8\nprotocol = "./growing.py"\n[protocol.default]\nretention = "forever"\n'
@@ -145,10 +145,16 @@ def test_only_the_load_that_rises_keeps_no_bound(tmp_path: Path, sends, rising) 
         "busiest_router_packets_per_round.most = 99\nbusiest_link_packets_per_round.most = 99\n"
         "core_peak_mbit_per_second = { most = 99, share = 0.1 }"
     )
-    verdicts = bounds.judge(simulate(tmp_path, text, repeats=3).tables)
-    undecided = [each for each in verdicts if each.verdict != "verified (model)"]
-    assert {each.part.split()[0] for each in undecided} == rising
-    assert all("the load changed" in " ".join(each.reasons) for each in undecided)
+    with monkeypatch.context() as older:
+        older.setattr(_load_trend, "has_trend", lambda *_: False)
+        older.setattr(provenance, "code_hash", lambda *_: "older")
+        stored = simulate(tmp_path, text, repeats=3)
+    assert {each.verdict for each in stored.verdicts} == {VERIFIED}
+    result = testbed.load(stored.run_dir)
+    for verdicts in bounds.judge(result.tables), result.verdicts:
+        undecided = [each for each in verdicts if each.verdict != VERIFIED]
+        assert {each.part.split()[0] for each in undecided} == rising
+        assert all("the load changed" in " ".join(each.reasons) for each in undecided)
 
 
 @pytest.mark.short
