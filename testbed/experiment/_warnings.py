@@ -8,7 +8,9 @@ from __future__ import annotations
 import itertools
 import re
 import warnings
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
 from agents._large_messages import packets, wire_bytes
@@ -18,7 +20,7 @@ from testbed.experiment import _saturation
 from testbed.experiment.cells import Cell, build_graph
 from testbed.experiment.experiment_file import DEFAULT, Document, describe_owner
 from testbed.experiment.programs import catalog as programs
-from topologies.graph import Graph, GraphError
+from topologies.graph import Graph, GraphError, Link
 from topologies.parts._core import only_names
 from topologies.parts._setting_names import impairs_level
 
@@ -140,9 +142,10 @@ def warn_of_unused_impairments(cells: Sequence[Cell], topologies: Mapping[str, s
             continue
         if not any(_changes_network(topology, cell, key) for cell in impaired_cells):
             _warn(
-                f"{key} = {impaired_cells[0].parameters[key]!r}: changes no link of "
-                f"{impaired_cells[0].topology}, so the results are without it; another setting "
-                "overrides it, or it has nothing to act on; leave it out, or name links in `links`"
+                f"{key} = {impaired_cells[0].parameters[key]!r}: changes no link between the "
+                f"hosts of {impaired_cells[0].topology}, so the results are without it; another "
+                "setting overrides it, or it has nothing to act on; leave it out, or name links in "
+                "`links`"
             )
 
 
@@ -164,7 +167,8 @@ def _warn_of_repeated_field(key: str, value: str) -> None:
 
 
 def _changes_network(topology: str, cell: Cell, key: str) -> bool:
-    """Returns whether the network of a cell would differ without the parameter `key`."""
+    """Returns whether the network of a cell would differ for its hosts without the parameter
+    `key`."""
     parameters = {**cell.parameters, key: type(cell.parameters[key])()}
     try:
         graph_without = build_graph(
@@ -172,7 +176,22 @@ def _changes_network(topology: str, cell: Cell, key: str) -> bool:
         )
     except GraphError:  # another parameter depends on this one
         return True
-    return graph_without != cell.graph()
+    graph = cell.graph()
+    if _usable_links(graph_without) != _usable_links(graph):
+        return True
+    return replace(graph_without, links=graph.links) != graph
+
+
+def _usable_links(graph: Graph) -> list[Link]:
+    """The links that a packet between hosts can take, at least after a fault: all except dead
+    ends, such as the link above the router of a single subnet."""
+    links, with_hosts = [*graph.links], {subnet.router for subnet in graph.subnets}
+    while True:
+        degrees = Counter(end for link in links for end in (link.upper, link.lower))
+        dead_ends = {router for router, degree in degrees.items() if degree == 1} - with_hosts
+        if not dead_ends:
+            return links
+        links = [link for link in links if dead_ends.isdisjoint((link.upper, link.lower))]
 
 
 def warn_of_group_messages(cells: Sequence[Cell]) -> None:

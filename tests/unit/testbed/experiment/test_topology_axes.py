@@ -110,6 +110,9 @@ def test_a_near_miss_leads_to_the_right_spelling(setting: str, message: str) -> 
     [
         (["branches=2,3"], "makes 2 stars; for one tree, write 2x3"),
         (["level1.delay_ms=1", "links=r1 delay_ms=2; r2 delay_ms=2"], "level1 .* changes no link"),
+        (["branches=1x1x2", "level2.loss_ratio=0.5"], "level2 .* no link between the hosts"),
+        (["topology=grid", "level1.loss_ratio=0.5"], "level1 .* no link between the hosts"),
+        (["topology=grid", "link_loss_ratio=0.5"], "link_loss_ratio .* no link between the hosts"),
     ],
 )
 @pytest.mark.filterwarnings("ignore:.*overrides")
