@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
+from operator import itemgetter
 from typing import Any
 
 from testbed.analysis.queries import _missed_hosts
@@ -83,11 +84,12 @@ class Answer:
     @property
     def effects(self) -> list[dict[str, Any]]:
         """A record for each measure of each comparison. Programs read these, so the usual measures
-        follow the chosen ones."""
+        follow the chosen ones. They may have another baseline."""
         own = [each for table in self.tables for line in table.lines for each in line.records()]
-        stated = {(each["metric"], each["measure"]) for each in own}
+        key = itemgetter("metric", "measure", "setting", "name", "comparison", "conditions")
+        stated = {*map(key, own)}
         usual = self.usual().effects if self.usual else []
-        return own + [each for each in usual if (each["metric"], each["measure"]) not in stated]
+        return own + [each for each in usual if key(each) not in stated]
 
     def with_headline(self, text: str) -> Answer:
         """This answer. If a caller has given another headline, that stands above the table."""

@@ -178,6 +178,18 @@ def test_the_column_of_a_bound_has_the_figure_that_decided(measured, share, text
         assert words(rows[:1])[-1] == f"b at most 2: {text} of the runs kept it; 95% must"
 
 
+def test_chosen_metrics_that_move_the_baseline_take_no_comparison_away() -> None:
+    rows = [timed("push", 4)]
+    rows += [row(name, 9, 0.2, rounds_to_all=8, last_hop=3) for name in ("pull", "tree")]
+    chosen = [each | {"chosen_metrics": ["last_hop", "rounds_to_all"]} for each in rows]
+    usual, own = (
+        [(each["metric"], each["name"], each["comparison"]) for each in _answer.of(cells).effects]
+        for cells in (rows, chosen)
+    )
+    assert ("last_hop", "tree", "against pull") in own
+    assert {*usual} < {*own} and len(own) == len({*own})
+
+
 def test_each_mark_has_a_line() -> None:
     rows = [each | {"cost_until": "until the last host had it"} for each in grid(residue=0.01)]
     lines = printed(rows)
