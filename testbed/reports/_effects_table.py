@@ -283,9 +283,14 @@ def _make_headings(table: Table, rows: Rows, versus: str) -> Iterator[Heading]:
         yield Heading(bound["bound"], [replace(verdicts, note=note)])
 
 
+def name_verdict(bound: Mapping[str, Any]) -> str:
+    """Whether a cell's bound is "kept", "broken" or "open"."""
+    return _BOUND_WORDS.get(bound["verdict"], "open")
+
+
 def _format_verdicts(bounds: Sequence[Mapping[str, Any] | None], with_figures: bool) -> list[str]:
     """For each cell, the figure that decided its bound, and the verdict: "72% broken"."""
-    words = [_BOUND_WORDS.get(each["verdict"], "open") if each else "" for each in bounds]
+    words = [name_verdict(each) if each else "" for each in bounds]
     measured = [_format_measured(each) if each and with_figures else "" for each in bounds]
     width = max(map(len, words)) if any(measured) else 0  # aligns the figures
     return [f"{text} {word:<{width}}".lstrip() for text, word in zip(measured, words, strict=True)]

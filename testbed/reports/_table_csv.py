@@ -22,6 +22,7 @@ from testbed.analysis.summaries import (
     _equal_terms,
     _kinds,
     _measures,
+    _remarks,
     _results,
     _settings,
     cell_summary,
@@ -29,14 +30,12 @@ from testbed.analysis.summaries import (
 )
 from testbed.analysis.summaries._measures import Measure
 from testbed.analysis.summaries.figures import Figures, Mean, Row
-from testbed.analysis.verdicts.verdict import REFUTED, SUPPORTED, VERIFIED
 from testbed.errors import Notice
 from testbed.experiment.files import spreadsheet
 from testbed.records import atomic_files, run_directory
-from testbed.reports import _trials, redraw
+from testbed.reports import _effects_table, _trials, redraw
 
 FILE = "table.csv"
-_BOUND_WORDS = {SUPPORTED: "kept", VERIFIED: "kept", REFUTED: "broken"}
 
 _Record = dict[str, Any]
 
@@ -84,6 +83,7 @@ def _list_records(all_rows: Sequence[Row], swept: Sequence[str] = ()) -> Iterato
             record: _Record = {"while": kind.removeprefix("while ")} if kind else {}
             record |= {name: own.get(name) for name in names}
             record |= {"runs": figures.healthy(row), "void_runs": row["voided"]}
+            record["runs_note"] = "; ".join(_remarks.of_intervals([row], with_remedy=False))
             for measure in measures:
                 record |= _describe_measure(measure, row)
             if shown.topic and shown.topic.best is not None:
@@ -92,7 +92,7 @@ def _list_records(all_rows: Sequence[Row], swept: Sequence[str] = ()) -> Iterato
                 record[f"{bound['metric']}_bound"] = bound["bound"]
                 if bound["share"]:
                     record[f"{bound['metric']}_runs_in_bound"] = bound["measured"]
-                record[f"{bound['metric']}_verdict"] = _BOUND_WORDS.get(bound["verdict"], "open")
+                record[f"{bound['metric']}_verdict"] = _effects_table.name_verdict(bound)
             yield record
 
 
@@ -114,11 +114,13 @@ def _describe_measure(measure: Measure, row: Row) -> _Record:
     until = measure.figure.counted([row]) or _equal_terms.counted_until(name, row)
     is_of_some_runs = metrics.load(name).OF == "run" and mean.runs < figures.healthy(row)
     leaves_out = measure.kind == _measures.TIME and not measure.applies(row)
+    wait = row.get("late_by_polling", {}).get(name)
     notes = [
         f"counted {until}" if until else "",
         "a lower bound" if measure.is_lower_bound(row) else "",
         f"of {mean.runs} runs" if is_of_some_runs else "",
         "leaves out what did not arrive" if leaves_out else "",
+        f"late by up to {wait:.2g}, because hosts are polled" if wait else "",
     ]
     return _name_parts(name, mean) | {f"{name}_note": "; ".join(filter(None, notes))}
 

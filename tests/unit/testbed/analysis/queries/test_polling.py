@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import asdict, replace
+from pathlib import Path
 
 import pandas as pd
 import pytest
@@ -13,6 +14,7 @@ from testbed.analysis.summaries import _answer, cell_summary, differences
 from testbed.analysis.verdicts import bounds
 from testbed.experiment._bound import Bound
 from testbed.records.tables import RunTables
+from testbed.reports import _table_csv
 from tests import synthetic
 from tests.unit.testbed.analysis.summaries.test_headline import row
 
@@ -44,6 +46,16 @@ def test_a_factor_needs_a_wait_that_is_small_beside_time_and_gap(time, wait, cha
     assert answer.effects[0]["text"].endswith(change or "not comparable")
     assert ("of mine are late by up to ask_s = 0.5 s" in answer.headline) == bool(wait)
     assert differences._terms("rounds_to_all", rows)["comparable"] == bool(change)
+
+
+def test_the_csv_file_keeps_the_warnings_on_its_figures(tmp_path: Path) -> None:
+    doubts = {"late_by_polling": {"rounds_to_all": 2.5}, "interval_omits": ["links"]}
+    rows = [row("push", 9, rounds_to_all=4), row("mine", 9, rounds_to_all=12) | doubts]
+    _table_csv.store(tmp_path, rows)
+    push, mine = pd.read_csv(tmp_path / "table.csv").fillna("").itertuples()
+    assert mine.rounds_to_all_note == "late by up to 2.5, because hosts are polled"
+    assert mine.runs_note.endswith("so the intervals are too narrow")
+    assert push.rounds_to_all_note == push.runs_note == ""
 
 
 @pytest.mark.long
