@@ -122,6 +122,7 @@ def setup(machine: str) -> int:
 @seed_option()
 @resume_option
 @junit_option
+@details_option
 def run(
     machine: str,
     results: Path,
@@ -129,6 +130,7 @@ def run(
     seed: int | None,
     resume: bool,
     junit: Path | None,
+    details: bool = False,
     **asked: Any,
 ) -> int:
     """Runs an experiment on the hosts of another machine.
@@ -158,7 +160,7 @@ def run(
             resume=resume,
         )
     (outcome,) = _concluded([run_dir])
-    return present(outcome, as_json, junit)
+    return present(replace(outcome, details=details), as_json, junit)
 
 
 def _concluded(run_dirs: Sequence[Path]) -> list[Outcome]:

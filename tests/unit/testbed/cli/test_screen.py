@@ -12,7 +12,9 @@ from testbed import experiment
 from testbed.cli import main
 from testbed.progress import Progress
 from testbed.records import run_directory
+from testbed.reports.html import content
 from testbed.runner import simulation
+from testbed.runner.remote import dispatch, machines
 
 pytestmark = pytest.mark.long
 
@@ -57,8 +59,31 @@ def test_details_and_the_json_have_what_the_screen_leaves_out(tmp_path, monkeypa
         "network: hierarchy, 8 hosts in 4 subnets; core r0; no loss or delay",
         "Kept in sources/: mine.py.",
     ]
+    page, _ = content.of((tmp_path / "results/latency/latest").resolve())
+    assert any(note.startswith("Your mine reaches everybody") for note in page.notes)
     for text in (printed("--details"), printed("--json")):
         assert all(each in text for each in ("7 routers", "groups: 2", "your mine reaches"))
+
+
+def test_a_run_on_another_machine_has_details_too(tmp_path, monkeypatch, capfd):
+    monkeypatch.chdir(tmp_path)
+    assert main([*SMALL, "--no-plots"]) == 0
+    assert "3 routers" not in capfd.readouterr().out
+    monkeypatch.setattr(machines, "find", lambda name: name)
+    monkeypatch.setattr(dispatch, "run", lambda *_, **__: tmp_path / "results/latency/latest")
+    assert main(["remote", "run", "lab1", *SMALL[1:], "--details"]) == 0
+    assert "3 routers" in capfd.readouterr().out
+
+
+@pytest.mark.parametrize(("name", "topology"), [("latency", "hierarchy"), ("core_load", "ring")])
+def test_at_most_12_lines_follow_the_table(name, topology, tmp_path, monkeypatch, capfd):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("COLUMNS", "80")
+    options = f"--set topology={topology} --set nodes=8,16,32 --repeats 10 --seed 1 --no-plots"
+    assert main(["simulate", name, *options.split()]) == 0
+    _, first_words, rest = capfd.readouterr().out.partition("\nMeans of ")
+    assert first_words and "claims: " in rest
+    assert len(rest.splitlines()) + 1 <= 12  # with the line on the plots
 
 
 def test_ctrl_c_after_the_answer_keeps_the_verdicts_on_bounds(tmp_path):
