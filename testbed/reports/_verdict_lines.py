@@ -29,7 +29,9 @@ def of_bounds(bounds: Sequence[Verdict]) -> Iterator[Line]:
     if undecided:
         remedies = {reason for row in undecided for reason in row.reasons[-1:]}
         why = remedies.pop() if len(remedies) == 1 else _point_to_details()
-        count = f"{len(undecided)} {'are' if len(undecided) > 1 else 'is'}"
+        # The warnings above this line name the open bounds that runs would not decide.
+        more = " more" if any(row.verdict == INCONCLUSIVE and row.blocked for row in bounds) else ""
+        count = f"{len(undecided)}{more} {'are' if len(undecided) > 1 else 'is'}"
         yield Line(f"bounds:  {count} open; {why}", indent=INDENT)
 
 

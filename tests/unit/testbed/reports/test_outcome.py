@@ -163,7 +163,7 @@ def test_warnings_on_bounds_need_no_details(capsys) -> None:
         verdict(part="b", reasons=("not shown", "9 more runs"), notes=("2 are left out",), **bound),
     ]
     assert of_experiment(capsys, [summary_row()], rows).endswith(
-        "a: ended too early b: 2 are left out bounds: 1 is open; 9 more runs results: results"
+        "a: ended too early b: 2 are left out bounds: 1 more is open; 9 more runs results: results"
     )
 
 
