@@ -773,6 +773,7 @@ class Headline:
         "not comparable: the count ended after (.+) had stopped sending, "
         "but before (.+) had": _unequal_counts,
         "not comparable: figures that depend on rounds of different lengths": _unequal_rounds,
+        "not comparable: the costs are of saturated runs of different lengths": _only_load,
         "these runs test the load, not delivery: all hosts began with the multicast": _only_load,
         "a load was counted in a single run.*; raise repeats": _lone_run,
         "the load changed during the runs.*; raise warmup_rounds or rounds": _changing_load,

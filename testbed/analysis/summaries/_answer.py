@@ -19,6 +19,7 @@ from testbed.analysis.summaries import (
     _cheapest,
     _chosen,
     _effects,
+    _equal_terms,
     _kinds,
     _loads,
     _measures,
@@ -411,6 +412,8 @@ def _explain_missing_tests(lines: Sequence[Line]) -> Iterator[str]:
         yield f"{_effects.UNFAIR}: the count ended {ends}"
     if any(measure.mixes_rounds(own) for measure, own in rows):
         yield f"{_effects.UNFAIR}: figures that depend on rounds of different lengths"
+    if any(_equal_terms.mixes_lengths(measure.figure.metric, own) for measure, own in rows):
+        yield f"{_effects.UNFAIR}: {_equal_terms.UNEQUAL_LENGTHS}"
     if any(measure.rests_on_wait(own) for measure, own in rows):
         yield f"{_effects.UNFAIR}: {_polled_times.REASON}"
 

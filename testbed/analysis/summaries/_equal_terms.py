@@ -15,6 +15,8 @@ from testbed.analysis.summaries import cell_summary, wording
 
 Row = Mapping[str, Any]
 
+UNEQUAL_LENGTHS = "the costs are of saturated runs of different lengths"
+
 _NAMED = 2
 """More names would not fit on an axis."""
 _BACKLOG_SHARE = 0.1
@@ -61,6 +63,17 @@ def mixes_windows(metric: str, rows: Iterable[Row]) -> bool:
         return False
     spreading = (row for row in rows if row.get("sources") != "all" or "delivery_ratio" in row)
     return len({bool(row.get("cost_until")) for row in spreading if metric in row}) > 1
+
+
+def mixes_lengths(metric: str, rows: Iterable[Row]) -> bool:
+    """Whether a cost is the sum over saturated runs of different lengths. It grows with each round
+    that was measured, so its factor would be that of the lengths."""
+    if not display(metric).cost:
+        return False
+    saturated = (row for row in rows if "measured_rounds" in row and counted_until(metric, row))
+    # On hosts, a run ends a little after its last round.
+    lengths = {(*row["measured_rounds"], round(row["run_rounds"]["mean"])) for row in saturated}
+    return len(lengths) > 1
 
 
 def is_fair_load(metric: str, rows: Sequence[Row]) -> bool:

@@ -124,6 +124,7 @@ class Measure:
     def is_fair(self, rows: Sequence[Row]) -> bool:
         """Whether the rows have the figure on equal terms."""
         is_unequal = self.mixes_rounds(rows) or self.mixes_counts(rows)
+        is_unequal = is_unequal or _equal_terms.mixes_lengths(self.figure.metric, rows)
         return not (is_unequal or self.rests_on_wait(rows) or faults_distort(rows, self.shown))
 
     def rests_on_wait(self, rows: Sequence[Row]) -> bool:

@@ -415,6 +415,8 @@ def _terms(metric: str, pair: Sequence[figures.Row]) -> dict[str, Any]:
     """The fields `note` and `comparable` of a difference."""
     if _equal_terms.mixes_windows(metric, pair):
         return {"note": "only one is a mean until the protocol stopped", "comparable": False}
+    if _equal_terms.mixes_lengths(metric, pair):
+        return {"note": _equal_terms.UNEQUAL_LENGTHS, "comparable": False}
     if _polled_times.rests_on_wait(figures.figure(metric), pair, ALIKE, ALPHA / 2):
         return {"note": _polled_times.REASON, "comparable": False}
     if _equal_terms.in_seconds(metric):

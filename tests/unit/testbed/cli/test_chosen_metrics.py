@@ -140,6 +140,19 @@ def test_the_file_has_each_cells_verdict_and_the_status_stays(command) -> None:
     assert [row["most_sends_runs_in_bound"] for row in table] == ["1", "0"]
 
 
+def test_costs_of_saturated_runs_are_compared_only_at_equal_lengths(command) -> None:
+    """Each host sends two messages a round in both protocols."""
+    simulate = "simulate core_load --set nodes=8 --seed 1 --no-plots --metric traffic --set"
+    compare = "compare push topology_aware --run core_load --metric traffic"
+    reason = "the costs are of saturated runs of different lengths"
+    screen = command(f"{simulate} rounds={{push=5,default=900}}")
+    assert f"Not comparable: {reason}" in screen and "×" not in screen
+    compared = command(compare)
+    assert reason in compared and "higher" not in compared
+    assert reason not in command(f"{simulate} rounds=5")
+    assert testbed.load("core_load").effects.iloc[0][["metric", "ratio"]].tolist() == ["traffic", 1]
+
+
 def test_results_of_an_earlier_release_get_their_table() -> None:
     shutil.copytree(Path(__file__).parents[3] / "data/format2", "results")
     result = testbed.load("latency")
