@@ -113,13 +113,12 @@ def _describe_measure(measure: Measure, row: Row) -> _Record:
         return _name_parts(name, Mean(math.nan, math.nan, math.nan, 0)) | {f"{name}_note": obstacle}
     until = measure.figure.counted([row]) or _equal_terms.counted_until(name, row)
     is_of_some_runs = metrics.load(name).OF == "run" and mean.runs < figures.healthy(row)
-    leaves_out = measure.kind == _measures.TIME and not measure.applies(row)
     wait = row.get("late_by_polling", {}).get(name)
     notes = [
         f"counted {until}" if until else "",
         "a lower bound" if measure.is_lower_bound(row) else "",
         f"of {mean.runs} runs" if is_of_some_runs else "",
-        "leaves out what did not arrive" if leaves_out else "",
+        _chosen.describe_omission(measure, row),
         f"late by up to {wait:.2g}, because hosts are polled" if wait else "",
     ]
     return _name_parts(name, mean) | {f"{name}_note": "; ".join(filter(None, notes))}

@@ -121,8 +121,17 @@ def describe_means(row: Row, chosen: Sequence[Measure]) -> Iterator[str]:
     for measure in chosen:
         name = measure.figure.metric
         if name in names([row]) and measure.kind != COVERAGE and not measure.obstacle(row):
-            _, interval = _results.with_interval(measure.figure.mean(row))
-            yield f"the mean of {name} was {measure.amounts([row])}{interval}"
+            mean = measure.figure.mean(row)
+            _, interval = _results.with_interval(mean)
+            amount = f"{'about ' if mean.low < 0 else ''}{measure.amounts([row])}{interval}"
+            omission = describe_omission(measure, row)
+            yield f"the mean of {name} was {amount}" + (f", which {omission}" if omission else "")
+
+
+def describe_omission(measure: Measure, row: Row) -> str:
+    """Says that a time is too short, because hosts were missed; otherwise ""."""
+    is_partial = measure.kind == TIME and not measure.applies(row)
+    return "leaves out what did not arrive" if is_partial else ""
 
 
 def describe_missing(rows: Sequence[Row], chosen: Sequence[Measure]) -> Iterator[str]:

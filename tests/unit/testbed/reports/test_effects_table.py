@@ -190,6 +190,13 @@ def test_chosen_metrics_that_move_the_baseline_take_no_comparison_away() -> None
     assert {*usual} < {*own} and len(own) == len({*own})
 
 
+def test_a_single_cell_says_what_limits_a_chosen_mean() -> None:
+    cell = row("push", 9, residue=0.2, t_last=3, last_hop=2)
+    cell["last_hop"] |= {"low": -1, "high": 5}
+    headline = _answer.of([cell | {"chosen_metrics": ["t_last", "last_hop"]}]).headline
+    assert ", which leaves out what did not arrive. The mean of last_hop was about 2" in headline
+
+
 def test_each_mark_has_a_line() -> None:
     rows = [each | {"cost_until": "until the last host had it"} for each in grid(residue=0.01)]
     lines = printed(rows)
