@@ -12,7 +12,7 @@ from typing import Any
 
 from testbed.analysis import claims
 from testbed.analysis.verdicts import _load_samples, bounds
-from testbed.analysis.verdicts.verdict import REFUTED, Verdict
+from testbed.analysis.verdicts.verdict import BOUND, REFUTED, Verdict
 from testbed.records import provenance, run_directory, schema_checks
 from testbed.records.schema_checks import RunError
 from testbed.records.tables import RunTables
@@ -28,7 +28,7 @@ def reopen_doubted(run_dir: Path, stored: list[Verdict]) -> list[Verdict]:
     if manifest.get("testbed_code") == provenance.code_hash():
         return stored
     tables = [*_load_saturated(run_dir)]
-    has_bounds = any(row.claim == bounds.BOUND for row in stored)  # each tests its own load
+    has_bounds = any(row.claim == BOUND for row in stored)  # each tests its own load
     if not any(has_bounds or _load_samples.has_doubted_load(each) for each in tables):
         return stored
     judged = _judge_again({row.claim for row in stored}, tables, manifest)
