@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cache
 from operator import itemgetter
 from typing import Any
 
@@ -60,17 +61,22 @@ class Answer:
 
     @property
     def headline(self) -> str:
-        """The whole answer as one text."""
+        """The whole answer as one text. Programs read it, so chosen metrics only add sentences."""
         if self.given_headline is not None:
             return self.given_headline
+        usual = self.usual()._list_sentences() if self.usual else []
+        return " ".join([*usual, *(each for each in self._list_sentences() if each not in usual)])
+
+    def _list_sentences(self) -> list[str]:
         lines = (line.sentence for table in self.tables for line in table.main_lines)
         more = (table.more for table in self.tables)
-        return " ".join([*self.statements, *sentences([*lines, *more]), *self.caveats])
+        return [*self.statements, *sentences([*lines, *more]), *self.caveats]
 
     @property
     def opening(self) -> str:
         """The text above the table; without a table, the whole answer."""
-        return " ".join(self.statements) if self.tables else self.headline
+        is_whole = not self.tables and self.given_headline is None
+        return " ".join([*self.statements, *self.caveats] if is_whole else self.statements)
 
     @property
     def closing(self) -> str:
@@ -84,13 +90,13 @@ class Answer:
 
     @property
     def effects(self) -> list[dict[str, Any]]:
-        """A record for each measure of each comparison. Programs read these, so the usual measures
-        follow the chosen ones. They may have another baseline."""
+        """A record for each measure of each comparison. Programs read these, so chosen metrics
+        only add records. These may have another baseline."""
         own = [each for table in self.tables for line in table.lines for each in line.records()]
         key = itemgetter("metric", "measure", "setting", "name", "comparison", "conditions")
-        stated = {*map(key, own)}
         usual = self.usual().effects if self.usual else []
-        return own + [each for each in usual if key(each) not in stated]
+        stated = {*map(key, usual)}
+        return usual + [each for each in own if key(each) not in stated]
 
     def with_headline(self, text: str) -> Answer:
         """This answer. If a caller has given another headline, that stands above the table."""
@@ -112,7 +118,7 @@ def of(
     bounds = [row for row in verdicts if row.claim == BOUND]
     answer = Answer([wording.sum_up(bounds)] if bounds else [])
     if _chosen.available(rows):
-        answer.usual = lambda: of(_chosen.without_choice(rows), verdicts, swept, gaps)
+        answer.usual = cache(lambda: of(_chosen.without_choice(rows), verdicts, swept, gaps))
     for kind, own in _kinds.answering(rows).items():
         if not any(map(healthy, own)):
             answer.statements += sentences([_join("no run", kind, "can be judged")])
@@ -134,7 +140,7 @@ def of_pairs(firsts: Sequence[Row], seconds: Sequence[Row]) -> Answer:
         return Answer(["No multicast was sent."] if firsts else [])
     writer, answer = _Writer([*firsts, *seconds]), Answer()
     if _chosen.available(writer.rows):
-        answer.usual = lambda: of_pairs(*map(_chosen.without_choice, (firsts, seconds)))
+        answer.usual = cache(lambda: of_pairs(*map(_chosen.without_choice, (firsts, seconds))))
     cells = writer.grid.cells
     pairs = zip(cells[: len(firsts)], cells[len(firsts) :], strict=True)
     usable = [pair for pair in pairs if {*pair} <= {*writer.cells}]

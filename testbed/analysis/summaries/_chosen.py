@@ -14,13 +14,18 @@ from dataclasses import dataclass, replace
 from testbed._spelling import join_words
 from testbed.analysis import metrics
 from testbed.analysis.metrics._registry import display
-from testbed.analysis.summaries import _cheapest, _equal_terms, _measures, _results, figures
+from testbed.analysis.summaries import _cheapest, _equal_terms, _results, figures
 from testbed.analysis.summaries._measures import COST, COVERAGE, LOAD, TIME, Measure
 from testbed.analysis.summaries.figures import Figure, Figures, Row
 from testbed.records.tables import RunTables
 
 OTHER = "other"
 """The kind of a measure that is no time, load or cost, such as a share or a number of hops."""
+
+_ALPHA = 0.05
+"""The probability of a false difference in any chosen metric or further row of `compare`."""
+_SHARE_OF_REST = 0.9
+"""The usual measures leave a tenth of the error rate to `compare`, and so do further metrics."""
 
 _KINDS = {
     **dict.fromkeys(("seconds", "periods", "rounds", "one-way"), TIME),
@@ -82,14 +87,21 @@ def available(rows: Sequence[Row]) -> list[str]:
 
 
 def measures(rows: Sequence[Row], shown: Figures, usual: list[Measure]) -> list[Measure]:
-    """The columns of a table: the chosen metrics and the coverage, or else the `usual` ones."""
+    """The columns of a table: the chosen metrics and the coverage, or else the `usual` ones.
+
+    A usual measure keeps its error rate, so the choice changes none of its tests. The other
+    metrics share the rest.
+    """
     if not (chosen := available(rows)):
         return usual
     known = {each.figure.metric: each for each in usual if each.kind != COVERAGE}
-    found = [known.get(name) or make_measure(name, rows, shown) for name in chosen]
+    further = [name for name in chosen if name not in known]
+    rest = _SHARE_OF_REST * (_ALPHA - sum(known[name].alpha for name in chosen if name in known))
+    for name in further:
+        known[name] = replace(make_measure(name, rows, shown), alpha=rest / len(further))
     is_stated = shown.topic and shown.topic.best == 1 and shown.topic.metric in chosen
     coverage = [each for each in usual if each.kind == COVERAGE and not is_stated]
-    return [*_measures.share_error_rate(found), *coverage]
+    return [*(known[name] for name in chosen), *coverage]
 
 
 def make_measure(name: str, rows: Sequence[Row], shown: Figures) -> Measure:

@@ -24,6 +24,8 @@ ALIKE = 0.1
 FIRST_ALPHA, OTHER_ALPHA = 0.025, 0.02
 """The probability of a false difference in the first measure, and in all others together.
 `compare` has the rest of 5% for its further rows."""
+_HALF_ALPHA = 0.0025
+"""The time to half takes nothing from the other measures, so it changes none of their tests."""
 _COVERAGE_ALPHA = 0.05
 """Missed hosts are stated in any case. This test only says whether cells differ in them."""
 
@@ -208,7 +210,9 @@ def of(rows: Sequence[Row], shown: Figures, *, has_misses: bool) -> list[Measure
             )
     else:
         found = _of_multicasts(rows, shown)
-    found = share_error_rate(found)
+    alpha = OTHER_ALPHA / max(2, len(found) - 1)
+    found = [replace(each, alpha=alpha if at else FIRST_ALPHA) for at, each in enumerate(found)]
+    found = [each for measure in found for each in (measure, *_of_half(measure, rows))]
     if has_misses and shown.topic:
         noun = f"the share of {_SHARES[shown.topic.metric]}"
         if shown.topic is figures.SINGLE:
@@ -216,12 +220,6 @@ def of(rows: Sequence[Row], shown: Figures, *, has_misses: bool) -> list[Measure
         share = figures.figure(shown.topic.metric)
         found.append(Measure(COVERAGE, share, noun, shown, alpha=_COVERAGE_ALPHA))
     return found
-
-
-def share_error_rate(measures: Sequence[Measure]) -> list[Measure]:
-    """The same measures. The first has `FIRST_ALPHA`, and the others share `OTHER_ALPHA`."""
-    alpha = OTHER_ALPHA / max(2, len(measures) - 1)
-    return [replace(each, alpha=alpha if at else FIRST_ALPHA) for at, each in enumerate(measures)]
 
 
 def counted_hosts(rows: Sequence[Row]) -> str:
@@ -238,7 +236,6 @@ def _of_multicasts(rows: Sequence[Row], shown: Figures) -> list[Measure]:
         hosts = counted_hosts(rows) if shown.topic is figures.SINGLE else "hosts"
         noun = _TIME_NOUNS[shown.topic.metric].format(hosts=hosts)
         found.append(Measure(TIME, shown.time, noun, shown, hosts=hosts))
-        found += _of_half(found[0], rows)
     if shown.topic is figures.MEMBERS:
         return [*found, *_of_detectors(rows, shown, times=False)]
     loads = _of_loads(rows, shown)
@@ -259,7 +256,8 @@ def _of_half(to_all: Measure, rows: Sequence[Row]) -> list[Measure]:
     if to_all.shown.topic is not figures.SINGLE or metric == to_all.figure.metric:
         return []
     figure = replace(figures.figure(metric), unit=to_all.figure.unit)
-    half = replace(to_all, figure=figure, noun=f"the time to reach half of the {to_all.hosts}")
+    noun = f"the time to reach half of the {to_all.hosts}"
+    half = replace(to_all, figure=figure, noun=noun, alpha=_HALF_ALPHA)
     has_use = any(to_all.obstacle(row) and not half.obstacle(row) for row in rows)
     return [half] if has_use else []
 

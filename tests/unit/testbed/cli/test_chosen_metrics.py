@@ -86,7 +86,8 @@ def test_the_choice_changes_no_run_and_takes_no_effect_away() -> None:
     chosen = testbed.simulate("latency", seed=1, metrics="hosts_missed", **SMALL)
     pd.testing.assert_frame_equal(usual.deliveries, chosen.deliveries)
     assert usual.tables.manifest["experiment"] == chosen.tables.manifest["experiment"]
-    assert chosen.effects.iloc[0][["metric", "first", "second"]].tolist() == ["hosts_missed", 0, 0]
+    added = chosen.effects.iloc[len(usual.effects)]
+    assert added[["metric", "first", "second"]].tolist() == ["hosts_missed", 0, 0]
     pd.testing.assert_frame_equal(chosen.effects[1:].reset_index(drop=True), usual.effects)
     assert testbed.load(chosen.run_dir).headline == chosen.headline != usual.headline
     assert "--metric hosts_missed" in chosen.tables.manifest["command"]
@@ -150,7 +151,10 @@ def test_costs_of_saturated_runs_are_compared_only_at_equal_lengths(command) -> 
     compared = command(compare)
     assert reason in compared and "higher" not in compared
     assert reason not in command(f"{simulate} rounds=5")
-    assert testbed.load("core_load").effects.iloc[0][["metric", "ratio"]].tolist() == ["traffic", 1]
+    assert testbed.load("core_load").effects.iloc[-1][["metric", "ratio"]].tolist() == [
+        "traffic",
+        1,
+    ]
 
 
 def test_results_of_an_earlier_release_get_their_table() -> None:
