@@ -86,9 +86,9 @@ def test_the_choice_changes_no_run_and_takes_no_effect_away() -> None:
     chosen = testbed.simulate("latency", seed=1, metrics="hosts_missed", **SMALL)
     pd.testing.assert_frame_equal(usual.deliveries, chosen.deliveries)
     assert usual.tables.manifest["experiment"] == chosen.tables.manifest["experiment"]
-    added = chosen.effects.iloc[len(usual.effects)]
+    added = chosen.effects.iloc[-1]
     assert added[["metric", "first", "second"]].tolist() == ["hosts_missed", 0, 0]
-    pd.testing.assert_frame_equal(chosen.effects[1:].reset_index(drop=True), usual.effects)
+    pd.testing.assert_frame_equal(chosen.effects[:-1], usual.effects)
     assert testbed.load(chosen.run_dir).headline == chosen.headline != usual.headline
     assert "--metric hosts_missed" in chosen.tables.manifest["command"]
 
