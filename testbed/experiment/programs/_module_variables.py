@@ -10,7 +10,9 @@ from __future__ import annotations
 import ast
 import hashlib
 import json
+import pickle
 import sys
+from collections.abc import Hashable
 from contextlib import suppress
 from pathlib import PurePath
 from types import ModuleType, SimpleNamespace
@@ -30,16 +32,13 @@ def hash_set_variables(module: str, source: bytes) -> dict[str, str]:
 
 def hash_all_variables(module: ModuleType) -> dict[str, bytes]:
     """Returns a hash of each variable, which is valid only in this process. It covers plain values,
-    arrays, and the attributes of the module's own classes and their objects. Of any other object,
-    it covers only the identity."""
+    the attributes of the module's own classes and their objects, and all that can be pickled. Of
+    any other object, it covers only the identity."""
 
     def expand(value: Any) -> object:
-        kind = value if isinstance(value, type) else type(value)
-        if kind.__module__ == module.__name__ or isinstance(value, SimpleNamespace):
+        if _has_own_class(value, module) or isinstance(value, SimpleNamespace):
             return {name: each for name, each in vars(value).items() if not name.startswith("__")}
-        if kind.__module__ == "numpy" and kind is not value:
-            return hashlib.sha256(value.tobytes()).hexdigest()
-        return [*value] if isinstance(value, set) else id(value)
+        return [*value] if isinstance(value, set) else _hash_object(value)
 
     digests = {}
     for name, value in [*vars(module).items()]:
@@ -47,9 +46,32 @@ def hash_all_variables(module: ModuleType) -> dict[str, bytes]:
             try:
                 text = json.dumps(value, default=expand)
             except (AttributeError, RecursionError, TypeError, ValueError):
-                text = str(id(value))
+                text = _hash_object(value)
             digests[name] = hashlib.sha256(text.encode()).digest()
     return digests
+
+
+def is_shared_with_script(module: ModuleType) -> bool:
+    """Whether the script holds a mutable object of a module, as by `from helper import TABLE`.
+    After a reload, the script's changes to that object would no longer reach the module."""
+    held = {*map(id, vars(sys.modules["__main__"]).values())}
+    return any(
+        id(value) in held and (not isinstance(value, Hashable) or _has_own_class(value, module))
+        for name, value in vars(module).items()
+        if not name.startswith("__")
+    )
+
+
+def _has_own_class(value: object, module: ModuleType) -> bool:
+    """Whether a value is a class of the module, or an object of such a class."""
+    return (value if isinstance(value, type) else type(value)).__module__ == module.__name__
+
+
+def _hash_object(value: object) -> str:
+    """Returns an object's identity, and a hash of its state if it can be pickled."""
+    with suppress(Exception):  # a class may refuse with any error
+        return f"{id(value)} {hashlib.sha256(pickle.dumps(value)).hexdigest()}"
+    return str(id(value))
 
 
 def _find_assignments(source: bytes) -> dict[str, ast.expr]:

@@ -17,7 +17,11 @@ from weakref import WeakKeyDictionary
 
 from agents import _opened_files, registry
 from testbed.errors import Notice
-from testbed.experiment.programs._module_variables import hash_all_variables, hash_set_variables
+from testbed.experiment.programs._module_variables import (
+    hash_all_variables,
+    hash_set_variables,
+    is_shared_with_script,
+)
 
 _NOT_THE_USERS = {*sys.stdlib_module_names, "agents", "testbed", "topologies", "__main__"}
 _INSTALLED = {"site-packages", "dist-packages"}
@@ -148,9 +152,9 @@ def _read_data_again(with_new_data: set[str]) -> None:
 
 
 def _is_as_imported(name: str) -> bool:
-    """Whether it is certain that no script has set a variable of a module."""
+    """Whether it is certain that no script has set a variable of a module, or holds one to set."""
     module, path = sys.modules[name], _first_read[name][0]
-    if (before := _as_imported.get(module)) is None:
+    if (before := _as_imported.get(module)) is None or is_shared_with_script(module):
         return False
     changed = before.items() ^ hash_all_variables(module).items()
     return all((path, f"{name}.{variable}") in _run_state for variable, _ in changed)

@@ -77,6 +77,43 @@ def test_edited_data_do_not_undo_what_a_script_has_set_in_an_importer(statement)
         load()
 
 
+@pytest.mark.parametrize(
+    ("value", "statement"),
+    [
+        ("configparser.ConfigParser()", "TABLE['DEFAULT']['sides'] = '4'"),
+        ("argparse.Namespace(sides=3)", "TABLE.sides = 4"),
+        ("{('a', 'b'): 3}", "TABLE['a', 'b'] = 4"),
+        ("pandas.DataFrame({'sides': [3]})", "TABLE.loc[0, 'sides'] = 4"),
+    ],
+)
+def test_edited_data_reach_an_object_of_a_library_until_a_script_changes_it(value, statement):
+    Path("shapes.py").write_text(f"import argparse, configparser, knobs, pandas\nTABLE = {value}")
+    load()
+    Path("keep.txt").write_text("2")
+    os.utime("keep.txt", (2, 2))
+    assert not load().stale_data
+    exec(statement, vars(sys.modules["shapes"]))
+    Path("keep.txt").write_text("3")
+    with pytest.warns(Notice, match=r"keep.txt has changed since knobs.py read it"):
+        load()
+
+
+def test_edited_data_do_not_replace_a_table_that_the_script_has_imported(monkeypatch):
+    Path("shapes.py").write_text("from knobs import KEEP, Path, read\nTABLE = {}")
+    load()
+    shapes = sys.modules["shapes"]
+    for name in "KEEP", "Path", "read":
+        monkeypatch.setattr(f"__main__.{name}", getattr(shapes, name), raising=False)
+    Path("keep.txt").write_text("2")
+    os.utime("keep.txt", (2, 2))
+    assert not load().stale_data
+    monkeypatch.setattr("__main__.TABLE", shapes.TABLE, raising=False)
+    Path("keep.txt").write_text("3")
+    with pytest.warns(Notice, match=r"keep.txt has changed since knobs.py read it"):
+        load()
+    assert shapes.TABLE is sys.modules["__main__"].TABLE
+
+
 def test_data_that_the_module_cannot_read_are_an_error_until_they_are_mended():
     load()
     Path("keep.txt").write_text("many")
