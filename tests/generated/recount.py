@@ -765,7 +765,7 @@ class Cell:
         return [name for name, total in totals.items() if total >= max(totals.values()) - 1e-6]
 
     def _rates(self, kind: str, label: str) -> Iterator[float | None]:
-        """Packets a round for each measurement of a saturated run."""
+        """Packets a round for each measurement. A dissemination counts as one round at least."""
         parts = defaultdict(list)
         for row in self.loads[kind]:
             if row.label == label:
@@ -774,7 +774,8 @@ class Cell:
         before = dict(zip(ends, [-1, *ends], strict=False))
         for (_, part), rows in parts.items():
             measured = fmean(map(self.is_measured, range(before[part] + 1, part + 1)))
-            yield ratio(sum(map(self.carried, rows)), rows[0].rounds * measured)
+            rounds = max(rows[0].rounds, self.kind == "dissemination")
+            yield ratio(sum(map(self.carried, rows)), rounds * measured)
 
     @property
     def path_loss(self) -> tuple[float, float]:
