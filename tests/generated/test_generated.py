@@ -14,7 +14,7 @@ import pytest
 from agents import registry
 from testbed.experiment.faults.kinds import KINDS
 from tests.generated import checker, generator
-from tests.tiers import short_if
+from tests.tiers import first_seeds
 from topologies import catalog
 from topologies.parts.impairments import FIELDS
 
@@ -28,7 +28,7 @@ READER = ("recount", "screen", "tables", "figures", "comparisons", "headline", "
 READER += ("completeness", "answer_table", "table_file")
 
 
-@pytest.mark.parametrize("seed", [short_if(seed < 6, seed) for seed in SEEDS])
+@pytest.mark.parametrize("seed", first_seeds(30, of=len(SEEDS), short=6))
 def test_the_output_is_true(seed: int, tmp_path: Path) -> None:
     case = generator.draw(seed)
     report = checker.check(case, tmp_path)
