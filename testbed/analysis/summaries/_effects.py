@@ -383,7 +383,7 @@ def _examine_middle(ends: Effect, axis: str, cells: Sequence[Cell]) -> Effect:
     def value(cell: Cell) -> float:
         return measure.value(cell.row)
 
-    def test(one: Cell, other: Cell, tests: int) -> str:
+    def compare_if_large(one: Cell, other: Cell, tests: int) -> str:
         is_large = measure.is_large(one.row, other.row)
         return measure.test(one.row, other.row, tests) if is_large else SAME
 
@@ -392,7 +392,7 @@ def _examine_middle(ends: Effect, axis: str, cells: Sequence[Cell]) -> Effect:
     may_turn = False
     for word, pick in (("peak", max), ("dip", min)):
         extreme, nearer_end = pick(cells, key=value), pick(first, last, key=value)
-        if (result := test(extreme, nearer_end, tests)) == CLEAR:
+        if (result := compare_if_large(extreme, nearer_end, tests)) == CLEAR:
             turns[extreme] = f"{word} at {extreme.label(axis)}"
         elif result == UNTESTED:
             untested.append(extreme)
@@ -405,7 +405,7 @@ def _examine_middle(ends: Effect, axis: str, cells: Sequence[Cell]) -> Effect:
     if ends.result in (CHANCE, SAME):  # the runs of one end may scatter too much to show a change
         parts = [*([first, cell] for cell in middle[::-1]), *([cell, last] for cell in middle)]
         for one, other in parts:
-            if test(one, other, 2 * tests) == CLEAR:
+            if compare_if_large(one, other, 2 * tests) == CLEAR:
                 return replace(ends, cells=[one, other], result=CLEAR, tests=2 * tests)
     if ends.result != UNTESTED and axis == "nodes" and measure.kind != COVERAGE:
         means = {cell.row["nodes"]: measure.figure.mean(cell.row).estimate for cell in cells}

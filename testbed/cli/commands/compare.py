@@ -77,7 +77,8 @@ def document(found: Comparison, output: Path | None) -> dict[str, Any]:
         "second": found.names[1],
         "changed": {name: list(values) for name, values in found.changed.items()},
         "differences": [
-            {name: _plain(value) for name, value in asdict(row).items()} for row in found.rows
+            {name: _finite_or_none(value) for name, value in asdict(row).items()}
+            for row in found.rows
         ],
         "alone": found.alone,
         "never": list(found.never),
@@ -85,7 +86,7 @@ def document(found: Comparison, output: Path | None) -> dict[str, Any]:
     }
 
 
-def _plain(value: Any) -> Any:
+def _finite_or_none(value: Any) -> Any:
     return None if isinstance(value, float) and not math.isfinite(value) else value
 
 
