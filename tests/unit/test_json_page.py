@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from testbed.analysis import metrics
+from testbed.analysis.queries import program_runs
 from testbed.cli import main
 from testbed.cli.commands.list import KINDS
 from testbed.emulator import lab
@@ -117,6 +118,7 @@ def test_the_page_names_the_fields_that_are_printed(tmp_path, capfd, monkeypatch
     at = ["--results", str(tmp_path)]
     small = ["latency", "--protocol", "push", "--set", "nodes=8", "--repeats", "2", *at]
     small += ["--set", "link_loss_ratio=0.1"]
+    chosen = ["--metric", "rounds_to_all"]
     load = ["core_load", "--protocol", "push", "--set", "nodes=8", "--set", "rounds=400"]
     (tmp_path / "campus.py").write_text(CAMPUS)
     campus = ["latency", "--set", f"topology={tmp_path / 'campus.py'}", "--set", "nodes=36"]
@@ -154,6 +156,12 @@ def test_the_page_names_the_fields_that_are_printed(tmp_path, capfd, monkeypatch
             ("sweep", printed("sweep", *each, *aside, "--simulate", "--over", f"{SWEPT}=1"))
             for each in (campus, lossless, single)
         ),
+    ]
+    # Programs need hosts, so push stands in for one that is polled.
+    monkeypatch.setattr(program_runs, "programs", lambda _: {"push": {"ask": "?", "ask_s": 0.5}})
+    documents += [
+        ("results", printed("simulate", *lossless, *chosen, *aside)),
+        ("sweep", printed("sweep", *lossless, *chosen, *aside, "--simulate", f"--over={SWEPT}=1")),
     ]
     assert unlike(documents, tables(PAGE)) == (set(), set())
 
