@@ -1,8 +1,7 @@
 """A new field of a public dataclass or named tuple goes last, so positional arguments keep working.
 
-tests/recorded/fields.txt has the released order. At a release, write it anew:
-
-    python -m tests.unit.test_field_order > tests/recorded/fields.txt
+tests/recorded/fields.txt has the order of the first releases. test_signatures.py checks the fields
+that came later.
 """
 
 import ast
@@ -65,8 +64,3 @@ def test_run_settings_take_both_released_orders(
 ) -> None:
     settings = RunSettings(*astuple(RunSettings())[:14], *last)
     assert (settings.overlay, settings.agents) == (overlay, agents)
-
-
-if __name__ == "__main__":
-    for name, own in public_fields(Path.cwd()).items():
-        print(name, *own)
