@@ -27,7 +27,8 @@ estimator of the statistics. It is noticed by a verdict that differs from the ve
 correct code, by the health check of the runs, or by a test. All these checks pass with the
 correct code.
 
-Two other files have further mutants: `tests/network/test_mutant_networks.py` for real hosts, and
+Two other files have further mutants:
+`tests/network/counters/test_mutant_networks.py` for real hosts, and
 `tests/unit/testbed/analysis/claims/test_engine_claims.py` for each part of each claim. `python -m
 tests.mutants.page` writes this page.
 

@@ -63,7 +63,7 @@ def test_the_lecture_can_be_followed_word_by_word(
     followed = list(steps(PAGE))
     assert len(followed) > 12
     for command, lines in followed:
-        if command.startswith("testbed run"):  # tests/network/test_lecture.py
+        if command.startswith("testbed run"):  # tests/network/manual/test_lecture.py
             continue
         if command == "make site":  # it needs Pyodide, see tests/unit/testbed/teaching/site
             continue

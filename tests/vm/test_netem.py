@@ -63,7 +63,7 @@ def in_uml(command: list[str], folder: Path, timeout_s: int = TIMEOUT_S) -> str:
 @pytest.mark.timeout(TIMEOUT_S + 20)
 def test_the_netem_backend_gives_what_is_asked_for(tmp_path: Path) -> None:
     pytest_ = [sys.executable, "-m", "pytest", "-q", "--color=no", "-p", "no:cacheprovider"]
-    files = ["tests/network/test_shaping.py", "tests/network/test_conformance.py"]
+    files = ["tests/network/links/test_shaping.py", "tests/network/links/test_conformance.py"]
     # Some tests replace netem by another backend, which this kernel lacks.
     said = in_uml([*pytest_, *files, "-k", "netem and not nfqueue and not nftables"], tmp_path)
     print(said)
@@ -77,7 +77,9 @@ def test_the_netem_backend_gives_what_is_asked_for(tmp_path: Path) -> None:
 @pytest.mark.timeout(TIMEOUT_S + 20)
 def test_netem_delays_the_links_of_mininet(tmp_path: Path) -> None:
     pytest_ = [sys.executable, "-m", "pytest", "-q", "--color=no", "-p", "no:cacheprovider"]
-    said = in_uml([*pytest_, "tests/network/test_mininet_links.py", "-k", "delay"], tmp_path)
+    said = in_uml(
+        [*pytest_, "tests/network/mininet_scripts/test_mininet_links.py", "-k", "delay"], tmp_path
+    )
     print(said)
     assert re.search(r"^([5-9]|\d\d) passed, \d+ deselected", said, re.MULTILINE), said
 
@@ -86,7 +88,9 @@ def test_netem_delays_the_links_of_mininet(tmp_path: Path) -> None:
 def test_the_tc_of_scripts_acts_on_the_kernel_s_netem(tmp_path: Path) -> None:
     pytest_ = [sys.executable, "-m", "pytest", "-q", "--color=no", "-p", "no:cacheprovider"]
     pytest_.append(f"--basetemp={tmp_path}/scripts")  # a lab hides that kernel's TMPDIR, /run
-    said = in_uml([*pytest_, "tests/network/test_scripts.py", "-k", "test_tc_"], tmp_path)
+    said = in_uml(
+        [*pytest_, "tests/network/mininet_scripts/test_scripts.py", "-k", "test_tc_"], tmp_path
+    )
     print(said)
     assert re.search(r"^([89]|\d\d) passed, \d+ deselected", said, re.MULTILINE), said
 

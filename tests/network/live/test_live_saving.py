@@ -1,0 +1,366 @@
+"""`Gossip.save`: live runs as an ordinary run directory."""
+
+from __future__ import annotations
+
+import errno
+import os
+import pickle
+import signal
+import time
+from functools import partial
+from pathlib import Path
+from unittest.mock import patch
+
+import pytest
+
+import testbed
+from agents.protocols.centralized import Centralized
+from agents.protocols.push import Push
+from testbed._interactive import pending_result, session
+from testbed.analysis.queries import cell_conditions
+from testbed.analysis.summaries import wording
+from testbed.emulator import Topo
+from testbed.errors import Notice
+from testbed.records.checkpoints import Checkpoints
+from tests.network.live.test_live import ROUND_S
+from tests.network.live.test_shell import piped
+
+pytestmark = [
+    pytest.mark.network,
+    pytest.mark.late,  # with such short rounds they may be; no test here needs a verdict
+    pytest.mark.filterwarnings("ignore:.* late", "ignore:.*missing", "ignore:.*not judged"),
+]
+
+
+@pytest.fixture(autouse=True)
+def in_own_folder(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.chdir(tmp_path)
+
+
+def save(gossip: testbed.Gossip) -> testbed.Result:
+    return gossip.save("mine", claims=[], plots=False)
+
+
+def folders() -> list[str]:
+    return sorted(path.name for path in Path("results/mine").iterdir())
+
+
+class Line(Topo):
+    def build(self, loss: float = 0, uplink_loss: float = 0) -> None:
+        core = self.addRouter("r0")
+        for side in 1, 2:
+            self.addLink(self.addRouter(f"r{side}"), core, loss=loss)
+            self.addLink(self.addSwitch(f"s{side}"), f"r{side}", loss=uplink_loss)
+            for number in side, side + 2:
+                self.addLink(self.addHost(f"h{number}"), f"s{side}")
+
+
+class Mine(Push):
+    pass
+
+
+class MySender(Centralized):
+    pass
+
+
+def test_saves_join_and_have_the_live_counts(start_network) -> None:
+    net = start_network("two_subnets", nodes=6)
+    gossip = net.start_gossip("push", round_s=ROUND_S)
+    gossip.multicast().wait(30)
+    first = save(gossip)
+    (first.run_dir / "notes.txt").write_text("mine")
+    for loss in 0, 0.3, 0:
+        net.set_loss(loss)
+        gossip.multicast().wait(30)
+    load = gossip.core_load(10)
+    net.stop()
+    result = save(gossip)
+    assert folders() == [first.run_dir.name, "latest"]
+    assert (result.run_dir / "notes.txt").exists()
+    runs, batches = testbed.load("mine").runs, result.tables.batches.groupby("first_run").sum()
+    assert [*runs["cell"]] == [0, 0, 1, 0, 2]
+    assert [*runs["loss_ratio"]] == [0, 0, 0.3, 0, 0]
+    assert [*runs["kind"]] == [*["dissemination"] * 4, "saturated"]
+    assert [*runs["hosts_reached"]] == [6] * 5
+    assert [*runs["rounds_to_all"][:4]] == pytest.approx([each.rounds for each in gossip.spreads])
+    assert [*batches["core_packets"]][:4] == [each.core_packets for each in gossip.spreads]
+    assert batches["core_packets"][5] / batches["rounds"][5] == pytest.approx(load)
+
+
+@pytest.mark.long
+def test_changes_during_a_run_are_its_faults(start_network) -> None:
+    net = start_network("two_subnets", nodes=6)
+    gossip = net.start_gossip("push", round_s=ROUND_S)
+    gossip.kill("h2")
+    gossip.partition("s1")
+    spread = gossip.multicast().wait()
+    outcome = ["hosts_reached", "hosts_dead", "hosts_cut_off"]
+    assert save(gossip).runs[outcome].to_numpy().tolist() == [[2, 1, 3]]
+    for state in "down", "up":
+        net.configLinkStatus("r0", "r1", state)
+        spread.wait(0.1)
+    gossip.restart()
+    net.set_link_loss(0.1, "r0", "r2")
+    gossip.heal()
+    spread.wait(30)
+    result = save(gossip)
+    assert result.runs[outcome].to_numpy().tolist() == [[6, 0, 0]]
+    assert result.runs["causes"][0] in ("", "late")
+    kinds = [fault.kind for fault in cell_conditions.of(result.tables)[0].faults]
+    assert kinds == ["kill", "partition", "link_down", "link_up", "restart", "heal", "weather"]
+    assert result.report().exists()
+
+
+@pytest.mark.long
+def test_a_rumor_that_died_out_keeps_the_conditions_that_it_had(start_network) -> None:
+    net = start_network("two_subnets", nodes=4, loss_ratio=1)
+    gossip = net.start_gossip("centralized", mode="fire_and_forget", round_s=ROUND_S)
+    gossip.multicast().wait()
+    net.set_loss(0)
+    gossip.multicast().wait(30)
+    runs = save(gossip).runs[["loss_ratio", "faults", "hosts_reached"]]
+    assert runs.to_numpy().tolist() == [[1, "", 1], [0, "", 4]]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("topology", "size"), [("two_subnets", {"nodes": 4}), (Line, {})])
+@pytest.mark.parametrize(
+    ("command", "words"),
+    [("nft add table ip mine", "firewall rules"), ("ip route add blackhole {}", "route")],
+)
+def test_other_changes_void_the_runs(start_network, topology, size, command, words) -> None:
+    net = start_network(topology, **size)
+    gossip = net.start_gossip("push", round_s=ROUND_S)
+    gossip.multicast().wait(30)
+    assert not net["r0"].cmd(command.format(net["h4"].IP()))
+    gossip.multicast().wait(30)
+    with pytest.warns(Notice, match=f"run 2 .* not judged: .*no experiment can describe .*{words}"):
+        runs = save(gossip).runs
+    assert [*runs["causes"].str.contains("undescribed")] == [False, True]
+
+
+@pytest.mark.long
+def test_a_late_or_unfinished_run_is_void(start_network) -> None:
+    net = start_network("two_subnets", nodes=4, loss_ratio=1)
+    gossip = net.start_gossip("push", round_s=0.1)
+    spread = gossip.multicast()
+    for number in signal.SIGSTOP, signal.SIGCONT:
+        os.kill(gossip._monitor.session.fleet.pids[0], number)
+        spread.wait(0.3)
+    assert save(gossip).runs["causes"][0] == "cut_short late"
+
+
+def stall(gossip: testbed.Gossip, monkeypatch, method: str, times: int) -> None:
+    """Stops the agents for a round and a half, after the first calls of a method of the monitor."""
+    call, left = getattr(gossip._monitor, method), [*range(times)]
+
+    def send(number: int) -> None:
+        for pid in gossip._monitor.session.fleet.pids.values():
+            os.kill(pid, number)
+
+    def stalled(*arguments):
+        answer = call(*arguments)
+        if left:
+            left.pop()
+            send(signal.SIGSTOP)
+            time.sleep(1.5 * gossip.round_s)
+            if method == "sample_rounds":  # the count ends before the agents go on
+                answer.append(gossip._monitor.sample())
+            send(signal.SIGCONT)
+        return answer
+
+    monkeypatch.setattr(gossip._monitor, method, stalled)
+
+
+@pytest.mark.long
+def test_late_rumors_and_counts_are_repeated(start_network, monkeypatch) -> None:
+    gossip = start_network("two_subnets", nodes=6).start_gossip("push", round_s=0.3)
+    stall(gossip, monkeypatch, "start", 1)
+    with pytest.warns(Notice, match="3 of 3 rumors are repeated"):
+        assert gossip.measure_spread(3) == gossip.spreads
+    assert save(gossip).tables.health["repeated_runs"] >= 3
+    stall(gossip, monkeypatch, "sample_rounds", 1)
+    with pytest.warns(Notice, match="2 rounds are counted again"):
+        gossip.measure_load(2)
+    result = save(gossip)
+    assert [*result.runs["causes"]] == [""] * 4
+    assert result.tables.health["repeated_runs"] >= 4
+
+
+@pytest.mark.long
+def test_a_count_that_is_always_late_is_saved_as_void(start_network, monkeypatch) -> None:
+    gossip = start_network("two_subnets", nodes=6).start_gossip("push", round_s=ROUND_S)
+    stall(gossip, monkeypatch, "sample_rounds", 9)
+    load = gossip.measure_load(30)
+    tables = save(gossip).tables
+    assert [*tables.runs["causes"]] == ["late"] * 2  # 10 rounds, and the other 20
+    assert tables.health["repeated_runs"] == (3 + 2 + 1) + 3
+    counts = tables.batches.sum()
+    assert counts["core_packets"] / counts["rounds"] == pytest.approx(load)
+
+
+@pytest.mark.long
+def test_a_full_set_of_counters_gives_no_figure(start_network, monkeypatch) -> None:
+    monkeypatch.setattr(session, "RunCounters", partial(session.RunCounters, size=1))
+    gossip = start_network("two_subnets", nodes=8).start_gossip("push", round_s=ROUND_S)
+    spread = gossip.multicast().wait(30)
+    with pytest.warns(Notice, match="counters is full"):
+        assert spread.core_packets is None
+    with pytest.raises(testbed.TestbedError, match="counters is full"):
+        gossip.core_load(2)
+    result = save(gossip)
+    assert "counters is full" in result.runs["reasons"][0] and result.tables.batches.empty
+
+
+@pytest.mark.long
+def test_runs_that_depend_on_each_other_are_named(start_network) -> None:
+    net = start_network("two_subnets", nodes=4)
+    net["h1"].intf().config(bw=1)
+    gossip = net.start_gossip("push", round_s=ROUND_S, seed=1)
+    for spread in gossip._multicast([0, 1]):
+        spread.wait(30)
+    gossip.measure_spread(2)
+    assert [*save(gossip).runs["reasons"].str.contains("shared")] == [True, True, False, False]
+    gossip = net.start_gossip("push", round_s=ROUND_S, seed=1)
+    gossip.multicast().wait(30)
+    with pytest.warns(Notice, match="1 of 5 runs had the seed"):
+        save(gossip)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("payload_bytes", "void"), [(64, False), (4000, True)])
+def test_simultaneous_rumors_are_void_if_they_are_large(start_network, payload_bytes, void) -> None:
+    net = start_network("two_subnets", nodes=4)
+    gossip = net.start_gossip("push", round_s=ROUND_S, payload_bytes=payload_bytes)
+    for spread in gossip._multicast([0, 1]):
+        spread.wait(30)
+    gossip.measure_spread(2)
+    assert [*save(gossip).runs["causes"].str.contains("shared")] == [void, void, False, False]
+
+
+@pytest.mark.long
+def test_a_loop_over_the_loss_of_a_topo_has_that_loss_as_its_axis(start_network) -> None:
+    for loss in 10, 20:
+        net = start_network(Line(loss, uplink_loss=5))
+        gossip = net.start_gossip(Mine, round_s=ROUND_S)
+        spread = gossip.multicast().wait(30)
+        net.stop()
+        result = save(gossip)
+    cells = cell_conditions.of(result.tables)
+    assert [cell.parameters for cell in cells.values()] == [
+        {"router_link_loss_ratio": ratio} for ratio in (0.1, 0.2)
+    ]
+    assert cells[1].path_loss == pytest.approx((0, 1 - (0.8 * 0.95) ** 2))
+    names = result.hosts.query("boot == 1").set_index("node")["name"]
+    order = result.deliveries.query("run == 2").sort_values("time_ns")["host"].map(names)
+    assert [*order] == [*spread.arrivals().sort_values("round")["host"]]
+    assert {*result.tables.routers["router"]} == {"r0", "r1", "r2"}
+    assert (result.run_dir / "sources/Mine.py").exists()
+
+
+@pytest.mark.long
+def test_a_failed_or_interrupted_save_loses_nothing(start_network, monkeypatch) -> None:
+    gossip = start_network("two_subnets", nodes=4).start_gossip("push", round_s=ROUND_S)
+    with pytest.raises(testbed.UsageError, match="nothing to save"):
+        save(gossip)
+    gossip.multicast().wait(30)
+    for name in "../up", "", "latest":
+        with pytest.raises(testbed.UsageError, match="name"):
+            gossip.save(name)
+    name, write = save(gossip).run_dir.name, Checkpoints.save
+    gossip.multicast().wait(30)
+
+    def full(*_: object) -> None:
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    def interrupted(parts: Checkpoints, folder: Path) -> None:
+        signal.raise_signal(signal.SIGINT)
+        write(parts, folder)
+
+    for fault, error, runs in (full, testbed.TestbedError, 1), (interrupted, KeyboardInterrupt, 2):
+        monkeypatch.setattr(Checkpoints, "save", fault)
+        with pytest.raises(error):
+            save(gossip)
+        assert (folders(), len(testbed.load("mine").runs)) == ([name, "latest"], runs)
+
+
+@pytest.mark.long
+def test_the_size_is_no_parameter_under_either_of_its_names(start_network) -> None:
+    for size in {"hosts": 4}, {"nodes": 4}, {"hosts": 6}:
+        net = start_network("two_subnets", **size)
+        gossip = net.start_gossip("push", round_s=ROUND_S)
+        gossip.multicast().wait(30)
+        net.stop()
+        runs = save(gossip).runs
+    assert [*runs["cell"]] == [0, 0, 1] and runs["parameters"].nunique() == 1
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("words", "lan"), [((), "routed"), (("--set", "lan=switched"), None)])
+def test_the_prompt_saves_no_default_that_its_network_lacks(words, lan) -> None:
+    piped("gossip push round_s=0.05\nrumor h1 &\nsave mine", "two_subnets", "--nodes", "4", *words)
+    (cell,) = testbed.load("mine").tables.manifest["experiment"]["cells"]
+    assert cell["parameters"].get("lan") == lan
+
+
+@pytest.mark.long
+def test_the_load_of_a_users_protocol_that_has_stopped_gets_a_warning(start_network) -> None:
+    net = start_network("two_subnets", nodes=4)
+    gossip = net.start_gossip(MySender, mode="fire_and_forget", round_s=ROUND_S)
+    with pytest.warns(Notice, match="stopped sending"):
+        assert gossip.measure_load(10) == 0
+
+
+@pytest.mark.long
+def test_a_late_save_is_judged_only_when_somebody_needs_it(start_network) -> None:
+    gossip = start_network("two_subnets", nodes=4).start_gossip("push", round_s=0.1)
+    results, stored = [], Path("results/mine/latest/verdicts.json")
+    with patch.object(pending_result, "EARLY_SAVES", 2):
+        for is_early in (True, True, False, False):
+            gossip.measure_load(2)
+            results.append(gossip.save("mine", claims=["C11"], plots=False))
+            assert stored.exists() == is_early
+    after_a_kill = testbed.load("mine").verdicts
+    assert not stored.exists()
+    assert (results[0].run_dir / "verdicts.json").exists()
+    assert len(results[2].runs) == 3  # it has no later runs
+    last = pickle.loads(pickle.dumps(results[3]))
+    assert type(last) is testbed.Result and len(last.runs) == 4
+    assert [each.row() for each in after_a_kill] == [each.row() for each in last.verdicts] != []
+
+
+@pytest.mark.long
+def test_the_last_save_is_judged_when_the_program_ends() -> None:
+    def measure() -> None:
+        pending_result.EARLY_SAVES = 1  # only in the lab's process
+        with testbed.Network("two_subnets", nodes=4) as net:
+            gossip = net.start_gossip("push", round_s=ROUND_S)
+            for _ in range(2):
+                gossip.multicast().wait(30)
+                save(gossip)
+
+    testbed.in_lab(measure)
+    assert Path("results/mine/latest/verdicts.json").exists()
+
+
+@pytest.mark.long
+def test_rows_and_verdicts_are_named_after_the_core(start_network) -> None:
+    net = start_network("two_subnets", nodes=4)
+    for core in "r0", "r1":
+        gossip = net.start_gossip("push", round_s=0.1, core=core)
+        gossip.measure_load(2)
+        result = gossip.save("mine", claims=["C11"], plots=False)
+    assert [row["parameters"]["core"] for row in result.summary] == ["r0", "r1"]
+    rows = [row for row in result.verdicts if row.part == "constant"]
+    assert [wording.part(row, rows) for row in rows] == [f"constant (core = r{n})" for n in (0, 1)]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("claims", [None, ["C11"]])
+def test_a_claim_is_stored_but_printed_only_if_a_save_names_it(start_network, capsys, claims):
+    gossip = start_network("two_subnets", nodes=4).start_gossip("push", round_s=0.1)
+    gossip.measure_load(2)
+    result = gossip.save("mine", claims=claims, plots=False)
+    result.show()
+    assert "C11" in {row.claim for row in result.verdicts}
+    assert ("C11" in capsys.readouterr().out) == bool(claims)

@@ -1,0 +1,89 @@
+"""The README's ways of use, as they are written there. `tests/places/test_pages.py` runs all
+commands on a new system, and `tests/vm/test_machine.py` those of Vagrant."""
+
+from __future__ import annotations
+
+import os
+import re
+import shlex
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from testbed.cli import main
+from testbed.records import run_directory
+from tests import pages
+
+pytestmark = pytest.mark.network
+
+ROOT = Path(__file__).parents[3]
+README = (ROOT / "README.md").read_text(encoding="utf-8")
+
+
+@pytest.fixture(scope="module")
+def after_setup(tmp_path_factory: pytest.TempPathFactory) -> dict[str, str]:
+    """An environment whose PATH has only Debian's required packages and those of `make setup`."""
+    if shutil.which("dpkg-query") is None:
+        pytest.skip("not a Debian")
+    folder = tmp_path_factory.mktemp("bin")
+
+    def link(*packages: str) -> None:
+        listed = subprocess.run(["dpkg-query", "-L", *packages], capture_output=True, text=True)
+        for file in map(Path, re.findall(r"^(?:/usr)?/s?bin/.+", listed.stdout, re.M)):
+            if not (folder / file.name).is_symlink():
+                (folder / file.name).symlink_to(file)
+
+    query = ["dpkg-query", "-W", "-f", "${Priority} ${Package}\n"]
+    link(*re.findall(r"^required (.*)", subprocess.check_output(query, text=True), re.M))
+    # Without apt-get and sudo, setup.sh only names the packages. It stops where it needs a Python.
+    (folder / "apt-get").unlink(missing_ok=True)
+    script = tmp_path_factory.mktemp("clone") / "setup.sh"
+    text = (ROOT / "setup.sh").read_text()
+    script.write_text(text.replace(":/usr/sbin:/sbin", "").replace("/usr/bin/python3", "python3"))
+    said = subprocess.run(["sh", script], env={"PATH": str(folder)}, capture_output=True, text=True)
+    link(*re.findall(r"^setup:   ([\w.-]+): ", said.stderr, re.M))
+    return {**os.environ, "PATH": str(folder)}
+
+
+@pytest.mark.parametrize("page", ["README.md", "docs/tutorial.md"])
+def test_what_is_typed_into_mininet_needs_only_make_setup(
+    page: str, after_setup: dict[str, str]
+) -> None:
+    (step,) = [step for step in pages.steps(page) if re.search(" ping |^rumor", step.typed, re.M)]
+    words = step.command.rpartition("sudo python3")[2].replace("testbed", "-m testbed").split()
+    typed = step.typed.replace(" ping ", " ping -i 0.01 -W 1 ")  # only to save time
+    typed = re.sub("(?m)^gossip .*", r"\g<0> round_s=0.05", typed)
+    done = subprocess.run(
+        [sys.executable, *words],
+        cwd=ROOT,
+        env=after_setup,
+        input=typed,
+        capture_output=True,
+        text=True,
+    )
+    assert done.returncode == 0, done.stderr
+    assert "bytes from" in done.stderr or "reached 48 of 48" in done.stdout, done.stderr
+    assert "not found" not in done.stderr, done.stderr
+
+
+def test_the_topology_script_has_its_loss() -> None:
+    (command,) = re.findall(r"^    .*sudo python3 (.*)$", README, re.M)
+    typed = "h1 ping -q -c 200 -i 0.002 -W 0.2 h48\n"
+    done = subprocess.run(
+        [sys.executable, *command.split()], cwd=ROOT, input=typed, capture_output=True, text=True
+    )
+    (received,) = re.findall(r"(\d+) received", done.stdout + done.stderr)
+    assert 45 < int(received) < 120  # four lossy links leave 82, with a standard deviation of 7
+
+
+@pytest.mark.long
+def test_the_experiment_with_loss_leaves_plots_and_a_page(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    for command in re.findall(r"^    testbed (.*)$", README, re.M):
+        assert main(shlex.split(command)) == 0
+    latest = Path("results/latency/latest")
+    assert set(run_directory.load(latest).runs["loss_ratio"]) == {0, 0.2, 0.4, 0.6}
+    assert (latest / "plots/overview.png").exists() and (latest / "report.html").exists()

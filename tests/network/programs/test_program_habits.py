@@ -1,0 +1,301 @@
+"""Ordinary programs get their true figures, and those that cannot work get the cause."""
+
+from __future__ import annotations
+
+import json
+import re
+import subprocess
+from pathlib import Path
+
+import pytest
+
+import testbed
+from testbed import errors
+from testbed.analysis import metrics
+from testbed.emulator.kernel import namespaces
+from testbed.errors import Notice
+from testbed.reports import text_tables
+from tests import packages
+from tests.lateness import Late, assert_healthy
+from tests.network.programs.test_programs import play, short_idle_times  # noqa: F401
+
+pytestmark = [
+    pytest.mark.long,
+    pytest.mark.network,
+    pytest.mark.in_lab,
+    pytest.mark.filterwarnings("ignore:.*round_s = 0.2 is unused"),
+    pytest.mark.filterwarnings("error:.*(in blocks|pseudo-terminal|broadcasts)"),
+    pytest.mark.filterwarnings("error:.*only with its next output"),
+]
+NO_ALARM = pytest.mark.filterwarnings("error:.*nothing has spread")
+
+SOURCES = Path(__file__).parents[2] / "data/programs"
+PRINT, BIND, PEER = 'print("got", id)', 'udp.bind(("", 7000))', "(peer, 7000)"
+BROADCAST = {
+    BIND: f"{BIND}; udp.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)",
+    "sys.argv[1:]": '["255.255.255.255"]',
+}
+SENT = "patterns.sent = 'made (?P<id>.+)'"
+
+
+def describe(file: Path, *start: object, more: str = "") -> Path:
+    keys = "each_peer = ['{peer_address}']\npatterns.delivered = '^got (?P<id>\\S+)$'"
+    file.write_text(f"start = {json.dumps([*map(str, start)])}\n{keys}\n{more}")
+    return file
+
+
+def flood(folder: Path, changes: dict[str, str], more: str = "") -> Path:
+    """The flooding node in Python, with some of its text replaced."""
+    source = (SOURCES / "flood.py").read_text()
+    for old, new in changes.items():
+        assert old in source
+        source = source.replace(old, new)
+    (folder / "node.py").write_text(source)
+    return describe(folder / "mine.toml", "python3", "-S", folder / "node.py", more=more)
+
+
+def reached_live(program: Path, timeout_s: float = 10) -> int:
+    with testbed.Network("two_subnets", hosts=4) as net:
+        return net.start_gossip(str(program)).multicast().wait(timeout_s).reached
+
+
+@pytest.mark.quiet
+@NO_ALARM
+def test_a_flood_has_the_same_figures_in_three_languages(tmp_path: Path) -> None:
+    packages.need("gcc", "gcc")
+    packages.need("node", "nodejs")
+    subprocess.run(["gcc", "-static", "-o", tmp_path / "c", SOURCES / "flood.c"], check=True)
+    c = describe(tmp_path / "c.toml", tmp_path / "c")
+    js = describe(tmp_path / "js.toml", "node", SOURCES / "flood.js")
+    tables = play(tmp_path, c, js, flood(tmp_path, {}), repeats=21, horizon_rounds=1)
+    assert_healthy(tables)
+    rows = metrics.per_run(tables)
+    assert (rows["residue"] == 0).all()
+    # Each of four hosts sends to the two beyond the core.
+    added = metrics.added_core_packets.compute(tables).dropna().tolist()
+    assert len(added) >= 3 and added == pytest.approx([8] * len(added))
+    medians = rows.groupby("protocol")["seconds_to_all"].median()
+    if medians.max() >= 0.005:  # so they also differ by less
+        raise Late(f"seconds until all hosts have it: {medians.to_dict()}", 0.005)
+
+
+HABITS = {
+    "colours": ({PRINT: r'print(f"> \r\033[K\033[1;32mgot {id}\033[0m\r")'}, ""),
+    "silent source": ({PRINT: f"source is udp and {PRINT}"}, ""),
+    "own ids": ({"input()": 'input()[::-1]; print("made", id)'}, SENT),
+    "input from a terminal": ({BIND: f"assert sys.stdin.isatty(); {BIND}"}, "interactive = true"),
+    "a prompt": ({BIND: f"assert input() == socket.gethostname(); {BIND}"}, "first_input='{name}'"),
+    "no terminal": ({PRINT: f"sys.stdout.isatty() or {PRINT}"}, "terminal = false"),
+    "log as in a pipe": ({PRINT: 'sys.stderr.isatty() or print("got", id, file=sys.stderr)'}, ""),
+}
+
+
+@pytest.mark.parametrize("habit", HABITS)
+@NO_ALARM
+def test_a_habit_costs_no_host(tmp_path: Path, habit: str) -> None:
+    assert reached_live(flood(tmp_path, *HABITS[habit])) == 4
+
+
+@NO_ALARM
+def test_broadcasts_reach_their_subnet(tmp_path: Path) -> None:
+    program = flood(tmp_path, BROADCAST)
+    tables = play(tmp_path, program, topology="star", subnets=1, repeats=1)
+    assert_healthy(tables)
+    assert metrics.per_run(tables)["residue"].tolist() == [0]
+    lossy = {"loss_ratio": 1, "repeats": 1, "horizon_rounds": 1}
+    tables = play(tmp_path, program, topology="star", subnets=1, **lossy)  # no router is to blame
+    assert metrics.per_run(tables)["residue"].tolist() == [0.75]
+    with pytest.warns(Notice, match="sends broadcasts, which cross no router"):
+        tables = play(tmp_path, program, repeats=1, horizon_rounds=2)
+    assert metrics.per_run(tables)["residue"].tolist() == [0.5]
+
+
+def test_a_program_with_a_buffer_of_its_own_gets_a_warning(tmp_path: Path) -> None:
+    changes = {
+        BIND: f"{BIND}; out = open(1, 'wb', 4096)",
+        PRINT: r'out.writelines([f"got {id}\n".encode(), *[b"all is well\n"] * 400])',
+    }
+    with pytest.warns(Notice, match="prints its deliveries in blocks"):
+        tables = play(tmp_path, flood(tmp_path, changes), repeats=1)
+    assert "in blocks" in text_tables.health_remarks(tables.health)[-1]
+    with pytest.warns(Notice, match="in blocks"), testbed.Network("two_subnets", hosts=4) as net:
+        gossip = net.start_gossip(str(tmp_path / "mine.toml"))
+        gossip.measure_spread(2)
+    for _ in range(2):
+        saved = gossip.save(results=tmp_path / "results", plots=False).tables
+        assert ["in blocks" in line for line in saved.health["program_warnings"]] == [True]
+
+
+def test_newlines_before_the_text_get_a_warning(tmp_path: Path) -> None:
+    ticking = {
+        PRINT: r'print("\ngot", id, end="")',
+        "[], [])[0]": r'[], [], 0.2)[0] or print("\ntick", end="") or []',
+    }
+    with pytest.warns(Notice, match="only with its next output"):
+        assert reached_live(flood(tmp_path, ticking)) == 4
+
+
+@pytest.mark.parametrize("more", ["", "patterns.ready = '^up'\nready_s = 1"])
+def test_patterns_that_were_written_for_a_pipe_still_work(tmp_path: Path, more: str) -> None:
+    pretty = "import functools; print = functools.partial(print, *'*' * sys.stdout.isatty())"
+    program = flood(tmp_path, {BIND: f"{BIND}; {pretty}; print('up')"}, more)
+    with pytest.warns(Notice, match="so it ran with a pipe"):
+        tables = play(tmp_path, program, nodes="2,4", repeats=1, horizon_rounds=1)
+    assert_healthy(tables)
+    assert metrics.per_run(tables)["residue"].tolist() == [0, 0]
+    assert metrics.added_core_packets.compute(tables).dropna().tolist() == pytest.approx([2, 8])
+    assert len(tables.health["program_warnings"]) == 1
+
+
+@NO_ALARM
+def test_programs_run_with_a_warning_when_the_terminals_run_out(tmp_path: Path) -> None:
+    namespaces.mount("devpts", "/dev/pts", "devpts", 0, "max=2,ptmxmode=666")  # in this lab alone
+    with pytest.warns(Notice, match="h3 got no pseudo-terminal"):
+        tables = play(tmp_path, flood(tmp_path, {}), repeats=1)
+    assert metrics.per_run(tables)["residue"].tolist() == [0]
+
+
+SEND = f"udp.sendto(id.encode(), {PEER})"
+MISTAKES = {
+    "port 7000 is open on 127.0.0.1 only": {
+        '("",': '("127.0.0.1",',
+        "udp.sendto": "socket.socket(type=socket.SOCK_DGRAM).sendto",
+    },
+    "h1 sends UDP to 127.0.0.1:7001, which is h1 itself": {PEER: '("127.0.0.1", 7001)'},
+    ":7001, but nobody listens there": {PEER: "(peer, 7001)"},
+    "has UDP port 7000 open": {SEND: f"socket.socket().connect_ex({PEER})"},
+    "10.99.0.1:7000, but no host has that address": {PEER: '("10.99.0.1", 7000)'},
+}
+
+
+@pytest.mark.parametrize("cause", MISTAKES)
+@NO_ALARM
+def test_a_mistaken_address_ends_the_wait_with_its_cause(tmp_path: Path, cause: str) -> None:
+    with pytest.raises(errors.TestbedError, match=re.escape(cause)):
+        reached_live(flood(tmp_path, MISTAKES[cause]))
+
+
+@pytest.mark.parametrize(
+    ("printing", "more", "cause"),
+    [
+        ('print("Got", id); print("ok")', "", r"no line matches .* nearest line: 'Got m1s\dn1e'"),
+        ('print("got", id + ".")', "", r"takes 'm1s\dn1e\.' for the id"),
+        ("pass", "", "its packets arrive at h.* it has printed nothing"),
+        ('print("Made: 7"); print("ok")', SENT, "pattern sent; the nearest line: 'Made: 7'"),
+    ],
+)
+def test_a_mistaken_pattern_ends_the_experiment(tmp_path, printing, more, cause) -> None:
+    with pytest.raises(errors.TestbedError, match=cause):
+        play(tmp_path, flood(tmp_path, {PRINT: printing}, more), horizon_rounds=1)
+
+
+@pytest.mark.parametrize(
+    ("read", "cause"),
+    [("[udp]", "has not read the command"), ("[sys.stdin]", "the program there has read none")],
+)
+def test_unread_input_ends_the_experiment(tmp_path: Path, read: str, cause: str) -> None:
+    changes = {"[sys.stdin, udp]": read, PRINT: f"source is udp and {PRINT}"}
+    with pytest.raises(errors.TestbedError, match=cause):
+        play(tmp_path, flood(tmp_path, changes), horizon_rounds=1)
+
+
+@pytest.mark.parametrize("data", ["id.encode(), b''", "b''"], ids=["multicast", "only heartbeat"])
+def test_peers_that_advertise_loopback_are_named(tmp_path: Path, data: str) -> None:
+    hello = f"[udp.sendto(b'', {PEER}) for peer in sys.argv[1:]]"
+    to_itself = f'[udp.sendto(each, ("127.0.0.1", 7000)) for each in [{data}]]'
+    changes = {SEND: to_itself, "seen = set()": f"seen = {{''}}; {hello}"}
+    with pytest.warns(Notice, match="to 127.0.0.1:7000.* make it advertise"):
+        play(tmp_path, flood(tmp_path, changes), repeats=1, horizon_rounds=1)
+
+
+def test_a_host_that_hangs_after_the_first_is_named_with_its_prompt(tmp_path: Path) -> None:
+    asking = {BIND: f"socket.gethostname() == 'h1' or input('Seed?'); {BIND}"}
+    warned = pytest.warns(Notice, match=r"still waiting for h2 .* 'Seed\?' is a prompt")
+    with warned, pytest.raises(errors.TestbedError, match="not ready"):
+        play(tmp_path, flood(tmp_path, asking, "ready_s = 7"))
+
+
+@NO_ALARM
+def test_a_program_may_wait_for_its_next_round(tmp_path: Path) -> None:
+    to_itself = 'udp.sendto(id.encode(), ("127.0.0.1", 7000)); select.select([], [], [], 3.5)'
+    assert reached_live(flood(tmp_path, {PRINT: f"{PRINT}; {to_itself}"}, "period_s = 3.5")) == 4
+
+
+ON_LOOPBACK = r"open on 127\.0\.0\.1 only"
+JOINED = "patterns.joined = 'hello (?P<node>.+)'"
+
+
+def test_a_program_that_cannot_join_gets_its_cause_before_its_time_is_over(tmp_path: Path) -> None:
+    program = flood(tmp_path, {'("",': '("127.0.0.1",'}, f"{JOINED}\nready_s = 7")
+    warned = pytest.warns(Notice, match=ON_LOOPBACK)
+    with warned, pytest.raises(errors.TestbedError, match=ON_LOOPBACK):
+        play(tmp_path, program)
+
+
+def test_a_program_that_stays_silent_on_loopback_fails_at_the_end(tmp_path: Path) -> None:
+    program = flood(tmp_path, {'("",': '("127.0.0.1",', SEND: "pass"})
+    with pytest.raises(errors.TestbedError, match=ON_LOOPBACK):
+        play(tmp_path, program, repeats=1, horizon_rounds=1)
+
+
+@pytest.mark.parametrize(("late_s", "more"), [(4, ""), (10, JOINED)], ids=["ready", "joining"])
+def test_a_program_may_open_its_port_on_loopback_long_before(tmp_path, late_s, more) -> None:
+    """Its port for clients is open at once, and that for its peers only later. It greets its peers
+    before that."""
+    greet = f"[socket.socket(type=socket.SOCK_DGRAM).sendto(b'', {PEER}) for peer in sys.argv[1:]]"
+    clients = f'clients = socket.create_server(("127.0.0.1", 7000)); {greet}'
+    # All hosts have bound their port before the source reads its command.
+    wait = f"select.select([], [], [], {late_s}); {BIND}; select.select([], [], [], 1)"
+    hello = "[print('hello', peer) for peer in sys.argv[1:]]"
+    with pytest.warns(Notice, match=ON_LOOPBACK):
+        assert reached_live(flood(tmp_path, {BIND: f"{clients}; {wait}; {hello}"}, more)) == 4
+
+
+def test_a_program_that_cannot_work_spoils_only_itself(tmp_path: Path) -> None:
+    with pytest.warns(Notice, match="nobody listens there"):
+        tables = play(tmp_path, flood(tmp_path, {PEER: "(peer, 7001)"}), "push", nodes="4,6")
+    assert tables.runs.groupby("protocol")["voided"].all().to_dict() == {
+        "mine": True,
+        "push": False,
+    }
+    assert len(tables.runs) == 12 and len([*tmp_path.glob("results/*/latest/logs/mine*")]) == 1
+
+
+def test_a_slow_program_may_send_to_itself_and_probe_a_closed_port(tmp_path: Path) -> None:
+    first = 'udp.sendto(id.encode(), ("127.0.0.1", 7000)); udp.sendto(b"?", (sys.argv[1], 7001))'
+    program = flood(tmp_path, {PRINT: f"{PRINT}; {first}; select.select([], [], [], 3.5)"})
+    with pytest.warns(Notice, match="nothing has spread so far"):
+        assert reached_live(program) == 4
+
+
+def test_a_program_that_only_ever_sends_to_itself_ends_the_experiment(tmp_path: Path) -> None:
+    with pytest.raises(errors.TestbedError, match=r"127\.0\.0\.1:7000, which is h\d itself"):
+        play(tmp_path, flood(tmp_path, {PEER: '("127.0.0.1", 7000)'}), horizon_rounds=1)
+
+
+def test_under_loss_an_id_may_arrive_without_its_message(tmp_path: Path) -> None:
+    """As with a lazy protocol whose first payload is lost."""
+    program = flood(tmp_path, {PRINT: f"id.startswith('m1s') or {PRINT}"})
+    tables = play(tmp_path, program, loss_ratio=0.001, repeats=2, horizon_rounds=1)
+    assert metrics.per_run(tables)["residue"].iloc[-1] == 0
+    assert not tables.health["program_warnings"]
+    with testbed.Network("two_subnets", hosts=4, loss_ratio=0.001) as net:
+        gossip = net.start_gossip(str(program))
+        gossip.multicast().wait(1.5).stop()
+        assert gossip.multicast().wait(10).reached == 4
+
+
+@NO_ALARM
+def test_total_loss_and_slowness_are_results(tmp_path: Path) -> None:
+    also_itself = flood(tmp_path, {"sys.argv[1:]": '[*sys.argv[1:], "127.0.0.1"]'})
+    tables = play(tmp_path, also_itself, loss_ratio=1, repeats=1, horizon_rounds=3)
+    assert metrics.per_run(tables)["residue"].tolist() == [0.75]
+    slow = flood(tmp_path, {PRINT: f"{PRINT}; select.select([], [], [], 3.5)"})
+    assert reached_live(slow) == 4
+
+
+def test_a_program_that_echoes_letter_by_letter_gets_a_warning(tmp_path: Path) -> None:
+    echo = 'for letter in id: print(letter, end=""); __import__("time").sleep(0.002)'
+    program = flood(tmp_path, {PRINT: f"exec({echo!r}); print(); {PRINT}"})
+    with pytest.warns(Notice, match="echoes its commands letter by letter"):
+        play(tmp_path, program, repeats=2)
