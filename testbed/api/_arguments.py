@@ -28,7 +28,7 @@ from testbed.errors import TestbedError, UsageError, suggest_names
 from testbed.experiment import _metric_names, experiment_file, loader, plugin_index
 from testbed.experiment.files import text
 from testbed.records import run_directory, schema_checks
-from testbed.runner import _plugin_exit
+from testbed.runner import _lost_interrupts, _plugin_exit
 from testbed.runner._seeded_loading import choose_seed
 from topologies import catalog
 from topologies._hooks import drawing_from
@@ -105,7 +105,7 @@ def worded() -> Iterator[None]:
 
     warnings.showwarning = reworded  # type: ignore[assignment]
     try:
-        with _spelling.in_python(), _plugin_exit.as_error():
+        with _spelling.in_python(), _plugin_exit.as_error(), _lost_interrupts.raise_again():
             yield
     except (TestbedError, OptionError, GraphError, KeyboardInterrupt) as error:
         notes = [note for note in getattr(error, "__notes__", ()) if "Traceback" not in note]

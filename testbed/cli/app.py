@@ -76,10 +76,10 @@ class Commands(click.Group):
                 formatter.write(f"  {command:<{command_width}}  # {purpose}\n")
 
     def invoke(self, ctx: click.Context) -> object:
-        from testbed.runner import _plugin_exit
+        from testbed.runner import _lost_interrupts, _plugin_exit
 
         # Not around `cli.main`, where click itself exits after a completion or a closed pipe.
-        with _plugin_exit.as_error():
+        with _plugin_exit.as_error(), _lost_interrupts.raise_again():
             return super().invoke(ctx)
 
     def resolve_command(

@@ -1,0 +1,39 @@
+"""Keeps Ctrl-C from being lost in a finalizer.
+
+Python raises `KeyboardInterrupt` in whichever code is running. In `__del__` or the callback of a
+weak reference, it only passes the exception to `sys.unraisablehook`, and the program goes on.
+"""
+
+from __future__ import annotations
+
+import sys
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
+from types import FrameType
+
+
+@contextmanager
+def raise_again() -> Iterator[None]:
+    """Raises a lost `KeyboardInterrupt` again, at the first call or return after the finalizer."""
+    if threading.current_thread() is not threading.main_thread():  # it gets no signals
+        yield
+        return
+    previous_hook = sys.unraisablehook
+
+    def hook(lost: sys.UnraisableHookArgs) -> None:
+        if issubclass(lost.exc_type, KeyboardInterrupt):
+            sys.setprofile(interrupt)  # a new signal would be lost in this hook
+        else:
+            previous_hook(lost)
+
+    def interrupt(frame: FrameType, _event: str, _argument: object) -> None:
+        if frame.f_code is not hook.__code__:
+            raise KeyboardInterrupt  # Python then removes the profile function
+
+    sys.unraisablehook = hook
+    try:
+        yield
+    finally:
+        if sys.unraisablehook is hook:
+            sys.unraisablehook = previous_hook
