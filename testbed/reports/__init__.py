@@ -1,8 +1,18 @@
 """All that a person reads about a run.
 
-In the terminal: `outcome` prints the verdicts of `validate`, `run` and `simulate` with their
-columns, `text_tables` the table of metrics, and `live` the epidemic while it runs. In files:
-`plots/` (one plot a file; `redraw` draws them again), `html/` (pages), `junit` (for CI systems) and
-`docs/` (the generated pages of the manual). For Python programs: `frames` (DataFrames) and
-`figures` (the plots as matplotlib figures).
+The screen of an experiment is made in this order:
+
+1. `_effects_table` turns the `Answer` of `testbed.analysis.summaries` into the texts of a table.
+   `text_tables` formats each mean; it also has the tables of all metrics and of verdicts.
+2. `_table_layout` fits these texts into a `terminal`.
+3. `outcome` prints them, and then the health of the runs, `_verdict_lines` and `_clock_lines`.
+
+A validation has `_validation_screen` instead, and `live` shows the epidemic while it runs.
+
+Files: `_table_csv` (the table for a spreadsheet), `plots/` (one plot a file; `redraw` draws them
+again, `sweep_plot` those of a sweep, and `_map_layout` places routers), `html/` (pages), `junit`
+(for CI systems) and `docs/` (the generated pages of the manual).
+
+Stored results are read by `_trials` (a sweep) and `_run_verdicts`, which asks `_doubted_loads`.
+Python programs get `frames` (DataFrames) and `figures` (the plots as matplotlib figures).
 """

@@ -244,8 +244,10 @@ def _in_part(
     if named and of_code:
         yield Line(_names(of_code), indent=2)
     for each in () if named else of_code:
-        texts = [*_claim_lines.shown_in_part(each), *[_claim_lines.ONE_SIZE] * each.one_size]
-        yield Line(_label(each, f"your {each.own}: " * bool(each.own) + "; ".join(texts)))
+        texts = [*_claim_lines.shown_in_part(each)]
+        if each.one_size:
+            texts.append(_claim_lines.ONE_SIZE)
+        yield Line(_label(each, (f"your {each.own}: " if each.own else "") + "; ".join(texts)))
         yield from _indented(_claim_lines.other_constants(each))
     if of_model:
         yield Line(f"  {_MODELLED}" if counted or of_code else _MODELLED, "bold")
@@ -303,7 +305,7 @@ def _reasons(standing: Standing) -> tuple[str, ...]:
         *reasons[:REASONS],
         *([f"{more} more: see --details"] if more > 0 else []),
         *_claim_lines.other_constants(standing),
-        *[_claim_lines.ONE_SIZE] * standing.one_size,
+        *([_claim_lines.ONE_SIZE] if standing.one_size else []),
     )
 
 

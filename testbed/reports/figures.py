@@ -100,8 +100,8 @@ def draw(
         raise UsageError(f"plot {name} lays out a figure of its own; leave ax out")
     if len(given) != (panels := len(made[figure])):
         raise UsageError(
-            f"ax: plot {name} has {panels} panel{'s' * (panels > 1)}, not {len(given)}; give the "
-            f"axes of plt.subplots(1, {panels}), or leave ax out"
+            f"ax: plot {name} has {panels} panel{'s' if panels > 1 else ''}, "
+            f"not {len(given)}; give the axes of plt.subplots(1, {panels}), or leave ax out"
         )
     of_user = _with_dollars(given)
     with _style.canvases({[*made].index(figure): given}), _style.sized(_style.LENT):

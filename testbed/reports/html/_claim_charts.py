@@ -61,7 +61,7 @@ def origin(row: Verdict) -> str:
     return "in a simulated model" if row.from_model else "in simulation"
 
 
-def of(rows: Sequence[Verdict]) -> list[Chart]:
+def make_charts(rows: Sequence[Verdict]) -> list[Chart]:
     """The charts of the verdicts on one claim."""
     groups: dict[tuple[str, str, str, str], list[tuple[Verdict, Curve]]] = {}
     for row in rows:
@@ -120,7 +120,7 @@ def _axis(label: str, values: Sequence[float], log: bool, start: float, end: flo
     if log and min(values) <= 0:
         low, ticks = low / 2, [0, *ticks]  # room for its label
     labels = {tick: _tick_label(tick) for tick in ticks}
-    return Axis(label + " (log scale)" * log, log, low, high, start, end, labels)
+    return Axis(f"{label} (log scale)" if log else label, log, low, high, start, end, labels)
 
 
 def _log_ticks(low: float, high: float) -> list[float]:

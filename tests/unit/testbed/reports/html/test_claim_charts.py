@@ -45,7 +45,7 @@ def test_parts_without_a_verdict_are_counted_with_the_runs_that_they_need():
 
 def test_hosts_and_models_have_charts_of_their_own_and_conditions_name_the_curves():
     rows = [verdict(curves=through(8, 16), conditions={"fan_out": b}) for b in (2, 3)]
-    hosts, model = _claim_charts.of([*rows, verdict(curves=through(8, 16), **MODEL)])
+    hosts, model = _claim_charts.make_charts([*rows, verdict(curves=through(8, 16), **MODEL)])
     assert [each["name"] for each in hosts.curves] == [
         "measured (fan_out = 2)",
         "measured (fan_out = 3)",
@@ -55,14 +55,14 @@ def test_hosts_and_models_have_charts_of_their_own_and_conditions_name_the_curve
 
 @pytest.mark.parametrize("means", [(8,), (1e-9, 1e9), (math.inf, 4), (math.nan, 0.5, 2)])
 def test_every_finite_mean_lies_inside_the_axes_in_its_order(means):
-    (chart,) = _claim_charts.of([verdict(curves=through(*means))])
+    (chart,) = _claim_charts.make_charts([verdict(curves=through(*means))])
     heights = [chart.y.place(mean) for mean in means if math.isfinite(mean)]
     assert heights == sorted(set(heights), reverse=True)
     assert all(_claim_charts.TOP < height < _claim_charts.BOTTOM for height in heights)
 
 
 def test_a_mean_of_0_stands_at_the_edge_of_a_logarithmic_axis():
-    (chart,) = _claim_charts.of([verdict(curves=through(3, 0))])
+    (chart,) = _claim_charts.make_charts([verdict(curves=through(3, 0))])
     assert chart.y.log and chart.y.ticks[0] == "0"
     assert chart.y.place(3) < chart.y.place(0) == _claim_charts.BOTTOM
 
@@ -107,6 +107,6 @@ def test_a_validation_opens_with_latency_and_load(tmp_path):
 
 def test_a_protocol_has_the_colour_that_it_has_in_plots():
     curves = [*through(8, name="k = 2"), *(through(9, name=p)[0] for p in _style.PROTOCOL_ORDER)]
-    (chart,) = _claim_charts.of([verdict(curves=curves, conditions={"protocol": "pull"})])
+    (chart,) = _claim_charts.make_charts([verdict(curves=curves, conditions={"protocol": "pull"})])
     for colour, protocol in zip(chart.colours, ["pull", *_style.PROTOCOL_ORDER], strict=True):
         assert colour.replace("var(--ink)", _style.INK) == _style.protocol_style(protocol).colour
