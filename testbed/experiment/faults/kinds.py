@@ -277,6 +277,9 @@ class Kind:
     """Whether it does not hit nodes that multicast, unless the table says otherwise."""
     needs_time: bool = True
     """Whether the table must say when; otherwise it begins with the run."""
+    words: str = "a fault hits {hosts}, {during}"
+    """Its sentence in the line `faults:` of a result. `testbed.analysis.summaries._fault_line`
+    fills in the blanks; a numeric field of the fault is one, too."""
 
     @property
     def of_links(self) -> bool:
@@ -293,31 +296,66 @@ _AT_ONCE = WHEN[:-1]
 _NODES = ("nodes", "within", "source")
 
 KINDS: dict[str, Kind] = {
-    "kill": Kind(("kill", "restart"), (*WHEN, *LENGTH, *_NODES)),
-    "leave": Kind(("leave", "kill", "restart"), (*WHEN, *LENGTH, *_NODES), course=leaving),
-    "restart": Kind(("restart",), (*WHEN, *_NODES), lifts=True),
-    "pause": Kind(("pause", "resume"), (*WHEN, *LENGTH, *_NODES)),
-    "resume": Kind(("resume",), (*WHEN, *_NODES), lifts=True),
+    "kill": Kind(
+        ("kill", "restart"), (*WHEN, *LENGTH, *_NODES), words="{hosts} crash{es} {at}{restart}"
+    ),
+    "leave": Kind(
+        ("leave", "kill", "restart"),
+        (*WHEN, *LENGTH, *_NODES),
+        course=leaving,
+        words="{hosts} leave{s} {at}{restart}",
+    ),
+    "restart": Kind(
+        ("restart",), (*WHEN, *_NODES), lifts=True, words="{hosts} restart{s} {at}, if dead"
+    ),
+    "pause": Kind(
+        ("pause", "resume"), (*WHEN, *LENGTH, *_NODES), words="{hosts} {is} paused, {during}"
+    ),
+    "resume": Kind(
+        ("resume",), (*WHEN, *_NODES), lifts=True, words="{hosts} resume{s} {at}, if paused"
+    ),
     "slow": Kind(
         ("pause", "resume"),
         (*WHEN, *LENGTH, *_NODES, "share", "period_s"),
         needs=("share",),
         course=slow,
         turns=True,
+        words="{hosts} run{s} for only {share} of every {period_s} s, {during}",
     ),
-    "drop": Kind(("drop", "forward"), (*WHEN, *LENGTH, *_NODES)),
+    "drop": Kind(
+        ("drop", "forward"),
+        (*WHEN, *LENGTH, *_NODES),
+        words="{hosts} forward{s} no payload, {during}",
+    ),
     "clock_step": Kind(
-        ("clock",), (*WHEN, *_NODES, "seconds"), needs=("seconds",), spares_source=False
+        ("clock",),
+        (*WHEN, *_NODES, "seconds"),
+        needs=("seconds",),
+        spares_source=False,
+        words="the clock of {hosts} jumps by {seconds} s {at}",
     ),
-    "flip": Kind(("flip",), (*WHEN, *_NODES, "bit"), needs=("bit",), spares_source=False),
-    "link_down": Kind(("down", "up"), (*WHEN, *LENGTH, *_NODES, "router", "link", "reroute_s")),
-    "link_up": Kind(("up",), (*WHEN, *_NODES, "router", "link"), lifts=True),
+    "flip": Kind(
+        ("flip",),
+        (*WHEN, *_NODES, "bit"),
+        needs=("bit",),
+        spares_source=False,
+        words="bit {bit} flips in the data of {hosts} {at}",
+    ),
+    "link_down": Kind(
+        ("down", "up"),
+        (*WHEN, *LENGTH, *_NODES, "router", "link", "reroute_s"),
+        words="{links} {is} down, {during}",
+    ),
+    "link_up": Kind(
+        ("up",), (*WHEN, *_NODES, "router", "link"), lifts=True, words="{links} {is} up again {at}"
+    ),
     "flap": Kind(
         ("down", "up"),
         (*WHEN, *LENGTH, *_NODES, "router", "link", "reroute_s", "share", "period_s"),
         needs=("share", "period_s"),
         course=flapping,
         turns=True,
+        words="{links} {is} down for {share} of every {period_s} s, {during}",
     ),
     "partition": Kind(
         ("cut", "join"),
@@ -325,14 +363,16 @@ KINDS: dict[str, Kind] = {
         needs=("sets",),
         together=True,
         spares_source=False,
+        words="{hosts} {is} cut off from the others, {during}",
     ),
-    "heal": Kind(("join",), _AT_ONCE, lifts=True, together=True),
+    "heal": Kind(("join",), _AT_ONCE, lifts=True, together=True, words="all partitions heal {at}"),
     "loss": Kind(
         ("lossy", "clear"),
         (*_AT_ONCE, *LENGTH, *_NODES, "router", "loss_ratio"),
         needs=("loss_ratio",),
         together=True,
         spares_source=False,
+        words="{loss_ratio} of the {packets} are lost, {during}",
     ),
     "churn": Kind(
         ("kill", "restart"),
@@ -340,6 +380,8 @@ KINDS: dict[str, Kind] = {
         needs=("leave_ratio", "away_rounds"),
         course=churning,
         needs_time=False,
+        words="{hosts} crash{es} with a chance of {leave_ratio} a round, and restart{s} after a "
+        "mean of {away_rounds} rounds, {during}",
     ),
     "weather": Kind(
         ("weather",),
@@ -348,5 +390,6 @@ KINDS: dict[str, Kind] = {
         course=by_rows,
         together=True,
         spares_source=False,
+        words="a weather changes {changes}, {during}",
     ),
 }

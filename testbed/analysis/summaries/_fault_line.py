@@ -1,0 +1,214 @@
+"""The line in which a result says what its faults did to which hosts, and when.
+
+    faults:  the hosts of s1 are cut off from the others, from the start for 10 rounds
+
+Each kind of fault has its sentence in `KINDS`, and this module fills in the blanks. Values that
+differ between cells are joined by "or".
+"""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
+from typing import Any, NamedTuple
+
+from testbed._spelling import join_words
+from testbed.analysis.queries import cell_conditions
+from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.experiment.faults.kinds import DOMAINS, SLOW_PERIOD_S, Fault, Selector, after_source
+from testbed.records.tables import RunTables
+from topologies.graph import GraphError
+
+_LABEL = "faults:  "
+_MAX_FAULTS = 8
+"""A script may cause hundreds of faults, which would push the table off the screen."""
+_MAX_VALUES = 5
+"""More values are given as a range, and more hosts as their number."""
+_SHARES = ("at_infected", "each_round", "share", "loss_ratio", "leave_ratio")
+
+
+class _Variant(NamedTuple):
+    """A fault as one cell has it. The cell may repeat it at several `times`."""
+
+    cell: Conditions
+    fault: Fault
+    times: tuple[float, ...]
+
+
+def describe_runs(tables: Iterable[RunTables]) -> list[str]:
+    """Returns the line for stored runs; none if they have no faults."""
+    return describe_cells([cell for each in tables for cell in cell_conditions.of(each).values()])
+
+
+def describe_cells(cells: Sequence[Conditions]) -> list[str]:
+    """Returns the line for some cells; none if they have no faults. It breaks after each fault."""
+    by_fault: defaultdict[object, list[_Variant]] = defaultdict(list)
+    for cell in cells:
+        seen: Counter[object] = Counter()
+        for variant in _merge_repeats(cell):
+            fault = variant.fault
+            form = fault.kind, type(fault.nodes), len(variant.times), *fault.field_texts
+            seen[form] += 1
+            by_fault[form, seen[form]].append(variant)
+    texts = [
+        ("in some cells, " if len(variants) < len(cells) else "") + _describe_fault(variants)
+        for variants in by_fault.values()
+        if any(each.fault.nodes != 0 for each in variants)
+    ]
+    if len(texts) > _MAX_FAULTS:
+        texts[_MAX_FAULTS - 1 :] = [f"manifest.json has {len(texts) - _MAX_FAULTS + 1:,} more"]
+    return [_LABEL + f";\n{' ' * len(_LABEL)}".join(texts)] if texts else []
+
+
+def _merge_repeats(cell: Conditions) -> Iterator[_Variant]:
+    """Yields the faults of a cell. Faults that differ only in their start are merged."""
+    repeats: defaultdict[object, list[Fault]] = defaultdict(list)
+    for index, fault in enumerate(cell.faults):
+        has_start = fault.at_s is not None or fault.at_round is not None
+        key = replace(fault, at_s=None, at_round=None), fault.at_s is None, type(fault.nodes)
+        repeats[key if has_start else index].append(fault)
+    for faults in repeats.values():
+        yield _Variant(cell, faults[0], tuple(sorted(f.at_s or f.at_round or 0 for f in faults)))
+
+
+def _describe_fault(variants: Sequence[_Variant]) -> str:
+    first = variants[0].fault
+    values = {
+        name: _format_numbers([getattr(each.fault, name) for each in variants], name in _SHARES)
+        for name in DOMAINS
+        if getattr(first, name) is not None
+    }
+    hosts, is_single = _name_targets(variants)
+    if first.each_round is not None:
+        remaining = "the remaining hosts" if first.nodes == "all" else f"the rest of {hosts}"
+        hosts, is_single = f"{values['each_round']} of {remaining}", False
+    length = f"{values['for_s']} s" if first.for_s else ""
+    if first.for_rounds:
+        is_one = all(each.fault.for_rounds == 1 for each in variants)
+        length = f"{values['for_rounds']} {'round' if is_one else 'rounds'}"
+    at, since = _describe_start(variants, values.get("at_infected", ""))
+    router = _join_alternatives(each.fault.router or "" for each in variants)
+    link = _join_alternatives(each.fault.link or "" for each in variants)
+    links = f"the {'link' if is_single else 'links'} of {hosts}"
+    if link or router:
+        links, is_single = f"the link {link or f'above {router}'}", True
+    s = "s" if is_single else ""
+    blanks = {
+        "hosts": hosts,
+        "links": links,
+        "packets": f"packets at {router}" if router else f"packets to {hosts}",
+        "is": "is" if is_single else "are",
+        "s": s,
+        "es": "es" if is_single else "",
+        "at": at,
+        "during": f"{since} for {length}" if length else since,
+        "restart": f", and restart{s} {length} later" if length else "",
+        "period_s": f"{SLOW_PERIOD_S:g}",
+        "changes": _describe_weather(variants),
+    }
+    text = first.record.words.format_map(dict.fromkeys(DOMAINS, "?") | blanks | values)
+    if first.reroute_s is not None:
+        text += f", with new routes after {values['reroute_s']} s"
+    return text
+
+
+def _describe_start(variants: Sequence[_Variant], infected: str) -> tuple[str, str]:
+    """Returns the start of a fault as a moment and as the beginning of a state: "at round 3" and
+    "from round 3"."""
+    first = variants[0].fault
+    if first.at_infected is not None:
+        moment = f"when {infected} of the hosts have the multicast"
+        return moment, f"from {moment}"
+    if first.each_round is not None:
+        return "in each round", "anew in each round"
+    if first.between_rounds:
+        spans = ("{:g} and {:g}".format(*each.fault.between_rounds or ()) for each in variants)
+        moment = f"a random time between rounds {_join_alternatives(spans)}"
+        return f"at {moment}", f"from {moment}"
+    if all(each.times == (0,) for each in variants):
+        return "at the start", "from the start"
+    unit = "round {}" if first.at_s is None else "{} s"
+    repeats = zip(*(each.times for each in variants), strict=True)
+    moments = [unit.format(_format_numbers(times)) for times in repeats]
+    if len(moments) > _MAX_VALUES:
+        often = f"{len(moments)} times between {moments[0]} and {moments[-1]}"
+        return often, often
+    return f"at {' and at '.join(moments)}", f"from {' and from '.join(moments)}"
+
+
+def _name_targets(variants: Sequence[_Variant]) -> tuple[str, bool]:
+    """Returns the hosts that a fault hits, and whether their verb is in the singular."""
+    first = variants[0].fault
+    if first.sets:
+        sides = [[_name_hosts(side, v) for side in v.fault.sets or ()] for v in variants]
+        text = _join_alternatives(", and ".join(own) for own in sides)
+        is_single = all(len(own) == 1 for own in sides) and _is_single(first.sets[0])
+        text += " each" if len(first.sets) > 1 else ""
+    else:
+        selectors: list[Any] = [each.fault.nodes for each in variants]
+        is_single = all(map(_is_single, selectors))
+        if isinstance(first.nodes, int | float):
+            text = _count_hosts(selectors)
+        else:
+            text = _join_alternatives(_name_hosts(each.fault.nodes, each) for each in variants)
+    if first.within:
+        text += f" of {_join_alternatives(each.fault.within or '' for each in variants)}"
+    if not first.follows_source and all(each.fault.policy == "included" for each in variants):
+        text += " (with the source)"
+    return text, is_single
+
+
+def _is_single(selector: Selector | None) -> bool:
+    if isinstance(selector, tuple):
+        return len(selector) == 1
+    if isinstance(selector, str):
+        return after_source(selector) is not None
+    return isinstance(selector, int) and selector == 1
+
+
+def _count_hosts(amounts: Sequence[float]) -> str:
+    """Returns "3 random hosts" for whole numbers, and "50% of the hosts" for shares."""
+    if isinstance(amounts[0], float):
+        return f"{_format_numbers(amounts, as_percent=True)} of the hosts"
+    return f"{_format_numbers(amounts)} random {'host' if {*amounts} == {1} else 'hosts'}"
+
+
+def _name_hosts(selector: Selector | None, variant: _Variant) -> str:
+    if isinstance(selector, int | float):
+        return _count_hosts([selector])
+    if isinstance(selector, tuple):
+        if not 0 < len(selector) <= _MAX_VALUES:
+            return f"{len(selector):,} chosen hosts"
+        try:
+            return join_words(variant.cell.graph.hosts[node].name for node in selector)
+        except GraphError:  # a stored result whose topology is not known here
+            return join_words(f"node {node}" for node in selector)
+    if (distance := after_source(selector)) is not None:
+        named = {0: "the source", 1: "the host after the source"}
+        return named.get(distance, f"the host {distance} after the source")
+    return "all hosts" if selector in (None, "all") else f"the hosts of {selector}"
+
+
+def _describe_weather(variants: Sequence[_Variant]) -> str:
+    """Returns what a weather changes, as in "delay_ms and loss_ratio of the links core"."""
+    rows = [row for each in variants for row in each.fault.profile or () if row.fields]
+    if not rows:
+        return "nothing"
+    links = [*dict.fromkeys(row.link for row in rows)]
+    places = (
+        f"the links {join_words(links)}" if len(links) <= _MAX_VALUES else f"{len(links)} links"
+    )
+    return f"{join_words(name for row in rows for name, _ in row.fields)} of {places}"
+
+
+def _format_numbers(numbers: Iterable[float], as_percent: bool = False) -> str:
+    texts = [f"{100 * x:g}%" if as_percent else f"{x:g}" for x in sorted({*numbers})]
+    return _join_alternatives(texts) if len(texts) <= _MAX_VALUES else f"{texts[0]} to {texts[-1]}"
+
+
+def _join_alternatives(texts: Iterable[str]) -> str:
+    *others, last = dict.fromkeys(texts)
+    if len(others) >= _MAX_VALUES:
+        return f"{others[0]} or one of {len(others)} other choices"
+    return f"{', '.join(others)} or {last}" if others else last
