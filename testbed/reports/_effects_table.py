@@ -136,7 +136,7 @@ def tabulate(
         f"these are {len(cells)} of {total:,} cells; the report page has all"
         * (len(cells) < total),
         f"{sample}{_remarks.describe_length(summaries)} {conditions}".strip()
-        + ", with 95% intervals" * ("±" in entries),
+        + ", with 95% intervals" * ("±" in entries or "[" in entries),
         f"factors are against {base}" * any(column.head == "factor" for column in columns),
         *remarks,
         *dict.fromkeys(column.terms for column in columns if "*" not in dict(column.marks)),

@@ -77,6 +77,7 @@ def _list_records(all_rows: Sequence[Row], swept: Sequence[str] = ()) -> Iterato
     for kind, rows in _kinds.divided(all_rows).items():
         shown = _results.choose_figures(rows)
         measures = _choose_measures([*filter(figures.has_result, rows)], shown)
+        mismatches = [_describe_mismatches(measure, rows) for measure in measures]
         settings = _settings.all_differences(rows, swept)
         names = dict.fromkeys([*_settings.IN_COLUMNS, *(name for own in settings for name in own)])
         for row, own in zip(rows, settings, strict=True):
@@ -84,8 +85,8 @@ def _list_records(all_rows: Sequence[Row], swept: Sequence[str] = ()) -> Iterato
             record |= {name: own.get(name) for name in names}
             record |= {"runs": figures.healthy(row), "void_runs": row["voided"]}
             record["runs_note"] = "; ".join(_remarks.of_intervals([row], with_remedy=False))
-            for measure in measures:
-                record |= _describe_measure(measure, row)
+            for measure, mismatch in zip(measures, mismatches, strict=True):
+                record |= _describe_measure(measure, row, mismatch)
             if shown.topic and shown.topic.best is not None:
                 record |= _name_parts("coverage", _find_coverage(row, shown))
             for bound in row.get("bounds", ()):
@@ -107,7 +108,16 @@ def _choose_measures(rows: Sequence[Row], shown: Figures) -> list[Measure]:
     return [*found, *(_chosen.make_measure(name, rows, shown) for name in of_bounds)]
 
 
-def _describe_measure(measure: Measure, row: Row) -> _Record:
+def _describe_mismatches(measure: Measure, rows: Sequence[Row]) -> str:
+    """Says why some means of a column are not comparable; "" if all are."""
+    known = [row for row in rows if figures.has_result(row) and not measure.obstacle(row)]
+    if len(known) < 2 or not (reasons := measure.find_mismatches(known)):
+        return ""
+    subject = "some cells are " if len(known) > 2 else ""
+    return f"{subject}not comparable: {', and '.join(reasons)}"
+
+
+def _describe_measure(measure: Measure, row: Row, mismatch: str) -> _Record:
     name, mean = measure.figure.metric, replace(measure.figure, factor=1).mean(row)
     if obstacle := measure.obstacle(row) if figures.has_result(row) else "no result":
         return _name_parts(name, Mean(math.nan, math.nan, math.nan, 0)) | {f"{name}_note": obstacle}
@@ -120,6 +130,7 @@ def _describe_measure(measure: Measure, row: Row) -> _Record:
         f"of {mean.runs} runs" if is_of_some_runs else "",
         _chosen.describe_omission(measure, row),
         f"late by up to {wait:.2g}, because hosts are polled" if wait else "",
+        mismatch,
     ]
     return _name_parts(name, mean) | {f"{name}_note": "; ".join(filter(None, notes))}
 
@@ -129,8 +140,8 @@ def _find_coverage(row: Row, shown: Figures) -> Mean:
     assert shown.topic is not None
     mean = figures.figure(shown.topic.metric).mean(row)
     if shown.topic.best == 0:
-        mean = Mean(1 - mean.value, 1 - mean.high, 1 - mean.low, mean.runs)
-    return replace(mean, low=max(mean.low, 0.0), high=min(mean.high, 1.0))  # NaN stays NaN
+        return Mean(1 - mean.value, 1 - mean.high, 1 - mean.low, mean.runs)
+    return mean
 
 
 def _name_parts(name: str, mean: Mean) -> _Record:

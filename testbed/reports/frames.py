@@ -9,7 +9,7 @@ from typing import Any
 
 import pandas as pd
 
-from testbed.analysis.summaries import _optional_parameters, _settings
+from testbed.analysis.summaries import _intervals, _optional_parameters, _settings
 from testbed.analysis.verdicts.verdict import Verdict
 
 _OF_METRIC = {"mean", "sd", "low", "high"}
@@ -54,7 +54,8 @@ def _cell(row: Mapping[str, Any], varied: set[str], options: set[str]) -> dict[s
         elif name in ("late_faults", "fault_settings", "bounds", "missed_pattern"):
             flat[name] = json.dumps(value)
         elif isinstance(value, dict) and value.keys() >= _OF_METRIC:
-            flat |= {f"{name}_{part}": _number(each) for part, each in value.items()}
+            parts = (part for part in value if part not in _intervals.EXTRA_KEYS)
+            flat |= {f"{name}_{part}": _number(value[part]) for part in parts}
         elif name != "settings":
             flat[name] = value
     return flat

@@ -22,7 +22,7 @@ from rich.text import Text
 
 from testbed import _spelling
 from testbed.analysis import metrics as measures
-from testbed.analysis.metrics._registry import shown_in
+from testbed.analysis.metrics._registry import shown_in, traits
 from testbed.analysis.queries import _added_load, _costs
 from testbed.analysis.summaries import (
     _answer,
@@ -49,12 +49,6 @@ _PER_HOST_COSTS = ("traffic", "sent_bytes")
 _PARTIAL_COST_MARK = "*"
 """Marks a cost that was counted for only part of a run: in the heading if that holds for all rows,
 or else in the entry."""
-_SPREAD_TIMES = (
-    *("rounds_to_half", "rounds_to_all", "seconds_to_half", "seconds_to_all"),
-    *("seconds_to_p50", "seconds_to_p95", "seconds_to_p99"),
-    *("seconds_to_reach", "rounds_to_reach"),
-)
-"""Times that are infinite only if a multicast died out, or if its run was stopped."""
 _TIMES_TO_LAST = ("t_last", "seconds_to_last", "median_to_last", "longest_to_last")
 LEAST = 6
 """The width below which a column of names is narrowed only if no other one is wider."""
@@ -461,18 +455,17 @@ def _format_entry(figure: Figure, row: Row, decimals: int = 0) -> str:
     if _equal_terms.is_unmeasurable(figure.metric, row):
         return _added_load.NOT_MEASURABLE
     estimate = figure.mean(row)
-    has_no_receiver = (
-        figure.metric in _SPREAD_TIMES and estimate.value == 0 and not figures.has_receiver(row)
-    )
+    is_spread_time = traits(figure.metric).is_infinite_if_missed
+    has_no_receiver = is_spread_time and estimate.value == 0 and not figures.has_receiver(row)
     if math.isnan(estimate.value) or has_no_receiver:
         return ""
     if any(figure.metric == each.metric for each in figures.HOSTS):
         return figures.part_of(estimate.value, row["nodes"])  # no intervals: they add up
     if math.isfinite(estimate.value):
-        interval = (
-            {"low": estimate.low, "high": estimate.high} if estimate.low <= estimate.high else {}
-        )
-        text = mean({"mean": estimate.value, "low": None, "high": None, **interval}, decimals)
+        entry = {"mean": estimate.value, "low": None, "high": None}
+        if estimate.low <= estimate.high:
+            entry |= {"low": estimate.low, "high": estimate.high}
+        text = mean(entry | {"student_half_width": estimate.student_half_width}, decimals)
         has_backlog = _equal_terms.omits_backlog(figure.metric, row)
         if has_backlog or _equal_terms.is_lower_bound(figure.metric, row):
             text = _marks.MORE_THAN + figures.number(estimate.value).replace(",", "")
@@ -480,9 +473,9 @@ def _format_entry(figure: Figure, row: Row, decimals: int = 0) -> str:
             estimate.runs < figures.healthy(row) and measures.load(figure.metric).OF == "run"
         )
         return f"{text} (n={estimate.runs})" if lacks_runs else text
-    word = "never" if figure.metric in _SPREAD_TIMES else _marks.NOT_YET
-    if figure.metric in _SPREAD_TIMES and row.get("stopped_runs"):
-        period = row["round_s"] * figure.factor if figure.metric.startswith("seconds") else 1
+    word = "never" if is_spread_time else _marks.NOT_YET
+    if is_spread_time and row.get("stopped_runs"):
+        period = row["round_s"] * figure.factor if _equal_terms.in_seconds(figure.metric) else 1
         word = f"{_marks.MORE_THAN}{figures.horizon(row, period)}"
     unfinished_runs = row[figure.metric].get("infinite", estimate.runs)
     if figure.metric == "rounds_to_agreement" and figures.figure("died_out").mean(row).value == 1:
@@ -543,11 +536,24 @@ def mean(cell: Mapping[str, float | None] | None, decimals: int = 0) -> str:
     share_decimals = len(figures.part_of(value, 1)) - 2 if 0.99 < value < 1 else 0
     if half_width <= EXACT * abs(value):
         return figures.number(value, max(3, share_decimals)).replace(",", "")
+    if low is not None and high is not None and cell.get("student_half_width") is not None:
+        return _format_with_ends(value, low, high)
     first_digit = -math.floor(math.log10(half_width))
     least = share_decimals if first_digit > 1 else 1 if abs(value) < 10 else 0
     wanted = max(decimals, min(4, first_digit), least)
     decimals = max(0, min(wanted, first_digit + 1))
     return f"{value:.{decimals}f}±{half_width:.{decimals}f}"
+
+
+def _format_with_ends(value: float, low: float, high: float) -> str:
+    """Formats a mean that is not in the middle of its interval, as in "0.92 [0.74, 0.99]"."""
+    decimals = max(0, 1 - math.floor(math.log10(high - low)))
+    texts = []
+    for number in (value, low, high):
+        looks_whole = 0 < number < 1 and round(number, decimals) in (0, 1)
+        text = f"{number:.{0 if number in (0, 1) else decimals}f}"
+        texts.append(figures.part_of(number, 1) if looks_whole else text)
+    return "{} [{}, {}]".format(*texts)
 
 
 def explained(columns: Sequence[Column]) -> str:

@@ -10,7 +10,7 @@ from itertools import combinations
 from statistics import fmean, stdev
 from typing import Any
 
-from scipy.special import stdtrit
+from scipy.special import betaincinv, stdtrit
 
 from tests.generated.recount import OF_RUN, Cell, Run
 from tests.generated.screen import NUMBER, Screen, Untrue, number, require, shows
@@ -48,6 +48,8 @@ HEADS = {name.replace("_", " "): (name, 1.0) for name in PLAIN.split()} | {
 """The metric of each column, and the factor from its unit."""
 COSTS = """traffic sent_bytes duplicate_share data_per_message control_per_message msgs_per_op
     core_packets_per_multicast"""
+SHARES = """residue reach delivery_ratio delivery_while_up duplicate_share outdated misled noticed
+    maelstrom_valid"""
 UNTIL = r"until (?:the runs ended|the last delivery|(?:\d+ rounds? after )?the last host had it)"
 GRID = ("topology", "nodes", "loss_ratio", "timing")
 EFFORT = ("repeats", "rounds", "concurrent", "datagrams_per_s", "max_horizon_rounds")
@@ -62,6 +64,30 @@ GoesOn = Callable[[Run], bool]
 def half_width(values: Sequence[float]) -> float:
     """Of Student's 95% interval of the mean."""
     return float(stdtrit(len(values) - 1, 0.975) * stdev(values) / math.sqrt(len(values)))
+
+
+def interval(metric: str, values: Sequence[float], cell: Cell) -> tuple[float, float]:
+    """The 95% interval of the mean, by the rules of the manual."""
+    mean, half, runs = fmean(values), half_width(values), len(values)
+    if metric not in SHARES.split():
+        return max(0, mean - half), mean + half
+    low, high, deliveries = max(0, mean - half), min(1, mean + half), 0
+    if metric in ("residue", "reach", "delivery_ratio"):
+        hosts = fmean(len(run.hosts["reached"] | run.hosts["missed"]) for run in cell.sending)
+        deliveries = round(runs * max(0, hosts - 1) * fmean(len(run.sent) for run in cell.runs))
+    if {*values} <= {0, 1}:
+        has_faults = cell.faults or any(run.hosts["dead"] for run in cell.runs)
+        return _binomial(mean, runs if half or has_faults else deliveries or runs)
+    if deliveries and min(mean, 1 - mean) <= max(0.05, half):
+        ends = _binomial(mean, deliveries)
+        return min(low, ends[0]), max(high, ends[1])
+    return low, high
+
+
+def _binomial(share: float, trials: int) -> tuple[float, float]:
+    hits = round(share * trials)
+    low = betaincinv(hits, trials - hits + 1, 0.025) if hits else 0
+    return low, betaincinv(hits + 1, trials - hits, 0.975) if hits < trials else 1
 
 
 def names(screen: Screen, cells: Sequence[Cell]) -> list[str]:
@@ -290,10 +316,11 @@ def check_mean(text: str, metric: str, factor: float, cell: Cell, label: str = "
         require(not text, "no run has a value")
         return
     value = fmean(values)
-    found = re.fullmatch(rf"(>?)({NUMBER})(?:±({NUMBER}))?(?: \(n=(\d+)\))?", text)
+    spread = rf"±({NUMBER})| \[({NUMBER}), ({NUMBER})\]"
+    found = re.fullmatch(rf"(>?)({NUMBER})(?:{spread})?(?: \(n=(\d+)\))?", text)
     if not found:
         raise Untrue(f"not understood; the mean is {value:.5g}")
-    about, mean, half, count = found.groups()
+    about, mean, half, *ends, count = found.groups()
     if metric in OF_RUN and not metric.startswith("hosts"):
         require(int(count or len(cell.runs)) == len(values), f"{len(values)} runs have a value")
     if about == ">":
@@ -302,8 +329,13 @@ def check_mean(text: str, metric: str, factor: float, cell: Cell, label: str = "
         require(any(cut) or (is_queued and metric == "sent_bytes"), "no run was cut short")
     if about:
         right = abs(number(mean) - value) <= 0.05 * value + 1e-9
-    elif half:
-        right = shows(mean, value) and len(values) > 1 and shows(half, half_width(values))
+    elif half or all(ends):
+        require(len(values) > 1, "a single run has no interval")
+        low, high = interval(metric, values, cell)
+        is_spread_right = (
+            shows(half, (high - low) / 2) if half else all(map(shows, ends, (low, high)))
+        )
+        right = shows(mean, value) and is_spread_right
     else:
         right = shows(mean, value, 0.05 if metric.startswith("hosts") else 0.005 * value)
     require(right, f"the mean is {value:.5g}, of {[round(each, 4) for each in values]}")

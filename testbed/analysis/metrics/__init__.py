@@ -20,6 +20,18 @@ computing all of them would take most of the time after a small run.
 `@metric(..., cost=True)` marks a count that grows as long as nodes send. If the protocol had not
 stopped, headlines, tables, axes and bounds say until when it was counted.
 
+These arguments say what the metric is. Without them, the first three follow from its unit.
+
+    kind="time"             or "cost": not tested in a cell that missed hosts
+         "rate"             a cost per round or second: only compared if all protocols stop, or none
+         "peak"             grows with a run's length, so saturated runs must be equally long
+         "share"            from 0 to 1. A "run_share" is 0 or 1 in each run, and a
+                            "delivery_share" is a share of all the deliveries that were due
+         "other"
+    range=(-1, 1)           no interval leaves it; by default from 0 up, and 0 to 1 for a share
+    better="less"           or "more" or "neither"; a plot of two metrics rings the best cells
+    if_missed="infinite"    a time from the multicast on that is infinite if hosts were missed
+
 These arguments say how a reader sees the metric. Without them, its name and unit are shown.
 
     words="traffic"             on an axis, and in the title of a plot

@@ -11,6 +11,7 @@ from typing import Literal
 import pandas as pd
 
 from testbed.analysis.metrics._display import Display, ShownIn, factor, ranks
+from testbed.analysis.metrics._traits import Better, IfMissed, Kind, Traits, make_traits
 from testbed.records.tables import RunTables
 
 Compute = Callable[[RunTables], "pd.Series[float]"]
@@ -34,6 +35,7 @@ class Metric(ModuleType):
     NEEDS: Condition
     compute: Compute
     _display = Display()
+    _traits: Traits
 
     def __init__(
         self,
@@ -63,18 +65,23 @@ def metric(
     axis_unit: str = "",
     shown_in: ShownIn = (),
     cost: bool = False,
+    kind: Kind | None = None,
+    range: tuple[float, float] | None = None,
+    better: Better | None = None,
+    if_missed: IfMissed | None = None,
 ) -> Callable[[Compute], Metric]:
     """Makes a metric of a function; `of` says what it gives a number for. The package's docstring
     explains the other arguments."""
     display = Display(
         words, head, shown_as, axis_unit, factor(unit, shown_as), ranks(shown_in), cost
     )
+    traits = make_traits(unit, kind, range, better, if_missed)
 
     def define(compute: Compute) -> Metric:
         if display.factor != 1 and not head:
             raise ValueError(f"{compute.__name__} is shown as {shown_as}; give a head that says so")
         defined = Metric(compute, compute.__name__, unit, of, traced, needs)
-        defined._display = display
+        defined._display, defined._traits = display, traits
         return defined
 
     return define

@@ -13,6 +13,7 @@ import pandas as pd
 
 from testbed.analysis.metrics._definition import Metric, always
 from testbed.analysis.metrics._display import Display
+from testbed.analysis.metrics._traits import Traits, make_traits
 from testbed.analysis.queries import program_runs
 from testbed.errors import UsageError, suggest_names, warn_plugin_failed
 from testbed.records import _computed
@@ -42,6 +43,13 @@ def display(name: str) -> Display:
     """Returns how a metric is labelled in tables and plots. An unknown name gets the default
     labels, and so does a metric that is defined as a module instead of with `@metric`."""
     return getattr(_METRICS.get(name), "_display", Metric._display)
+
+
+def traits(name: str) -> Traits:
+    """Returns the kind, range and better direction of a metric. A metric that is defined as a
+    module has those of its unit, and an unknown name is of the kind "other"."""
+    metric = _METRICS.get(name)
+    return getattr(metric, "_traits", None) or make_traits(getattr(metric, "UNIT", ""))
 
 
 def shown_in(place: str) -> tuple[str, ...]:

@@ -38,6 +38,7 @@ from testbed.records.tables import RunTables
     head="ms to 50%",
     shown_as="ms",
     shown_in={"at_once": 20},
+    if_missed="infinite",
 )
 def seconds_to_p50(tables: RunTables) -> pd.Series[float]:
     """Time until half of the correct nodes have a multicast: the median arrival time."""
@@ -51,6 +52,7 @@ def seconds_to_p50(tables: RunTables) -> pd.Series[float]:
     head="ms to 95%",
     shown_as="ms",
     shown_in={"at_once": 30},
+    if_missed="infinite",
 )
 def seconds_to_p95(tables: RunTables) -> pd.Series[float]:
     """Time until 95% of the correct nodes have a multicast."""
@@ -63,6 +65,7 @@ def seconds_to_p95(tables: RunTables) -> pd.Series[float]:
     words="time to reach 99% of the hosts",
     head="ms to 99%",
     shown_as="ms",
+    if_missed="infinite",
 )
 def seconds_to_p99(tables: RunTables) -> pd.Series[float]:
     """Time until 99% of the correct nodes have a multicast."""
@@ -83,6 +86,7 @@ def _percent_of_hosts(name: str, tables: RunTables) -> Fraction:
     words="time to reach most hosts",
     head="ms to reach",
     shown_as="ms",
+    if_missed="infinite",
 )
 def seconds_to_reach(tables: RunTables) -> pd.Series[float]:
     """Time until a share of the correct nodes has a multicast; `hosts` in `[expect]` gives it.
@@ -97,6 +101,7 @@ def seconds_to_reach(tables: RunTables) -> pd.Series[float]:
     needs=_arrivals.has_sources,
     words="time to reach most hosts",
     shown_as="round{s}",
+    if_missed="infinite",
 )
 def rounds_to_reach(tables: RunTables) -> pd.Series[float]:
     """The same as `seconds_to_reach` in periods."""
@@ -186,6 +191,7 @@ def _per_node(tables: RunTables, direction: str, datagrams: pd.Series[float]) ->
     words="duplicates among the copies",
     shown_in={"at_once": 60},
     cost=True,
+    better="less",
 )
 def duplicate_share(tables: RunTables) -> pd.Series[float]:
     """Share of the copies that arrive at a node which has the multicast already.

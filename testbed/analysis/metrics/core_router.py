@@ -94,6 +94,7 @@ def core_mbit_per_second(tables: RunTables) -> pd.Series[float]:
     head="peak Mbit/s sent",
     shown_as="Mbit/s",
     axis_unit="Mbit/s",
+    kind="peak",
 )
 def core_peak_mbit_per_second(tables: RunTables) -> pd.Series[float]:
     """What hosts send towards the core in a run's busiest round, in all directions together.
@@ -110,6 +111,7 @@ def core_peak_mbit_per_second(tables: RunTables) -> pd.Series[float]:
     of="batch",
     words="core load without multicasts",
     axis_unit="packets a round",
+    kind="cost",
 )
 def idle_core_packets_per_round(tables: RunTables) -> pd.Series[float]:
     """Packets that the core router forwards while nobody multicasts.
@@ -274,6 +276,7 @@ def core_control_per_message(tables: RunTables) -> pd.Series[float]:
     words="sent between subnets",
     head="sent between subnets per round",
     axis_unit="packets a round",
+    kind="cost",
 )
 def core_crossings_per_round(tables: RunTables) -> pd.Series[float]:
     """Datagrams sent to another subnet until the last correct node is infected.

@@ -93,7 +93,7 @@ def most_sends(tables: RunTables) -> pd.Series[float]:
     return max_per_host(tables, run[time_ns >= 0], host[time_ns >= 0]).where(recorded(tables))
 
 
-@metric(unit="messages", traced=True)
+@metric(unit="messages", traced=True, kind="peak")
 def most_early_sends(tables: RunTables) -> pd.Series[float]:
     """Most messages that any one node sends in the first ln(N-1) periods, rounded up.
 

@@ -30,6 +30,7 @@ def seconds_to_conviction(tables: RunTables) -> pd.Series[float]:
     needs=membership.has_reporters,
     words="failures reported",
     shown_in={"members": 20, "detectors": 50},
+    better="more",
 )
 def noticed(tables: RunTables) -> pd.Series[float]:
     """Share of the correct nodes that have reported a death, of all that should.
@@ -100,6 +101,7 @@ def seconds_to_return(tables: RunTables) -> pd.Series[float]:
     shown_as="false conviction{s} a run",
     axis_unit="per run",
     shown_in={"members": 50},
+    better="less",
 )
 def false_convictions(tables: RunTables) -> pd.Series[float]:
     """How often a correct node reports a failure of a node that runs, or that has said goodbye."""
@@ -114,6 +116,7 @@ def false_convictions(tables: RunTables) -> pd.Series[float]:
     shown_as="false conviction{s} per host-hour",
     axis_unit="per host-hour",
     shown_in={"detectors": 60},
+    better="less",
 )
 def false_conviction_rate(tables: RunTables) -> pd.Series[float]:
     """The `false_convictions` that a correct node makes in an hour in which it runs.

@@ -12,7 +12,7 @@ from testbed.analysis.queries import outcomes
 from testbed.records.tables import RunTables
 
 
-@metric(unit="nodes")
+@metric(unit="nodes", better="more")
 def hosts_reached(tables: RunTables) -> pd.Series[float]:
     """Correct nodes that have every multicast at the end, the source included.
 
@@ -22,7 +22,7 @@ def hosts_reached(tables: RunTables) -> pd.Series[float]:
     return outcomes.by_run(tables)["reached"]
 
 
-@metric(unit="nodes")
+@metric(unit="nodes", better="less")
 def hosts_missed(tables: RunTables) -> pd.Series[float]:
     """Correct nodes that lack a multicast at the end, and are not cut off."""
     return outcomes.by_run(tables)["missed"]
@@ -61,7 +61,7 @@ def multicasts_sent(tables: RunTables) -> pd.Series[float]:
     return outcomes.by_run(tables)["multicasts"]
 
 
-@metric(unit="ratio of runs")
+@metric(unit="ratio of runs", better="less")
 def censored(tables: RunTables) -> pd.Series[float]:
     """1 if the run stopped at its horizon while the multicast might still spread, else 0.
 
@@ -70,7 +70,7 @@ def censored(tables: RunTables) -> pd.Series[float]:
     return outcomes.by_run(tables)["censored"]
 
 
-@metric(unit="ratio of runs")
+@metric(unit="ratio of runs", better="less")
 def died_out(tables: RunTables) -> pd.Series[float]:
     """1 if nodes were missed and nothing spread any more, else 0."""
     return outcomes.by_run(tables)["died_out"]

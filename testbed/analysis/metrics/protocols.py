@@ -17,13 +17,13 @@ from testbed.analysis.queries import message_types, notes, rmtp_repairs, rmtp_st
 from testbed.records.tables import RunTables
 
 
-@metric(unit="requests", needs=message_types.known(SrmData))
+@metric(unit="requests", needs=message_types.known(SrmData), better="less")
 def requests_per_loss(tables: RunTables) -> pd.Series[float]:
     """SRM: requests for a lost multicast that are sent before any node backs off."""
     return srm_losses.per_run(tables, "requests")
 
 
-@metric(unit="requests", needs=message_types.known(SrmData))
+@metric(unit="requests", needs=message_types.known(SrmData), better="less")
 def request_peak(tables: RunTables) -> pd.Series[float]:
     """SRM: most requests for a lost multicast within one network delay, before any node backs off.
 
@@ -32,7 +32,7 @@ def request_peak(tables: RunTables) -> pd.Series[float]:
     return srm_losses.per_run(tables, "peak")
 
 
-@metric(unit="requests", needs=message_types.known(SrmData))
+@metric(unit="requests", needs=message_types.known(SrmData), better="less")
 def late_requests_per_loss(tables: RunTables) -> pd.Series[float]:
     """SRM: requests for a lost multicast that come more than 12 one-way delays after the first.
 
@@ -53,13 +53,13 @@ def requested_ratio(tables: RunTables) -> pd.Series[float]:
     return shares.reindex(tables.runs["run"]).astype(float)
 
 
-@metric(unit="one-way delays", needs=message_types.known(SrmData))
+@metric(unit="one-way delays", needs=message_types.known(SrmData), kind="time")
 def request_delay(tables: RunTables) -> pd.Series[float]:
     """SRM: time from when a node notices a loss until it sends the first request for it."""
     return srm_losses.per_run(tables, "delay")
 
 
-@metric(unit="repairs", needs=message_types.known(SrmData))
+@metric(unit="repairs", needs=message_types.known(SrmData), better="less")
 def repairs_per_loss(tables: RunTables) -> pd.Series[float]:
     """SRM: repairs that are sent for a lost multicast."""
     return srm_losses.per_run(tables, "repairs")
@@ -70,6 +70,7 @@ def repairs_per_loss(tables: RunTables) -> pd.Series[float]:
     needs=message_types.known(RmtpData),
     head="status messages per multicast",
     words="status messages",
+    kind="cost",
 )
 def status_per_message(tables: RunTables) -> pd.Series[float]:
     """RMTP: status messages in the whole network while the source sends.
@@ -84,6 +85,7 @@ def status_per_message(tables: RunTables) -> pd.Series[float]:
     needs=message_types.known(RmtpData),
     head="status messages to the source per multicast",
     words="status messages to the source",
+    kind="cost",
 )
 def source_status_per_message(tables: RunTables) -> pd.Series[float]:
     """RMTP: status messages that the source itself hears while it sends.
@@ -113,7 +115,7 @@ def age_at_loss(tables: RunTables) -> pd.Series[float]:
     return notes.mean(tables, AGE_AT_LOSS)
 
 
-@metric(unit="rumors per packet", needs=notes.has_notes)
+@metric(unit="rumors per packet", needs=notes.has_notes, better="less")
 def priority_inversions(tables: RunTables) -> pd.Series[float]:
     """Buffers: rumors in a packet with a lower priority than a rumor that was left out.
 
@@ -122,7 +124,7 @@ def priority_inversions(tables: RunTables) -> pd.Series[float]:
     return notes.mean(tables, INVERSIONS)
 
 
-@metric(unit="ratio of time", needs=notes.has_notes, words="time awake")
+@metric(unit="ratio of time", needs=notes.has_notes, words="time awake", better="less")
 def awake_ratio(tables: RunTables) -> pd.Series[float]:
     """PBBF: share of the time in which a node is awake, on average."""
     return notes.mean(tables, AWAKE)

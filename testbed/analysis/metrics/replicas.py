@@ -15,19 +15,19 @@ from testbed.analysis.queries import bit_flips, notes, replica_agreement
 from testbed.records.tables import RunTables
 
 
-@metric(unit="states", needs=notes.has_notes, shown_in={"stream": 40})
+@metric(unit="states", needs=notes.has_notes, shown_in={"stream": 40}, better="less")
 def different_states(tables: RunTables) -> pd.Series[float]:
     """How many different states the replicas end with; 1 if all agree."""
     return replica_agreement.differing(tables)
 
 
-@metric(unit="orders", needs=notes.has_notes)
+@metric(unit="orders", needs=notes.has_notes, better="less")
 def different_orders(tables: RunTables) -> pd.Series[float]:
     """How many different sequences of states the replicas go through; 1 if all apply one order."""
     return replica_agreement.orders(tables)
 
 
-@metric(unit="updates", needs=notes.has_notes)
+@metric(unit="updates", needs=notes.has_notes, better="less")
 def log_length(tables: RunTables) -> pd.Series[float]:
     """Updates that a replica keeps in its log at the end, mean over the replicas.
 
@@ -36,7 +36,7 @@ def log_length(tables: RunTables) -> pd.Series[float]:
     return replica_agreement.last_note(tables, LOG)
 
 
-@metric(unit="writes", needs=notes.has_notes)
+@metric(unit="writes", needs=notes.has_notes, better="less")
 def tentative_writes(tables: RunTables) -> pd.Series[float]:
     """Bayou: writes that are not committed at the end, mean over the servers."""
     return replica_agreement.last_note(tables, TENTATIVES)
@@ -56,6 +56,7 @@ def states_while_parted(tables: RunTables) -> pd.Series[float]:
     needs=notes.has_notes,
     words="outdated replicas",
     shown_in={"rounds": 40, "stream": 30},
+    better="less",
 )
 def outdated(tables: RunTables) -> pd.Series[float]:
     """Share of the replicas that do not end in the state after the source's last update.
@@ -71,7 +72,7 @@ def rounds_to_agreement(tables: RunTables) -> pd.Series[float]:
     return replica_agreement.periods(tables)
 
 
-@metric(unit="ratio of nodes", needs=bit_flips.has_flips, words="misled replicas")
+@metric(unit="ratio of nodes", needs=bit_flips.has_flips, words="misled replicas", better="less")
 def misled(tables: RunTables) -> pd.Series[float]:
     """Share of the nodes that take wrong data after a bit flips at one node.
 
@@ -80,7 +81,7 @@ def misled(tables: RunTables) -> pd.Series[float]:
     return bit_flips.misled(tables).set_index("run")["misled"].reindex(tables.runs["run"])
 
 
-@metric(unit="datagrams per node and period", needs=bit_flips.has_flips)
+@metric(unit="datagrams per node and period", needs=bit_flips.has_flips, kind="cost")
 def data_after_flip(tables: RunTables) -> pd.Series[float]:
     """Datagrams with data that a node sends after a bit flips at one node.
 

@@ -39,6 +39,7 @@ def _has_spread_time(tables: RunTables) -> pd.Series[bool]:
     needs=spread.has_single_multicast,
     words="time to reach half the hosts",
     shown_in={"rounds": 10},
+    if_missed="infinite",
 )
 def rounds_to_half(tables: RunTables) -> pd.Series[float]:
     """Time until half of the correct nodes have the multicast; infinite if that never happens.
@@ -54,6 +55,7 @@ def rounds_to_half(tables: RunTables) -> pd.Series[float]:
     words="time to reach all hosts",
     shown_as="round{s}",
     shown_in={"rounds": 20, "programs": 30},
+    if_missed="infinite",
 )
 def rounds_to_all(tables: RunTables) -> pd.Series[float]:
     """Time until all correct nodes have the multicast; infinite if the run missed one.
@@ -71,6 +73,7 @@ def rounds_to_all(tables: RunTables) -> pd.Series[float]:
     head="ms to half",
     shown_as="ms",
     shown_in={"programs": 10},
+    if_missed="infinite",
 )
 def seconds_to_half(tables: RunTables) -> pd.Series[float]:
     """The same as `rounds_to_half`, in seconds. It also applies to programs that have no rounds."""
@@ -84,6 +87,7 @@ def seconds_to_half(tables: RunTables) -> pd.Series[float]:
     head="ms to all",
     shown_as="ms",
     shown_in={"at_once": 40, "programs": 20},
+    if_missed="infinite",
 )
 def seconds_to_all(tables: RunTables) -> pd.Series[float]:
     """The same as `rounds_to_all`, in seconds. It also applies to programs that have no rounds."""
@@ -94,6 +98,8 @@ def seconds_to_all(tables: RunTables) -> pd.Series[float]:
     unit="ratio of nodes",
     words="hosts missed",
     shown_in={"rounds": 30, "at_once": 10, "programs": 40},
+    better="less",
+    kind="delivery_share",
 )
 def residue(tables: RunTables) -> pd.Series[float]:
     """Share of the correct nodes that lack the multicast at the end.
@@ -104,7 +110,7 @@ def residue(tables: RunTables) -> pd.Series[float]:
     return shares.where(no_stream(tables) & outcomes.has_multicast(tables))
 
 
-@metric(unit="ratio of nodes", words="hosts reached")
+@metric(unit="ratio of nodes", words="hosts reached", better="more", kind="delivery_share")
 def reach(tables: RunTables) -> pd.Series[float]:
     """Share of all nodes that ever had the multicast, including nodes that failed later.
 
@@ -115,14 +121,14 @@ def reach(tables: RunTables) -> pd.Series[float]:
     return shares.where(no_stream(tables) & outcomes.has_multicast(tables))
 
 
-@metric(unit="ratio of runs", words="runs that reached all hosts")
+@metric(unit="ratio of runs", words="runs that reached all hosts", better="more")
 def reached_all(tables: RunTables) -> pd.Series[float]:
     """1 if all correct nodes have the multicast at the end, else 0."""
     missed = _read_or_compute(tables, residue)
     return (missed == 0).astype(float).where(missed.notna())
 
 
-@metric(unit="ratio of runs", words="runs that died out early")
+@metric(unit="ratio of runs", words="runs that died out early", better="less")
 def died_early(tables: RunTables) -> pd.Series[float]:
     """1 if the multicast reached fewer than a tenth of the nodes, else 0.
 

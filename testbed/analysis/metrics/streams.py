@@ -18,6 +18,8 @@ from testbed.records.tables import RunTables
     needs=streams.has_streams,
     words="multicasts delivered",
     shown_in={"stream": 10, "stream_at_once": 10, "program_stream": 10, "maelstrom": 10},
+    better="more",
+    kind="delivery_share",
 )
 def delivery_ratio(tables: RunTables) -> pd.Series[float]:
     """Share of the stream that arrived at the correct nodes.
@@ -33,6 +35,7 @@ def delivery_ratio(tables: RunTables) -> pd.Series[float]:
     unit="ratio of (node, multicast) pairs",
     needs=streams.has_streams,
     shown_in={"members": 10, "detectors": 10},
+    better="more",
 )
 def delivery_while_up(tables: RunTables) -> pd.Series[float]:
     """The same as `delivery_ratio` for the nodes that were up when a multicast was sent.
@@ -94,7 +97,7 @@ def _to_last(tables: RunTables) -> pd.Series[float]:
     return streams.pairs(tables).groupby(streams.NAME)["delay_s"].max()
 
 
-@metric(unit="ratio of (node, multicast) pairs", needs=streams.has_streams)
+@metric(unit="ratio of (node, multicast) pairs", needs=streams.has_streams, better="more")
 def final_delivery_ratio(tables: RunTables) -> pd.Series[float]:
     """The same as `delivery_ratio` for the last quarter of the multicasts.
 
@@ -119,7 +122,7 @@ def last_hop(tables: RunTables) -> pd.Series[float]:
     return furthest.groupby("run").mean().reindex(tables.runs["run"]).astype(float)
 
 
-@metric(unit="ratio of multicasts", needs=streams.has_streams)
+@metric(unit="ratio of multicasts", needs=streams.has_streams, better="more")
 def atomicity(tables: RunTables) -> pd.Series[float]:
     """Share of the multicasts that all correct nodes delivered, or none but the sender.
 
@@ -133,7 +136,7 @@ def atomicity(tables: RunTables) -> pd.Series[float]:
     return share
 
 
-@metric(unit="multicasts per second", needs=streams.has_streams)
+@metric(unit="multicasts per second", needs=streams.has_streams, better="more")
 def member_throughput(tables: RunTables) -> pd.Series[float]:
     """Rate at which the median member delivers, from its first delivery to its last.
 

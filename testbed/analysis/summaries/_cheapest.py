@@ -106,6 +106,6 @@ def _choose_cost(rows: Sequence[Row], shown: Figures) -> Measure | None:
         is_counted = all(0 < cost.value(row) < math.inf for row in rows)
         if cost.is_lower_bound(min(rows, key=cost.value)):  # its whole cost may be the highest
             continue
-        if is_counted and not _equal_terms.mixes_costs(cost.figure.metric, rows):
+        if is_counted and cost.is_fair(rows):
             return cost
     return None

@@ -13,7 +13,7 @@ from dataclasses import dataclass, replace
 
 from testbed._spelling import join_words
 from testbed.analysis import metrics
-from testbed.analysis.metrics._registry import display
+from testbed.analysis.metrics._registry import display, traits
 from testbed.analysis.summaries import _cheapest, _equal_terms, _results, figures
 from testbed.analysis.summaries._measures import COST, COVERAGE, LOAD, TIME, Measure
 from testbed.analysis.summaries.figures import Figure, Figures, Row
@@ -26,14 +26,6 @@ _ALPHA = 0.05
 """The probability of a false difference in any chosen metric or further row of `compare`."""
 _SHARE_OF_REST = 0.9
 """The usual measures leave a tenth of the error rate to `compare`, and so do further metrics."""
-
-_KINDS = {
-    **dict.fromkeys(("seconds", "periods", "rounds", "one-way"), TIME),
-    **dict.fromkeys(("bytes", "copies", "datagrams", "messages", "packets", "status"), COST),
-}
-"""By the first word of a metric's unit."""
-_TIME_TO_SHARE = re.compile(r"(rounds|seconds)_to_(half|all|reach|p\d+)")
-"""These times are infinite if too few hosts were reached. Others leave out what did not arrive."""
 
 
 @dataclass(frozen=True)
@@ -48,7 +40,7 @@ class ChosenMeasure(Measure):
         value = self.value(row)
         if math.isnan(value):
             return "not measured"
-        if _TIME_TO_SHARE.fullmatch(self.figure.metric):
+        if traits(self.figure.metric).is_infinite_if_missed:
             if not (value or figures.has_receiver(row)):
                 return "not measured"
             return "hosts missed" if math.isinf(value) else ""
@@ -58,7 +50,7 @@ class ChosenMeasure(Measure):
         """A cell that missed hosts would seem fast or cheap for that reason."""
         if self.obstacle(row) or self.is_lower_bound(row):
             return False
-        if self.kind == OTHER or _TIME_TO_SHARE.fullmatch(self.figure.metric):
+        if self.kind == OTHER or traits(self.figure.metric).is_infinite_if_missed:
             return True
         if self.kind == TIME:
             return not _results.has_failed(row, self.shown)
@@ -105,9 +97,12 @@ def measures(rows: Sequence[Row], shown: Figures, usual: list[Measure]) -> list[
 
 
 def make_measure(name: str, rows: Sequence[Row], shown: Figures) -> Measure:
-    metric = metrics.load(name)
-    kind = LOAD if metric.OF == "batch" else _KINDS.get(metric.UNIT.partition(" ")[0], OTHER)
-    kind = COST if kind == OTHER and display(name).cost else kind
+    if metrics.load(name).OF == "batch":
+        kind = LOAD
+    elif traits(name).kind == "time":
+        kind = TIME
+    else:
+        kind = COST if traits(name).kind in ("cost", "rate") or display(name).cost else OTHER
     of_bounds = {each.metric: each for each in _cheapest.bound_figures(rows)}
     return ChosenMeasure(kind, with_unit(of_bounds.get(name) or figures.figure(name)), name, shown)
 
@@ -117,7 +112,7 @@ def with_unit(figure: Figure) -> Figure:
     the part that it lacks: `most sends (messages)`, `control per message (datagrams)`."""
     unit = metrics.load(figure.metric).UNIT.removesuffix(" and run")
     unit = unit.replace("period", "round").replace("node", "host")
-    if unit.startswith(("ratio", "share")):
+    if traits(figure.metric).is_share:
         return replace(figure, head=f"{figure.head} (0..1)")
     noun, _, divisor = unit.partition(" per ")
     lacking = unit if divisor and not re.search(" per | a ", figure.head) else noun
@@ -135,7 +130,7 @@ def describe_means(row: Row, chosen: Sequence[Measure]) -> Iterator[str]:
         if name in names([row]) and measure.kind != COVERAGE and not measure.obstacle(row):
             mean = measure.figure.mean(row)
             _, interval = _results.with_interval(mean)
-            amount = f"{'about ' if mean.low < 0 else ''}{measure.amounts([row])}{interval}"
+            amount = f"{'about ' if mean.is_rough else ''}{measure.amounts([row])}{interval}"
             omission = describe_omission(measure, row)
             yield f"the mean of {name} was {amount}" + (f", which {omission}" if omission else "")
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
+from testbed.analysis.metrics._registry import traits
 from testbed.analysis.queries import _added_load, _between_groups
 from testbed.analysis.queries._core_counts import SPARES_CORE
 from testbed.analysis.queries._costs import UNTIL_LAST
@@ -102,7 +103,7 @@ def _choose(units: dict[str, str], rows: Sequence[Row], head: str) -> Figure | N
 
 def mixes_rounds(metric: str, rows: Sequence[Row]) -> bool:
     """Whether a metric is a rate per round, and rows of one size were given different rounds."""
-    if not metric.endswith("_per_round") or figures.is_saturated(rows):
+    if not traits(metric).is_per_round or figures.is_saturated(rows):
         return False
     rounds = {(row["nodes"], row.get("given_round_s")) for row in rows}
     return len(rounds) > len(dict(rounds))

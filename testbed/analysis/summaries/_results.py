@@ -248,9 +248,11 @@ def _time(row: Row, shown: Figures) -> str:
 
 
 def with_interval(mean: figures.Mean) -> tuple[str, str]:
-    """`4.5` and ` (95% interval 4.1 to 4.9)`; or `about 4.5`, if the interval reaches below 0."""
-    if mean.low < 0 or not mean.scatters:
-        return "about " * bool(mean.low < 0) + figures.number(mean.value), ""
+    """`4.5` and ` (95% interval 4.1 to 4.9)`; or `about 4.5`, if the runs are too few for one."""
+    if mean.is_rough:
+        return f"about {figures.number(mean.value)}", ""
+    if not (mean.scatters or mean.binomial_trials):
+        return figures.number(mean.value), ""
     value, low, high = figures.numbers([mean.value, mean.low, mean.high])
     return value, f" (95% interval {low} to {high})" * (low != high)
 

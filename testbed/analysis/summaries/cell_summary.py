@@ -37,7 +37,7 @@ from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.queries.networks import path_loss
 from testbed.analysis.queries.spread import of_correct
 from testbed.analysis.stats import estimates
-from testbed.analysis.summaries import _settings
+from testbed.analysis.summaries import _intervals, _settings
 from testbed.analysis.verdicts import bounds
 from testbed.experiment._bound import OF_MEAN
 from testbed.records import _computed
@@ -118,6 +118,7 @@ def _compute_rows(tables: RunTables) -> list[dict[str, Any]]:
             row |= _describe_routers(
                 tables, manifest_cells.get(row["cell"], {}), busiest_routers[row["cell"]]
             )
+        samples = {}
         for table, level in (
             (_blank_runs_without_multicast(valid_runs), "run"),
             (batches, "batch"),
@@ -131,6 +132,7 @@ def _compute_rows(tables: RunTables) -> list[dict[str, Any]]:
                         values = _independent_runs.samples(tables, table.index, column)
                     counts = {"n": len(values), "infinite": int(np.isinf(values).sum())}
                     row[name] = describe(values) | counts
+                    samples[name] = values
         if "core_crossings_per_round" in row and _core_counts.confirms_crossings(
             tables, valid_runs, batches
         ):
@@ -159,6 +161,8 @@ def _compute_rows(tables: RunTables) -> list[dict[str, Any]]:
                 "low": false_conviction_rate["mean"],
                 "high": false_conviction_rate["mean"],
             }
+        for name, values in samples.items():
+            row[name] = _intervals.fit_interval(name, row, values, LEVEL)
         row["live"] = "script" in tables.manifest
         row["loss_is_initial"] = conditions._replaces_loss(is_live=row["live"])
         row["duration_s"] = conditions.run.duration_s

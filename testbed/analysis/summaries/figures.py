@@ -32,16 +32,31 @@ class Mean:
     low: float
     high: float
     runs: int
+    student_half_width: float | None = None
+    """Half the width of Student's interval, if `low` and `high` are not its ends."""
+    binomial_trials: int = 0
+    """The number of trials, if the interval is a binomial one."""
+
+    @property
+    def _half_width(self) -> float:
+        if self.student_half_width is None:
+            return (self.high - self.low) / 2
+        return self.student_half_width
+
+    @property
+    def is_rough(self) -> bool:
+        """Whether the runs are too few for a useful interval: Student's reaches below 0."""
+        return self.value < self._half_width and not self.binomial_trials
 
     @property
     def estimate(self) -> Estimate:
         df = max(self.runs - 1, 1)
         widths = Estimate(0.0, 1.0, df).interval(LEVEL).high
-        return Estimate(self.value, (self.high - self.low) / 2 / widths, df)
+        return Estimate(self.value, self._half_width / widths, df)
 
     @property
     def scatters(self) -> bool:
-        return self.high - self.low > 1e-8 * abs(self.value)
+        return 2 * self._half_width > 1e-8 * abs(self.value)
 
     def is_below(self, other: Mean, alpha: float) -> bool:
         """By Welch's test, one-sided. A mean without an interval is below no other."""
@@ -53,7 +68,9 @@ class Mean:
         return estimates.combine([1.0, -1.0], [other.estimate, self.estimate]).p_above(0) <= alpha
 
     def times(self, factor: float) -> Mean:
-        return Mean(factor * self.value, factor * self.low, factor * self.high, self.runs)
+        scaled = factor * self.value, factor * self.low, factor * self.high
+        half_width = self.student_half_width and factor * self.student_half_width
+        return Mean(*scaled, self.runs, half_width, self.binomial_trials)
 
     def less(self, other: Mean) -> Mean:
         """The difference of two independent means, with Welch's interval."""
@@ -80,7 +97,9 @@ class Figure:
         low, high = (
             math.nan if summary.get(end) is None else summary[end] for end in ("low", "high")
         )
-        return Mean(value, low, high, summary.get("n", healthy(row))).times(self.factor)
+        runs, trials = summary.get("n", healthy(row)), summary.get("binomial_trials", 0)
+        mean = Mean(value, low, high, runs, summary.get("student_half_width"), trials)
+        return mean.times(self.factor)
 
     @property
     def plural(self) -> str:

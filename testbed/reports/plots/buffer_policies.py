@@ -19,6 +19,7 @@ from matplotlib.ticker import FuncFormatter, NullLocator
 
 from agents.parts.buffer import POLICIES
 from testbed.analysis import metrics
+from testbed.analysis.metrics._registry import traits
 from testbed.analysis.queries import streams
 from testbed.analysis.summaries import _settings, variant_names
 from testbed.analysis.theory.even_copies import even_copies
@@ -101,7 +102,8 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
         for column in (*COLUMNS, "priority_inversions", "duplicates_per_message"):
             values = arm_runs[column].dropna()
             mean = _style.estimate(values if len(values) else [np.nan])
-            row |= _style.with_interval(column, mean)
+            for key, number in _style.with_interval(column, mean).items():
+                row[key] = float(np.clip(number, *traits(column).range))
         rows.append(row | {"cost_until": arm_runs["cost_until"].max()})
     return pd.DataFrame(rows, columns=None if rows else ARM)
 

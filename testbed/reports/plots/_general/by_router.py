@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from testbed._spelling import option
 from testbed.analysis.queries import _independent_runs, _router_groups, loads
-from testbed.analysis.summaries import cell_summary, figures
+from testbed.analysis.summaries import _intervals, cell_summary, figures
 from testbed.errors import UsageError
 from testbed.records.tables import RunTables
 from testbed.reports.plots._general.cells import Cell, cells_of
@@ -138,6 +138,7 @@ def _make_router_cells(
                     values -= _router_groups.MEASURES[metric](returns[row["cell"]]).sum(axis=1)
                 values = _independent_runs.samples(tables, cell_loads[0].batches, values)
                 row[metric] = row[metric] | cell_summary.describe(values)
+                row[metric] = _intervals.fit_interval(metric, row, values, cell_summary.LEVEL)
             yield replace(group_cell, row=row)
 
 

@@ -43,8 +43,6 @@ class Cell:
     lower_bounds: Mapping[str, censoring.LowerBound]
     is_users: bool
     """Whether the protocol comes from a user's file, even if it has the name of a built-in one."""
-    signed: frozenset[str] = frozenset()
-    """The metrics that are negative in some run."""
     routers: frozenset[str] | None = None
     """If `by_router` has split the cell, the routers whose load this part shows; otherwise None."""
     metrics: frozenset[str] | None = None
@@ -76,8 +74,6 @@ def from_rows(tables: RunTables, rows: Sequence[Row]) -> list[Cell]:
     """Returns the cells of a run directory, given its summary rows."""
     conditions_by_cell, runs = cell_conditions.of(tables), metrics.per_run(tables)
     user_protocol_names = user_protocols.protocols([tables])
-    has_negative_value = runs.select_dtypes("number").lt(0).any()
-    signed_metrics = frozenset(has_negative_value.index[has_negative_value])
     cells = []
     for row in rows:
         conditions = conditions_by_cell[row["cell"]]
@@ -91,7 +87,6 @@ def from_rows(tables: RunTables, rows: Sequence[Row]) -> list[Cell]:
                 settings,
                 bounds,
                 conditions.protocol in user_protocol_names,
-                signed_metrics,
             )
         )
     return cells

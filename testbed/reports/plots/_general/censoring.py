@@ -13,11 +13,9 @@ from typing import NamedTuple
 import numpy as np
 import pandas as pd
 
+from testbed.analysis.metrics._registry import traits
 from testbed.analysis.queries import outcomes
 from testbed.analysis.summaries import _equal_terms, figures
-
-_SPREAD_TIMES = ("rounds_to_half", "rounds_to_all", "seconds_to_half", "seconds_to_all")
-"""The time metrics for which the horizon of a stopped run is a lower bound."""
 
 
 class LowerBound(NamedTuple):
@@ -48,14 +46,15 @@ def compute_lower_bounds(row: figures.Row, runs: pd.DataFrame) -> dict[str, Lowe
             continue
         values = runs[name].to_numpy(float, copy=True)
         is_unfinished = np.isinf(values) | (is_stopped & (name in time_dependent_metrics))
-        is_unfinished |= has_cut_off_hosts & (name in (*_SPREAD_TIMES, *outcomes.ARRIVAL_TIMES))
+        is_spread_time = traits(name).is_infinite_if_missed and is_single_multicast
+        is_unfinished |= has_cut_off_hosts & (is_spread_time or name in outcomes.ARRIVAL_TIMES)
         if name == "seconds_to_last_notice" and row.get("only_detects"):
             is_unfinished |= runs["noticed"].to_numpy(float) < 1
         is_unfinished &= ~np.isnan(values)
         if not is_unfinished.any():
             continue
-        if name in _SPREAD_TIMES and is_single_multicast and row.get("stopped_after_rounds"):
-            round_length = row["round_s"] if name.startswith("seconds") else 1
+        if is_spread_time and row.get("stopped_after_rounds"):
+            round_length = row["round_s"] if _equal_terms.in_seconds(name) else 1
             values[np.isinf(values) & is_stopped] = row["stopped_after_rounds"] * round_length
         finite_values = values[np.isfinite(values)]
         value = float(finite_values.mean()) if len(finite_values) else math.inf

@@ -10,7 +10,7 @@ from typing import Any
 
 from agents.options import describe
 from testbed.analysis import metrics
-from testbed.analysis.metrics._registry import display
+from testbed.analysis.metrics._registry import display, traits
 from testbed.analysis.summaries import _equal_terms, _loads, _settings, figures
 from testbed.analysis.summaries._settings import join_words
 from testbed.experiment.settings import Grid, RunSettings
@@ -106,7 +106,7 @@ def describe_metric(name: str, cells: Sequence[Cell] = ()) -> tuple[str, str]:
     default_label = (
         name.replace("seconds_to", "time_to").replace("rounds_to", "time_to").replace("_", " ")
     )
-    is_share = get_unit(name).startswith(("ratio", "share"))
+    is_share = traits(name).is_share and get_unit(name) == metrics.load(name).UNIT
     label = display(name).words or default_label
     if name == _loads.CROSSINGS and cells and _loads.has_crossings([cell.row for cell in cells]):
         label = "core load"

@@ -2,10 +2,6 @@
 as in the terminal's table.
 
 If a run did not finish, the point is censored, and is drawn at a lower bound.
-
-Student's interval is too narrow for the share of missed hosts if misses are rare: without any miss
-it is [0, 0]. It is then widened to the binomial interval [Clopper and Pearson 1934], in which each
-delivery that was due counts as one trial.
 """
 
 from __future__ import annotations
@@ -17,16 +13,11 @@ from dataclasses import dataclass, replace
 import pandas as pd
 
 from testbed.analysis import metrics
+from testbed.analysis.metrics._registry import traits
 from testbed.analysis.queries import _host_clock
-from testbed.analysis.stats.estimates import Proportion
 from testbed.analysis.summaries import figures
-from testbed.reports.plots import _style
 from testbed.reports.plots._general import labels, predictions
 from testbed.reports.plots._general.cells import Cell
-
-RARE_SHARE = 0.05
-"""A share within this distance of 0 or 1 has a skewed distribution, so it needs the binomial
-interval."""
 
 
 @dataclass(frozen=True)
@@ -43,11 +34,20 @@ class Point:
     """The number of runs that did not finish. If there are any, the point is censored."""
     predicted: float
     """The mean that theory predicts, or NaN."""
-    is_rough: bool = False
-    """Whether the runs are too few for a useful interval: Student's interval reaches below 0,
-    although the metric cannot be negative."""
-    is_binomial: bool = False
-    """Whether the interval was widened to the binomial one."""
+
+    @property
+    def is_rough(self) -> bool:
+        """Returns whether the runs are too few for a useful interval: it was cut at 0, or it only
+        says how often a run could differ from these, which all agreed."""
+        mean = self.mean
+        if mean.binomial_trials == mean.runs > 0 and not mean.scatters:
+            return traits(self.metric).kind != "run_share"
+        return mean.is_rough and mean.low == 0
+
+    @property
+    def is_binomial(self) -> bool:
+        """Returns whether the interval counts each delivery as an independent trial."""
+        return self.mean.binomial_trials > self.mean.runs
 
     @property
     def is_exact(self) -> bool:
@@ -87,43 +87,9 @@ def make_point(cell: Cell, metric: str, predict: predictions.Predict | None) -> 
         value, unfinished = metric_format.factor * bound.value, bound.unfinished
         mean = figures.Mean(math.nan, math.nan, math.nan, mean.runs)
     predicted = predict(cell, metric) if predict else math.nan
-    point = Point(cell, metric, mean, value, unfinished, metric_format.factor * predicted)
-    return _adjust_interval(point) if value >= 0 and metric not in cell.signed else point
-
-
-def _adjust_interval(point: Point) -> Point:
-    """Returns the point with its interval clipped to the metric's range, and widened to the
-    binomial interval for rare events."""
-    mean, max_value = point.mean, 1.0 if point.is_share or point.metric == "died_out" else math.inf
-    if metrics.load(point.metric).UNIT == "nodes" and mean.value <= point.cell.row["nodes"]:
-        max_value = point.cell.row["nodes"]
-    trials = _count_binomial_trials(point)
-    is_rare = trials and math.isfinite(mean.low) and not RARE_SHARE < mean.value < 1 - RARE_SHARE
-    if not (is_rare or mean.low <= 0 or mean.high >= max_value):
-        return point
-    low, high = max(mean.low, 0.0), min(mean.high, max_value)
-    if trials:
-        binomial = Proportion(round(mean.value * trials), trials).interval(_style.LEVEL)
-        point = replace(point, is_binomial=binomial.low < low or binomial.high > high)
-        low, high = min(low, binomial.low), max(high, binomial.high)
-    elif low == high:  # an event that no run had is not impossible
-        low = high = math.nan
-    is_rough = mean.low < 0 and not point.is_binomial
-    return replace(point, mean=replace(mean, low=low, high=high), is_rough=is_rough)
-
-
-def _count_binomial_trials(point: Point) -> int:
-    """Returns the number of trials for a metric's binomial interval, over all runs of the cell. For
-    `died_out`, each run is a trial. For shares of hosts, each delivery that was due is a trial.
-    Returns 0 for other metrics."""
-    row = point.cell.row
-    if point.metric == "died_out":
-        return point.mean.runs
-    if point.metric not in ("residue", "reach", "delivery_ratio"):
-        return 0
-    multicasts = row.get("multicasts_sent", {"mean": 1})["mean"]
-    receivers = max(row["nodes"] - figures.removed(row) - 1, 0)
-    return round(float(point.mean.runs * receivers * multicasts))
+    if mean.low == mean.high == 0:  # an event that no run had is not impossible
+        mean = replace(mean, low=math.nan, high=math.nan)
+    return Point(cell, metric, mean, value, unfinished, metric_format.factor * predicted)
 
 
 def make_table(points: Iterable[Point], settings: Sequence[str]) -> pd.DataFrame:

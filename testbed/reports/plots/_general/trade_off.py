@@ -246,10 +246,7 @@ class TradeOffPlot(drawing.Plot):
             if not _pareto.direction(name):
                 yield f"No point is marked, since {name} has no better or worse end."
         rows = [cell.row for cell in self.cells]
-        if any(
-            _loads.mixes_rounds(name, rows) or not _equal_terms.is_fair_load(name, rows)
-            for name in self.layout.y
-        ):
+        if any(not _equal_terms.is_fair_load(name, rows) for name in self.layout.y):
             yield "Loads and costs that were counted over unequal times are ranked apart."
         if any(
             name.startswith(("core_", "between_groups_", "busiest_router_"))

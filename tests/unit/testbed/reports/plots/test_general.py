@@ -18,6 +18,7 @@ import pytest
 from matplotlib.figure import Figure
 
 import testbed
+from testbed.analysis.summaries import _intervals
 from testbed.analysis.summaries.cell_summary import describe
 from testbed.analysis.theory.final_size import infect_and_die_residue
 from testbed.cli import main
@@ -242,7 +243,9 @@ def test_a_sweep_draws_its_trials(tmp_path: Path, over: str, random: int | None,
 
 def measuring(cell: Cell, metric: str, mean: float, half: float, **row: Any) -> Cell:
     summary = {"mean": mean, "low": mean - half, "high": mean + half, "n": 10}
-    return replace(cell, row={**cell.row, metric: summary, **row})
+    row = {**cell.row, metric: summary, **row}
+    fitted = _intervals.fit_interval(metric, row, np.full(10, mean), 0.95)
+    return replace(cell, row=row | {metric: fitted})
 
 
 @pytest.mark.parametrize(
@@ -265,11 +268,6 @@ def test_an_interval_is_possible_and_no_miss_is_no_certainty(
         [points.make_point(measuring(cell, metric, mean, half), metric, None)], []
     ).iloc[0]
     assert (row["low"], row["high"]) == pytest.approx(interval, nan_ok=True)
-
-
-def test_a_metric_with_negative_values_keeps_its_interval(cell: Cell) -> None:
-    signed = replace(measuring(cell, "traffic", 1, 2), signed=frozenset(["traffic"]))
-    assert points.make_point(signed, "traffic", None).mean.low == -1
 
 
 @pytest.mark.parametrize("means", [(0, 0), (0.0047, 0.0016, 0)])

@@ -1,0 +1,87 @@
+"""Fits the interval of a mean to its metric, for all tables, files and plots.
+
+Student's interval may leave a metric's range, and has no width if all runs agree. So a share that
+is 0 or 1 in each run gets the exact binomial interval [Clopper and Pearson 1934]: 23 of 25 runs
+give 0.74 to 0.99. Any other interval is cut at the ends of the range.
+
+A share of deliveries near 0 or 1 is widened to the binomial interval in which each delivery is a
+trial. That assumes independent misses. A fault can make many hosts miss a multicast together, so
+runs with faults but without a miss count as one trial each.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from typing import Any
+
+import numpy as np
+
+from testbed.analysis.metrics._registry import traits
+from testbed.analysis.stats.estimates import Floats, Proportion
+
+EXTRA_KEYS = ("student_half_width", "binomial_trials")
+"""The keys that an entry gets if its interval is not Student's. Tests of differences need the
+first one. The second is 0 if the interval was only cut."""
+
+_RARE_SHARE = 0.05
+"""A share within this distance of 0 or 1 has a skewed distribution."""
+
+
+def fit_interval(
+    metric: str, row: Mapping[str, Any], samples: Floats, level: float
+) -> dict[str, Any]:
+    """Returns the row's entry for a metric, which has Student's interval of the `samples`, with the
+    interval that suits the metric."""
+    entry = {key: value for key, value in row[metric].items() if key not in EXTRA_KEYS}
+    if entry["low"] is None:
+        return entry
+    mean, student = entry["mean"], (entry["low"], entry["high"])
+    floor, ceiling = _find_range(metric, row, samples)
+    low, high, trials = max(student[0], floor), min(student[1], ceiling), 0
+    if traits(metric).is_share and (floor, ceiling) == (0, 1):
+        deliveries = round(len(samples) * _count_due_deliveries(metric, row))
+        is_rare = min(mean, 1 - mean) <= _RARE_SHARE or (low, high) != student
+        is_binary = traits(metric).kind == "run_share" or np.isin(samples, (0, 1)).all()
+        if is_binary:
+            is_independent = deliveries and mean in (0, 1) and not _has_faults(row)
+            trials = deliveries if is_independent else len(samples)
+            low, high = Proportion(round(mean * trials), trials).interval(level)
+        elif deliveries and is_rare:
+            binomial = Proportion(round(mean * deliveries), deliveries).interval(level)
+            if binomial.low < low or binomial.high > high:
+                low, high, trials = min(low, binomial.low), max(high, binomial.high), deliveries
+    if (low, high) == student:
+        return entry
+    half_width = (student[1] - student[0]) / 2
+    return entry | {
+        "low": low,
+        "high": high,
+        "student_half_width": half_width,
+        "binomial_trials": trials,
+    }
+
+
+def _find_range(metric: str, row: Mapping[str, Any], samples: Floats) -> tuple[float, float]:
+    """An end that a sample has passed does not count: a user's metric may be negative, or a ratio
+    above 1, without declaring that."""
+    floor, ceiling = traits(metric).range
+    if traits(metric).counts_hosts:
+        ceiling = float(row["nodes"])
+    return (
+        floor if samples.min() >= floor else -math.inf,
+        ceiling if samples.max() <= ceiling else math.inf,
+    )
+
+
+def _count_due_deliveries(metric: str, row: Mapping[str, Any]) -> float:
+    """The mean for a run; 0 unless the metric is a share of deliveries."""
+    if traits(metric).kind != "delivery_share":
+        return 0
+    removed = sum(row[name]["mean"] for name in ("hosts_dead", "hosts_cut_off") if name in row)
+    multicasts = row["multicasts_sent"]["mean"] if "multicasts_sent" in row else 1
+    return float(max(row["nodes"] - removed - 1, 0) * multicasts)
+
+
+def _has_faults(row: Mapping[str, Any]) -> bool:
+    return bool(row.get("fault_kinds") or row.get("hosts_dead", {}).get("mean"))
