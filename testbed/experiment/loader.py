@@ -487,8 +487,11 @@ def _make_cell(
         for key in document.run
         if not experiment_file.has_default_horizon(document, key, plugin.name, program=is_program)
     }
-    if run_values.get("kind") == "saturated" and document.is_default("sources"):
-        run_values.pop("sources", None)  # a shipped value may be meant for another kind of run
+    can_hold = plugin.protocol.hold is not Protocol.hold
+    if run_values.get("kind") == "saturated":
+        if document.is_default("sources") and run_values.get("sources") != "all":
+            run_values.pop("sources", None)  # this shipped value is meant for another kind of run
+        run_values.setdefault("sources", "all" if can_hold else "one")
     settings = make_settings(RunSettings, run_values)
     if settings.kind == "saturated" and "repeats" not in run_values:
         settings = replace(settings, repeats=_saturation.AUTO_REPEATS)
@@ -537,10 +540,11 @@ def _make_cell(
             f"{plugin.name} does not support a fixed overlay; set it only for protocols that "
             f'do, as in overlay = {{ gossipsub = "{settings.overlay}", default = "" }}'
         )
-    if cell.run.held and plugin.protocol.hold is Protocol.hold:
+    if cell.run.held and not can_hold:
         raise UsageError(
             f"protocol {plugin.name}: no method hold(id, payload, now); define it, because with "
-            'sources = "all" every node has a multicast from the start'
+            'sources = "all" every node has a multicast from the start; or set sources = "one" '
+            "and enough warmup_rounds"
         )
     if any(fault.kind == "flip" for fault in faults) and plugin.protocol.flip is Protocol.flip:
         raise UsageError(

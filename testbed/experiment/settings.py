@@ -95,7 +95,8 @@ class RunSettings:
     )
     sources: str = option(
         "one",
-        help="who multicasts: one, all, or how many random nodes; saturated: all by default",
+        help="who multicasts: one, all, or how many random nodes; saturated: all by default, "
+        "if the protocol has the method hold",
         honoured_by=_NETWORKS,
     )
     messages: int = option(

@@ -74,6 +74,7 @@ def omissions(tables: RunTables, cell: int, batches: pd.DataFrame) -> list[str]:
     )
     is_unsteady = conditions.run.kind == "saturated" and len(runs) and not conditions.is_steady
     is_omitted = {
+        "spreading": is_unsteady and _has_not_spread(tables, cell),
         "other_runs": len({*runs}) == 1 < len(runs),
         "later_rounds": is_unsteady and _load_trend.has_trend(tables, cell, batches, runs),
         "slow_timers": is_unsteady and _is_too_short(tables, cell, batches),
@@ -82,6 +83,19 @@ def omissions(tables: RunTables, cell: int, batches: pd.DataFrame) -> list[str]:
         "links": is_concurrent and conditions.counts("concurrent") and conditions.has_bursts,
     }
     return [name for name, applies in is_omitted.items() if applies]
+
+
+def _has_not_spread(tables: RunTables, cell: int) -> bool:
+    """Returns whether a host still lacked the multicast after the warm-up of some valid run.
+    A script chooses by itself when to count."""
+    conditions, deliveries = cell_conditions.of(tables)[cell], tables.deliveries
+    if conditions.run.held or "script" in tables.manifest:
+        return False
+    runs = tables.runs["run"][(tables.runs["cell"] == cell) & ~tables.runs["voided"].astype(bool)]
+    deliveries = deliveries[deliveries["run"].isin(runs)]
+    rounds = deliveries["time_ns"] / 1e9 / deliveries["run"].map(of_run(tables, "round_s"))
+    hosts_in_time = deliveries["host"].where(rounds <= conditions.run.warmup_rounds)
+    return bool((hosts_in_time.groupby(deliveries["run"]).nunique() < conditions.nodes).any())
 
 
 def run_lengths(tables: RunTables, batches: pd.DataFrame) -> list[int]:

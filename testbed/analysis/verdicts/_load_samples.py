@@ -25,6 +25,7 @@ COLUMNS = ["sample", "has_memory"]
 SINGLE_RUN = "the interval of a single run describes that run alone"
 
 _BLOCKS = {
+    "spreading": "some hosts lacked the multicast after the warm-up; raise warmup_rounds",
     "divided": "the runs were too short, and may have missed a timer or measured only the start; "
     "run it again",
     "later_rounds": "the load changed during the runs; raise warmup_rounds or rounds",
