@@ -1,22 +1,25 @@
-"""Finds out before an experiment whether a user's protocol sends for ever.
+"""Tries a protocol before an experiment, to find out whether it sends for ever.
 
 A flood and a random walk both only react to messages, but only the flood ends. So a few multicasts
 are tried in a small group without loss, in virtual time. That happens in a child process: the
-protocol may print, hang or change its globals.
+protocol may print, hang or change its globals. `_timer_search.py` uses the same group.
 """
 
 from __future__ import annotations
 
 import os
+import pickle
 import signal
 import sys
+import warnings
 from bisect import bisect_left
+from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from functools import cache
 from heapq import heappop, heappush
 from itertools import count
 from random import Random
-from typing import Any
+from typing import Any, TypeVar
 
 from agents import api, groups
 from agents._hooks import is_gossiping
@@ -35,14 +38,15 @@ SILENT_ROUNDS = 40
 """A group that says it has stopped must stay silent for so long."""
 TIMEOUT_S = 5
 """Of processor time. A protocol that hangs is left to the real run, which says where."""
-_KEEPS_SENDING = 10
-"""The child's exit status for that finding."""
+
+_Result = TypeVar("_Result")
 
 
 @dataclass(frozen=True)
-class _Setup:
+class Setup:
     protocol: type[api.Protocol]
     nodes: int
+    """So many evenly spaced nodes run. Messages to any others are lost."""
     groups: tuple[tuple[range, ...], ...]
     """The `View.groups` of each node."""
     round_s: float
@@ -60,8 +64,17 @@ def keeps_sending(protocol: type[api.Protocol], cell: Cell) -> bool:
     It is tried in one subnet and in the cell's subnets: a token may circle only among gateways, and
     a walk within a subnet may fail if the small group leaves that subnet a single node.
     """
+    return any(call_in_child(_is_endless, setup) for setup in make_setups(protocol, cell))
+
+
+def _is_endless(setup: Setup) -> bool:
+    return not all(Group(setup, seed).stops() for seed in range(MULTICASTS))
+
+
+def make_setups(protocol: type[api.Protocol], cell: Cell) -> tuple[Setup, Setup]:
+    """Returns a small group in one subnet, and one in the cell's subnets."""
     run, nodes = cell.run, min(cell.nodes, MAX_NODES)
-    setup = _Setup(
+    setup = Setup(
         protocol,
         nodes=nodes,
         groups=((range(nodes),),) * nodes,
@@ -72,7 +85,7 @@ def keeps_sending(protocol: type[api.Protocol], cell: Cell) -> bool:
         options_text=repr(cell.options),
         options=make(protocol.Options, cell.options),
     )
-    return _try_in_child(setup) or _try_in_child(replace(setup, groups=_shrink_groups(cell, nodes)))
+    return setup, replace(setup, groups=_shrink_groups(cell, nodes))
 
 
 def _shrink_groups(cell: Cell, nodes: int) -> tuple[tuple[range, ...], ...]:
@@ -86,101 +99,128 @@ def _shrink_groups(cell: Cell, nodes: int) -> tuple[tuple[range, ...], ...]:
     return tuple(tuple(map(shrink, graph.groups(node))) for node in kept)
 
 
+def call_in_child(function: Callable[[Setup], _Result], setup: Setup) -> _Result | None:
+    """Returns the function's result, which is cached; None if it failed or took too long."""
+    try:
+        result: _Result = pickle.loads(_read_from_child(function, setup))
+    except (EOFError, pickle.UnpicklingError):
+        return None
+    return result
+
+
 @cache
-def _try_in_child(setup: _Setup) -> bool:
-    pid = os.fork()
+def _read_from_child(function: Callable[[Setup], object], setup: Setup) -> bytes:
+    reader, writer = os.pipe()
+    # Python 3.12 warns of a script's threads. The child ends by its timers if it meets their locks.
+    with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
+        pid = os.fork()
     if pid == 0:
-        status = 0
         try:
-            nowhere = os.open(os.devnull, os.O_RDWR)
-            for descriptor in (0, 1, 2):
-                os.dup2(nowhere, descriptor)
-            sys.stdout = sys.stderr = os.fdopen(nowhere, "w")  # a notebook has streams of its own
-            signal.set_wakeup_fd(-1)
-            # The second timer ends a protocol that sleeps.
-            for number in (signal.SIGVTALRM, signal.SIGALRM, signal.SIGINT, signal.SIGTERM):
-                signal.signal(number, signal.SIG_DFL)
-            signal.setitimer(signal.ITIMER_VIRTUAL, TIMEOUT_S)
-            signal.setitimer(signal.ITIMER_REAL, 12 * TIMEOUT_S)
-            if not all(_Group(setup, seed).stops() for seed in range(MULTICASTS)):
-                status = _KEEPS_SENDING
+            _isolate_child()
+            with os.fdopen(writer, "wb") as pipe:
+                pickle.dump(function(setup), pipe)
         finally:
-            os._exit(status)
-    return os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]) == _KEEPS_SENDING
+            os._exit(0)
+    os.close(writer)
+    with os.fdopen(reader, "rb") as results:
+        pickled = results.read()
+    os.waitpid(pid, 0)
+    return pickled
 
 
-class _Group:
+def _isolate_child() -> None:
+    nowhere = os.open(os.devnull, os.O_RDWR)
+    for descriptor in (0, 1, 2):
+        os.dup2(nowhere, descriptor)
+    sys.stdout = sys.stderr = os.fdopen(nowhere, "w")  # a notebook has streams of its own
+    signal.set_wakeup_fd(-1)
+    for number in (signal.SIGVTALRM, signal.SIGALRM, signal.SIGINT, signal.SIGTERM):
+        signal.signal(number, signal.SIG_DFL)
+    signal.setitimer(signal.ITIMER_VIRTUAL, TIMEOUT_S)
+    signal.setitimer(signal.ITIMER_REAL, 12 * TIMEOUT_S)  # for a protocol that sleeps
+
+
+class Group:
     """The nodes of a dry run, with one multicast."""
 
-    def __init__(self, setup: _Setup, seed: int) -> None:
+    def __init__(self, setup: Setup, seed: int) -> None:
         self._setup, self._source = setup, seed % setup.nodes
-        self._now = 0.0
-        self._sent = 0
+        self.now = 0.0
+        self.sent = 0
         self._serials = count()
-        self._events: list[tuple[float, int, int, Any]] = []
+        self.events: list[tuple[float, int, int, Any]] = []
         """Time, serial number, node, and a timer's name or a message with its sender."""
-        self._timers: dict[tuple[int, str], int] = {}
+        self.timers: dict[tuple[int, str], int] = {}
         """The serial number of each timer that is set."""
         subnets = groups.subnets(setup.groups)
-        self._nodes, self._views = [], []
-        for me in range(setup.nodes):
-            ring = {(me + step) % setup.nodes for step in (-1, 1)} - {me}
+        self._nodes, self._views, size = {}, {}, len(setup.groups)
+        for me in (index * size // setup.nodes for index in range(setup.nodes)):
+            ring = {(me + step) % size for step in (-1, 1)} - {me}
             neighbours = tuple(sorted(ring)) if setup.has_overlay else None
             view = api.View(me, setup.groups[me], subnets, seed, neighbours, setup.round_s)
-            self._views.append(view)
-            self._nodes.append(setup.protocol(view, setup.options, Random(f"{seed}:{me}")))
+            self._views[me] = view
+            self._nodes[me] = setup.protocol(view, setup.options, Random(f"{seed}:{me}"))
+        self.receivers = frozenset(self._nodes)
 
     def stops(self) -> bool:
-        self._start()
+        self.start()
         rounds = count(1)
         while self._is_busy():
-            if (k := next(rounds)) > self._setup.rounds or self._sent > MAX_MESSAGES:
+            if (k := next(rounds)) > self._setup.rounds or self.sent > MAX_MESSAGES:
                 return False
-            self._run_round(k)
-        sent = self._sent
+            self.run_round(k)
+        sent = self.sent
         for _ in range(SILENT_ROUNDS):
-            self._run_round(next(rounds))
-        return self._sent == sent
+            self.run_round(next(rounds))
+        return self.sent == sent
 
-    def _start(self) -> None:
-        for me, node in enumerate(self._nodes):
+    def start(self) -> None:
+        for me, node in self._nodes.items():
             self._do(me, node.on_start(0.0))
         if self._setup.all_hold:
-            for me, node in enumerate(self._nodes):
+            for me, node in self._nodes.items():
                 self._do(me, node.hold(api.MessageId(0, 1), b"dry run", 0.0))
         else:
             self._do(self._source, self._nodes[self._source].multicast(b"dry run", 0.0))
 
     def _is_busy(self) -> bool:
-        has_messages = any(isinstance(event[3], tuple) for event in self._events)
-        return has_messages or bool(self._timers) or any(map(is_gossiping, self._nodes))
+        has_messages = any(isinstance(event[3], tuple) for event in self.events)
+        return has_messages or bool(self.timers) or any(map(is_gossiping, self._nodes.values()))
 
-    def _run_round(self, k: int) -> None:
+    def run_round(self, k: int) -> None:
         """Runs up to the start of round `k`, and begins that round."""
         start_s = k * self._setup.round_s
-        while self._events and self._events[0][0] < start_s and self._sent <= MAX_MESSAGES:
-            self._now, serial, me, event = heappop(self._events)
+        while self.events and self.events[0][0] < start_s and self.sent <= MAX_MESSAGES:
+            self.now, serial, me, event = heappop(self.events)
             if isinstance(event, tuple):
-                self._do(me, self._nodes[me].on_message(event[0], event[1], self._now))
-            elif self._timers.get((me, event)) == serial:
-                del self._timers[me, event]
-                self._do(me, self._nodes[me].on_timer(event, self._now))
-        self._now = start_s
-        for me, node in enumerate(self._nodes):
+                self._do(me, self._nodes[me].on_message(event[0], event[1], self.now))
+            elif self.timers.get((me, event)) == serial:
+                self.fire_timer(me, event)
+        self.now = start_s
+        for me, node in self._nodes.items():
             self._do(me, node.on_round(k, start_s))
 
+    def fire_timer(self, me: int, name: str) -> None:
+        del self.timers[me, name]
+        self._do(me, self._nodes[me].on_timer(name, self.now))
+
+    def set_timer(self, me: int, name: str, due_s: float) -> None:
+        self.timers[me, name] = self._schedule(due_s, me, name)
+
+    def cancel_timer(self, me: int, name: str) -> None:
+        self.timers.pop((me, name), None)
+
     def _do(self, me: int, actions: api.Actions) -> None:
-        arrival_s = self._now + self._setup.round_s / HOPS_PER_ROUND
+        arrival_s = self.now + self._setup.round_s / HOPS_PER_ROUND
         for action in actions:
             if isinstance(action, api.Send | api.Broadcast):
                 for receiver in self._list_receivers(me, action):
-                    self._sent += 1
+                    self.sent += 1
                     self._schedule(arrival_s, receiver, (action.message, me))
             elif isinstance(action, api.SetTimer):
-                due_s = max(action.at, self._now)
-                self._timers[me, action.name] = self._schedule(due_s, me, action.name)
+                self.set_timer(me, action.name, max(action.at, self.now))
             elif isinstance(action, api.CancelTimer):
-                self._timers.pop((me, action.name), None)
+                self.cancel_timer(me, action.name)
 
     def _list_receivers(self, me: int, action: api.Send | api.Broadcast) -> list[int]:
         view = self._views[me]
@@ -189,10 +229,10 @@ class _Group:
         elif isinstance(action.to, str):
             members = (view.everyone, *view.subnets)[groups.number(action.to, view)]
         else:
-            return [action.to]
-        return [other for other in members if other != me]
+            return [action.to] if action.to in self.receivers else []
+        return [other for other in members if other != me and other in self.receivers]
 
     def _schedule(self, time_s: float, node: int, event: Any) -> int:
         serial = next(self._serials)
-        heappush(self._events, (time_s, serial, node, event))
+        heappush(self.events, (time_s, serial, node, event))
         return serial

@@ -4,6 +4,7 @@ multicast. A subclass inherits no declaration that its own code may have made un
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import replace
 from typing import Any
 
 from agents import registry
@@ -11,6 +12,7 @@ from agents._hooks import defines, find_owner, get_hook
 from agents.api import Protocol
 from agents.options import make
 from testbed.experiment._dry_run import keeps_sending
+from testbed.experiment._timer_search import find_timers
 from testbed.experiment.cells import Cell
 from testbed.experiment.programs import catalog
 
@@ -37,6 +39,17 @@ def runs_until_quiet(cell: Cell) -> bool:
         return False
     is_promised = plugin.path.parent == registry.FOLDER or defines(protocol, "stops_by_itself")
     return is_promised or not keeps_sending(protocol, cell)
+
+
+def with_timers(cell: Cell, *, has_bounds: bool = True) -> Cell:
+    """Returns the cell with its protocol's recurring timers. A shipped protocol is spared the dry
+    run unless the length of a run or a bound depends on them."""
+    if catalog.find(cell.protocol_source):
+        return cell
+    plugin = catalog.load(cell.protocol_source)
+    if plugin.path.parent == registry.FOLDER and cell.run.kind != "saturated" and not has_bounds:
+        return cell
+    return replace(cell, timers=find_timers(plugin.protocol, cell))
 
 
 def knows_options(protocol: type[Protocol], hook: str) -> bool:

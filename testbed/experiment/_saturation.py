@@ -5,17 +5,18 @@ as a burst of loss or a view. So the interval of a load comes from the scatter b
 
 All runs measure the same rounds after their start, so short runs all miss a slow timer or a growing
 queue. More runs do not remove this initialization bias; only longer ones do. `divide_rounds` has
-the rule.
+the rule, and `plan_runs` lengthens its runs to whole periods of the protocol's timers.
 """
 
 from __future__ import annotations
 
 import warnings
+from collections.abc import Callable
 from dataclasses import replace
 from math import ceil
 
 from testbed.errors import Notice
-from testbed.experiment import _steady_state
+from testbed.experiment import _steady_state, _timers
 from testbed.experiment._steady_state import LONG_RUN_ROUNDS, default_warm_up, longest_delay_s
 from testbed.experiment.cells import Cell
 
@@ -32,9 +33,18 @@ _REAL_TIME_RUNS = 3
 _MAX_NODE_ROUNDS = 500_000
 """Hosts times rounds up to which a cell gets further long runs. Their events take about 500 MB."""
 
+_MAX_TIMED_RUN_S = 300
+"""In real time, timers may lengthen a run up to this. Three such runs take a quarter of an hour."""
+
 
 def divide_rounds(
-    rounds: int, repeats: int, concurrent_runs: int, *, is_steady: bool, nodes: int | None = None
+    rounds: int,
+    repeats: int,
+    concurrent_runs: int,
+    *,
+    is_steady: bool,
+    nodes: int | None = None,
+    lengthen: Callable[[int], int] | None = None,
 ) -> tuple[int, int]:
     """Returns the number of runs and the rounds of each. `nodes` is None in real time.
 
@@ -45,6 +55,8 @@ def divide_rounds(
         runs = repeats or min(max(DEFAULT_RUNS, concurrent_runs), rounds)
         return runs, ceil(rounds / runs)
     periods = max(min(rounds, LONG_RUN_ROUNDS), ceil(rounds / (repeats or concurrent_runs)))
+    if lengthen:
+        periods = lengthen(periods)
     if nodes is None:
         affordable_runs = max(_REAL_TIME_RUNS, concurrent_runs)
     else:
@@ -52,12 +64,50 @@ def divide_rounds(
     return repeats or max(ceil(rounds / periods), min(DEFAULT_RUNS, affordable_runs)), periods
 
 
-def plan_runs(cell: Cell, concurrent_runs: int, *, in_real_time: bool = False) -> tuple[int, int]:
-    """Returns the number of a cell's runs and the rounds of each."""
+def plan_runs(
+    cell: Cell, concurrent_runs: int, *, in_real_time: bool = False, round_s: float | None = None
+) -> tuple[int, int]:
+    """Returns the number of a cell's runs and the rounds of each. `round_s` is the round that hosts
+    have chosen for "auto"."""
     run, nodes = cell.run, None if in_real_time else cell.nodes
+    round_s = round_s or run.planned_round_s
+    max_rounds = _find_max_rounds(cell, round_s if in_real_time else None)
     return divide_rounds(
-        run.rounds, run.repeats, concurrent_runs, is_steady=is_steady(cell), nodes=nodes
+        run.rounds,
+        run.repeats,
+        concurrent_runs,
+        is_steady=is_steady(cell),
+        nodes=nodes,
+        lengthen=lambda rounds: _timers.fit_periods(rounds, cell.timers, round_s, max_rounds),
     )
+
+
+def _find_max_rounds(cell: Cell, real_round_s: float | None) -> float:
+    """Returns the rounds up to which timers may lengthen a run. `real_round_s` is None in virtual
+    time."""
+    affordable = _MAX_NODE_ROUNDS / (2 * cell.nodes)
+    if real_round_s:
+        affordable = min(affordable, _MAX_TIMED_RUN_S / real_round_s)
+    return cell.max_run_rounds or max(2 * LONG_RUN_ROUNDS, affordable)
+
+
+def limit_run_rounds(cells: tuple[Cell, ...]) -> tuple[Cell, ...]:
+    """Returns the cells of an experiment whose `rounds` the user has set."""
+    return tuple(
+        replace(cell, max_run_rounds=cell.run.rounds)
+        if cell.timers and cell.run.kind == "saturated"
+        else cell
+        for cell in cells
+    )
+
+
+def plan_timer_warm_up(cell: Cell) -> int:
+    """Returns the rounds until all timers fire at their steady rate, without the timers for which
+    that would take too long in real time."""
+    round_s = cell.run.planned_round_s
+    max_rounds = _find_max_rounds(cell, round_s)
+    needs = (timer.warm_up_rounds(round_s) for timer in cell.timers)
+    return max((rounds for rounds in needs if rounds <= max_rounds), default=0)
 
 
 def with_runs(cell: Cell, runs: int, periods: int) -> Cell:
@@ -89,13 +139,14 @@ def extend_rounds(cells: tuple[Cell, ...]) -> tuple[Cell, ...]:
 
 def shortest_round_s(cell: Cell) -> float:
     """Returns how far hosts may shorten the planned round, so that the warm-up still covers the
-    longest delay."""
-    round_s = longest_delay_s(cell.graph()) / max(1, cell.run.warmup_rounds)
+    longest delay and the start of the timers."""
+    timers_s = [timer.warm_up_s for timer in cell.timers if not timer.round_s]
+    round_s = max([longest_delay_s(cell.graph()), *timers_s]) / max(1, cell.run.warmup_rounds)
     return min(round_s, cell.run.planned_round_s)
 
 
 def extend_warm_up(cells: tuple[Cell, ...]) -> tuple[Cell, ...]:
-    """Returns the cells, each saturated one with its `default_warm_up`."""
+    """Returns the cells, each saturated one with its `default_warm_up` or that of its timers."""
     cells = tuple(
         replace(cell, run=replace(cell.run, warmup_rounds=default_warm_up(cell.graph(), cell.run)))
         if cell.run.kind == "saturated"
@@ -105,4 +156,11 @@ def extend_warm_up(cells: tuple[Cell, ...]) -> tuple[Cell, ...]:
     if (rounds := max(cell.run.warmup_rounds for cell in cells)) > 1:
         text = f"warmup_rounds is raised to {rounds} where packets take that long between hosts"
         warnings.warn(text, Notice, stacklevel=2)
-    return cells
+    return tuple(map(_wait_for_timers, cells))
+
+
+def _wait_for_timers(cell: Cell) -> Cell:
+    if cell.run.kind != "saturated":
+        return cell
+    rounds = max(cell.run.warmup_rounds, plan_timer_warm_up(cell))
+    return replace(cell, run=replace(cell.run, warmup_rounds=rounds))

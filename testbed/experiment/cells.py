@@ -9,6 +9,7 @@ from functools import lru_cache
 from typing import Any
 
 from testbed.experiment._sources import Sources
+from testbed.experiment._timers import Timer
 from testbed.experiment.expectations import Bound
 from testbed.experiment.faults import Fault
 from testbed.experiment.faults.weather import Weather
@@ -61,6 +62,11 @@ class Cell:
     this cell repeats or extends."""
     dead_ratio: float | None = None
     """The setting `dead_ratio`, if it was given. It only names the share of one of `faults`."""
+    timers: tuple[Timer, ...] = ()
+    """The protocol's recurring timers, with the slowest first."""
+    max_run_rounds: int | None = None
+    """The user's own `rounds`, if the cell is saturated and has timers. A timer that needs more
+    does not lengthen the runs."""
 
     def graph(self) -> Graph:
         """Returns the network of this cell. Cells with the same network share one object."""
@@ -117,6 +123,8 @@ class Experiment:
             del cell["first_repeat"]
             if cell["dead_ratio"] is None:  # such cells must equal those of older manifests
                 del cell["dead_ratio"]
+            if not cell["timers"]:
+                del cell["timers"], cell["max_run_rounds"]
             cell["run"] |= dict.fromkeys(cell.pop("fixed_autos"))
         left_out = ("by_size", "sources", "origin", "metrics")
         return {key: values[key] for key in values if key not in left_out}

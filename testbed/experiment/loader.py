@@ -25,6 +25,7 @@ from testbed.experiment import (
     _engines,
     _metric_names,
     _program_settings,
+    _protocol_traits,
     _saturation,
     _setting_hints,
     _topology_axes,
@@ -112,6 +113,11 @@ def load(
         cells = _program_settings.with_their_period([*_make_cells(document, network)])
         if not cells:
             raise UsageError(f"{name}: [run] repeats: 0 for every protocol and size; raise one")
+        if network:
+            has_bounds = bool(document.expect)
+            cells = tuple(_protocol_traits.with_timers(c, has_bounds=has_bounds) for c in cells)
+        if "rounds" in document.run and not document.is_default("rounds"):
+            cells = _saturation.limit_run_rounds(cells)
         if network and "warmup_rounds" not in document.run:
             cells = _saturation.extend_warm_up(cells)
         if network and document.is_default("rounds"):

@@ -97,6 +97,8 @@ class Extension:
             plan = self._plan_saturated_runs if cell.run.kind == "saturated" else _plan_runs
             done, more, total = plan(cell, stored)
             entry = stored or _as_json(asdict(cell))
+            if cell.timers:  # those of a shipped protocol are only found once there is a bound
+                entry = {**entry, "timers": [*map(asdict, cell.timers)]}
             whole.append({**entry, "index": index, "run": {**entry["run"], **total}})
             indices += [[stored["index"], index]] if stored else []
             if more:
@@ -297,6 +299,7 @@ def _key(cell: StoredCell) -> str:
     """Equal for cells with the same conditions, wherever their files lie."""
     unlike = ["index", "protocol_source", "checked", "left_out", "first_repeat", "fixed_autos"]
     unlike.append("dead_ratio")  # it is also among the faults
+    unlike += ["timers", "max_run_rounds"]
     lengths = dict.fromkeys(_length_settings(cell["run"]["kind"]), 0)
     run = {**cell["run"], **lengths, "overlay": ""}
     conditions = {name: cell[name] for name in cell if name not in unlike} | {"run": run}
@@ -308,4 +311,6 @@ def _as_json(cell: Mapping[str, Any]) -> StoredCell:
     del stored["first_repeat"], stored["fixed_autos"]
     if stored["dead_ratio"] is None:
         del stored["dead_ratio"]
+    if not stored["timers"]:
+        del stored["timers"], stored["max_run_rounds"]
     return stored

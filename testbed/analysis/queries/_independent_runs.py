@@ -7,15 +7,18 @@ from `samples`. Claims may take rounds if nothing has a memory; see `verdicts/_l
 
 from __future__ import annotations
 
+from itertools import product
+from math import inf
 from typing import Any
 
 import numpy as np
 import pandas as pd
 from numpy.typing import ArrayLike
 
-from testbed.analysis.queries import _load_trend, cell_conditions
+from testbed.analysis.queries import _load_trend, cell_conditions, outcomes
 from testbed.analysis.queries.by_run import of_run
 from testbed.analysis.stats.estimates import Floats
+from testbed.experiment import _timers
 from testbed.experiment._steady_state import LONG_RUN_ROUNDS
 from testbed.records.tables import RunTables, cached_frame
 
@@ -73,11 +76,15 @@ def omissions(tables: RunTables, cell: int, batches: pd.DataFrame) -> list[str]:
         for timeline in tables.manifest.get("timelines", ())
     )
     is_unsteady = conditions.run.kind == "saturated" and len(runs) and not conditions.is_steady
+    # A timer that fires once in a run looks like a change of the load.
+    is_biased = is_unsteady and find_biasing_timer(tables, cell, batches)
     is_omitted = {
         "spreading": is_unsteady and _has_not_spread(tables, cell),
         "other_runs": len({*runs}) == 1 < len(runs),
-        "later_rounds": is_unsteady and _load_trend.has_trend(tables, cell, batches, runs),
-        "slow_timers": is_unsteady and _is_too_short(tables, cell, batches),
+        "later_rounds": is_unsteady
+        and not is_biased
+        and _load_trend.has_trend(tables, cell, batches, runs),
+        "slow_timers": is_biased or (is_unsteady and _is_too_short(tables, cell, batches)),
         "faults": shares_faults and any(fault.is_random for fault in conditions.faults),
         "field": conditions.topology == "random_geometric" and conditions.run.repeats != 1,
         "links": is_concurrent and conditions.counts("concurrent") and conditions.has_bursts,
@@ -111,6 +118,41 @@ def is_divided_too_far(tables: RunTables, cell: int, batches: pd.DataFrame) -> b
     if conditions.is_steady or "script" in tables.manifest:
         return False
     return min(run_lengths(tables, batches)) < min(conditions.run.rounds, LONG_RUN_ROUNDS)
+
+
+def find_unfired_timer(tables: RunTables, cell: int) -> str:
+    """Describes a recurring timer that had not fired on every host when a valid run of the cell
+    ended. Returns "" if there is none."""
+    runs = tables.runs[(tables.runs["cell"] == cell) & ~tables.runs["voided"].astype(bool)]
+    for timer in cell_conditions.of(tables)[cell].timers:
+        lengths = outcomes.by_run(tables)["rounds"][runs["run"]]
+        for rounds, round_s in zip(lengths, runs["round_s"], strict=True):
+            if rounds < timer.warm_up_rounds(round_s) + timer.period_rounds(round_s):
+                return timer.describe(round_s)
+    return ""
+
+
+def find_biasing_timer(tables: RunTables, cell: int, batches: pd.DataFrame) -> dict[str, Any]:
+    """Returns a timer that the saturated runs in these rows of `batches` have counted too often or
+    too seldom, as `slow_timer` in docs/reference/json.md. It is empty if there is none."""
+    conditions = cell_conditions.of(tables)[cell]
+    if not conditions.timers:
+        return {}
+    samples = numbers(tables).to_numpy()[batches.index]
+    rounds_s = tables.batches["first_run"].iloc[batches.index].map(of_run(tables, "round_s"))
+    runs = zip(run_lengths(tables, batches), rounds_s.groupby(samples).first(), strict=True)
+    # A script's cell does not record how long its rumors had spread before the count.
+    warm_up = inf if "script" in tables.manifest else conditions.run.warmup_rounds
+    for timer, (rounds, round_s) in product(conditions.timers, sorted({*runs})):
+        if timer.compute_bias(rounds, round_s) > _timers.MAX_BIAS:
+            min_rounds = max(rounds, LONG_RUN_ROUNDS)
+            needs = {"rounds": _timers.fit_periods(min_rounds, conditions.timers, round_s)}
+        elif timer.warm_up_rounds(round_s) - warm_up > _timers.MAX_BIAS * rounds:
+            needs = {"warmup_rounds": timer.warm_up_rounds(round_s)}
+        else:
+            continue
+        return {"name": timer.name, "period_rounds": timer.period_rounds(round_s), "needs": needs}
+    return {}
 
 
 def _is_too_short(tables: RunTables, cell: int, batches: pd.DataFrame) -> bool:

@@ -23,6 +23,7 @@ from testbed.analysis.queries import faults as stored_faults
 from testbed.analysis.queries import networks
 from testbed.analysis.queries._link_use import LinkUse, measure_link_use
 from testbed.experiment import _dead_hosts, _steady_state
+from testbed.experiment._timers import Timer, read_timers
 from testbed.experiment.faults import KINDS, Fault
 from testbed.experiment.settings import RunSettings
 from testbed.records.tables import RunTables
@@ -84,6 +85,8 @@ class Conditions:
     counting_returns: frozenset[str] | None = None
     """The routers whose returns to the core were subtracted from its load; None means all. Older
     results have none, and the switches of a live `Topo` cannot count them."""
+    timers: tuple[Timer, ...] = ()
+    """The protocol's known recurring timers, with the slowest first. Older results have none."""
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, Conditions) and not differences([self, other])
@@ -164,11 +167,13 @@ class Conditions:
 
     @cached_property
     def has_default_warm_up(self) -> bool:
-        """Returns whether these are saturated runs whose warm-up follows from the network."""
+        """Returns whether these are saturated runs whose warm-up follows from the network or from
+        a timer."""
         if self.run.kind != "saturated":
             return False
         rounds = 1 if self._has_plain_links else _steady_state.default_warm_up(self.graph, self.run)
-        return self.run.warmup_rounds == rounds
+        of_timers = (timer.warm_up_rounds(self.run.planned_round_s) for timer in self.timers)
+        return self.run.warmup_rounds in (rounds, *(max(rounds, each) for each in of_timers))
 
     @cached_property
     def is_steady(self) -> bool:
@@ -490,6 +495,7 @@ def from_cell(cell: Mapping[str, Any], evidence: str = "emulated", engine: str =
     field_values |= {
         "run": RunSettings(**{name: cell["run"][name] for name in run}),
         "faults": stored_faults.of_cell(cell),
+        "timers": read_timers(cell),
         "evidence": evidence,
         "engine": engine if engine in ENGINES_WITHOUT_NETWORK else "",
         "impairment_rule": networks.impairment_rule(cell),

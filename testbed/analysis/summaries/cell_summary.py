@@ -141,6 +141,8 @@ def _compute_rows(tables: RunTables) -> list[dict[str, Any]]:
         if conditions.run.kind == "saturated" and len(batches):
             lengths = _independent_runs.run_lengths(tables, batches)
             row["measured_rounds"] = [min(lengths), max(lengths)]
+            if timer := _independent_runs.find_biasing_timer(tables, row["cell"], batches):
+                row["slow_timer"] = timer
         if omissions := _independent_runs.omissions(tables, row["cell"], batches):
             row["interval_omits"] = omissions
         if chosen := tables.manifest.get("metrics"):

@@ -16,6 +16,7 @@ from testbed.analysis import metrics
 from testbed.analysis.queries import _independent_runs, _load_trend, cell_conditions
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate
+from testbed.experiment import _timers
 from testbed.experiment._steady_state import LONG_RUN_ROUNDS
 from testbed.records.tables import RunTables, cached_frame
 
@@ -45,8 +46,10 @@ REASONS = frozenset([*_BLOCKS.values(), *_DOUBTS.values()])
 @cached_frame
 def batches(tables: RunTables) -> pd.DataFrame:
     """Returns `metrics.per_batch` with the `COLUMNS`, and with the column `omissions`, which has
-    the keys of `_BLOCKS` and `_DOUBTS` that apply to a row's cell."""
+    the keys of `_BLOCKS` and `_DOUBTS` that apply to a row's cell. The column `timer` has the
+    reason against a verdict if a timer biases the load."""
     rows, with_memory, omissions = metrics.per_batch(tables), [], {}
+    timers = {}
     for index, cell in cell_conditions.of(tables).items():
         if cell.run.kind != "saturated":
             continue
@@ -56,6 +59,9 @@ def batches(tables: RunTables) -> pd.DataFrame:
             keys = _independent_runs.omissions(tables, index, valid)
             if _independent_runs.is_divided_too_far(tables, index, valid):
                 keys.append("divided")
+            if timer := _independent_runs.find_biasing_timer(tables, index, valid):
+                timers[index] = "; ".join(_timers.describe_bias(timer))
+                keys.remove("slow_timers")
             # The user's own short runs have a true load, unless they saw no packet at all. A
             # script's cell does not record whether the user chose their length.
             if "slow_timers" in keys and ("script" in tables.manifest or _has_no_load(valid)):
@@ -64,6 +70,7 @@ def batches(tables: RunTables) -> pd.DataFrame:
     return rows.assign(
         sample=_independent_runs.numbers(tables).to_numpy(),
         has_memory=rows["cell"].isin(with_memory),
+        timer=[timers.get(index, "") for index in rows["cell"]],
         omissions=[omissions.get(index, "") for index in rows["cell"]],
     )
 
@@ -75,6 +82,8 @@ def _has_no_load(rows: pd.DataFrame) -> bool:
 
 def blocks(rows: pd.DataFrame) -> tuple[str, ...]:
     """Returns the reasons against any verdict on the load in some rows of `batches`."""
+    if timers := tuple(filter(None, dict.fromkeys(rows.get("timer", ())))):
+        return timers
     return tuple(text for key, text in _BLOCKS.items() if key in _collect_omissions(rows))
 
 

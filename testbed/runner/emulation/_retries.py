@@ -116,11 +116,14 @@ class Retries:
         if cell.run.kind != "saturated":
             yield cell
             return
-        is_steady, at_once = _saturation.is_steady(cell), 1
+        is_steady, at_once, round_s = _saturation.is_steady(cell), 1, cell.run.planned_round_s
         if not is_steady:  # all its runs have the length that the first part gets
             limited_cell = self._load_controller.set(cell)
-            at_once = concurrency(limited_cell, self._load_controller.round_of(limited_cell))
-        min_runs, max_periods = _saturation.plan_runs(cell, at_once, in_real_time=True)
+            round_s = self._load_controller.round_of(limited_cell)
+            at_once = concurrency(limited_cell, round_s)
+        min_runs, max_periods = _saturation.plan_runs(
+            cell, at_once, in_real_time=True, round_s=round_s
+        )
         rounds_left = min_runs * max_periods
         planned_round_s = planned_s(self._experiment, cell) / rounds_left
         while rounds_left > 0:

@@ -257,7 +257,9 @@ class Workloads:
         round_s = cell.run.planned_round_s if skips(cell) else self._load_controller.round_of(cell)
         concurrent_runs = concurrency(cell, round_s)
         # In real time, the caller has already split the cell and set `repeats`.
-        total_runs, periods = _saturation.plan_runs(cell, concurrent_runs)
+        total_runs, periods = _saturation.plan_runs(
+            cell, concurrent_runs, in_real_time=not skips(cell), round_s=round_s
+        )
         for first in range(0, total_runs, concurrent_runs):
             group = self._make_replicates(cell, min(concurrent_runs, total_runs - first), round_s)
             self._run_saturated_group([*group], total_runs, periods)

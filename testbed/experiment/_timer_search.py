@@ -1,0 +1,222 @@
+"""Finds the recurring timers of a protocol, in a dry run.
+
+The group first runs as usual, until each timer has shown its period or is always cancelled. Then
+the timers fire on without rounds and messages. That is cheap even for a period of hours, and tells
+a few retries from an endless series. A schedule that counts rounds or firings is not seen.
+"""
+
+from __future__ import annotations
+
+import re
+import time
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from heapq import heappop
+from itertools import pairwise
+from math import inf, isclose
+from statistics import fmean
+
+from agents import api
+from testbed.experiment import _dry_run
+from testbed.experiment._dry_run import Setup
+from testbed.experiment._steady_state import LONG_RUN_ROUNDS
+from testbed.experiment._timers import Timer
+from testbed.experiment.cells import Cell
+
+_WATCHED_FIRINGS = 3
+"""They give two intervals, which show whether a period is fixed."""
+_MAX_FIRINGS = 24
+"""A timer that sets itself so often is endless. Retries and back-offs end sooner."""
+_MIN_RANDOM_ROUNDS = 5
+"""A faster timer with random intervals soon forgets its phase, so any length of a run suits it."""
+_MAX_FIXED_PERIODS = 3
+"""Roles may give one timer a few periods. With more, each node is taken to have drawn its own."""
+_SAMPLED_NODES = 8
+"""So many nodes of a large cell are tried with their true views."""
+
+
+def find_timers(protocol: type[api.Protocol], cell: Cell) -> tuple[Timer, ...]:
+    """Returns the recurring timers that are slower than a round, with the slowest first. A protocol
+    that fails in the dry run has none."""
+    if protocol.on_timer is api.Protocol.on_timer:
+        return ()
+    in_one_subnet, setup = _dry_run.make_setups(protocol, cell)
+    if _dry_run.call_in_child(_watch_timers, setup) is None:
+        setup = in_one_subnet
+    timers = _search(setup)
+    if timers and cell.nodes > setup.nodes:
+        # A period may grow with the group. The sampled nodes get hardly any message, so their
+        # period counts only if such silence does not change it in the small group.
+        groups = tuple(map(cell.graph().groups, range(cell.nodes)))
+        sample = replace(setup, nodes=_SAMPLED_NODES)
+        small, large = _search(sample), _search(replace(sample, groups=groups))
+        timers = {
+            key: large.get(key, timer) if _has_period(small.get(key), timer.period_s) else timer
+            for key, timer in timers.items()
+        }
+    if timers and cell.run.round_s is None:
+        slower = _search(replace(setup, round_s=2 * setup.round_s))
+        for key, timer in _search(setup).items():
+            if _has_period(slower.get(key), 2 * timer.period_s):
+                timers[key] = replace(timers[key], round_s=setup.round_s)
+    return tuple(sorted(timers.values(), key=lambda timer: -timer.period_s))
+
+
+def _has_period(timer: Timer | None, period_s: float) -> bool:
+    """The tolerance allows for the mean of random intervals."""
+    return timer is not None and isclose(timer.period_s, period_s, rel_tol=0.2)
+
+
+def _search(setup: Setup) -> dict[tuple[str, int], Timer]:
+    """Returns the timers by their kind, and their rank among the periods of that kind."""
+    return dict(_dry_run.call_in_child(_watch_timers, setup) or {})
+
+
+def _watch_timers(setup: Setup) -> dict[tuple[str, int], Timer]:
+    return {
+        (kind, rank): timer
+        for kind, series in _WatchedGroup(setup, seed=0).find_recurring().items()
+        for rank, timer in enumerate(_summarise(series, setup.round_s))
+    }
+
+
+def _strip_numbers(name: str) -> str:
+    """Returns a timer's kind. A name may have the number of a peer, a message or a firing."""
+    return re.sub(r"\d+", "", name)
+
+
+@dataclass(eq=False)
+class _Series:
+    """The firings of one timer on one node."""
+
+    name: str
+    times_s: list[float] = field(default_factory=list)
+    max_delay_s: float = 0.0
+    """The furthest that it was set ahead."""
+    due_s: float = inf
+
+    def list_intervals(self) -> list[float]:
+        return [round(later - earlier, 6) for earlier, later in pairwise(self.times_s)]
+
+    def find_fixed_period(self) -> float | None:
+        last = self.list_intervals()[-(_MAX_FIRINGS // 4) :]
+        return last[0] if len(last) > 1 and len({*last}) == 1 else None
+
+    def is_backing_off(self) -> bool:
+        return all(a < b for a, b in pairwise(self.list_intervals()[-(_MAX_FIRINGS // 2) :]))
+
+    def recurs_at(self, now_s: float) -> bool:
+        """Whether it still fires, at a pace of its own and not at that of some messages."""
+        if not (intervals := self.list_intervals()):
+            return False
+        period_s = fmean(intervals)
+        return now_s - self.times_s[-1] <= period_s <= 2 * self.max_delay_s
+
+
+def _summarise(series: Sequence[_Series], round_s: float) -> Iterator[Timer]:
+    """Yields a timer for each fixed period of one kind, or else one with the mean interval."""
+    periods = {each.find_fixed_period() or 0.0 for each in series}
+    if all(periods) and len(periods) <= _MAX_FIXED_PERIODS:
+        for period_s in sorted((each for each in periods if each > round_s), reverse=True):
+            own = [each for each in series if each.find_fixed_period() == period_s]
+            yield Timer(own[0].name, period_s, max(_find_warm_up(each, period_s) for each in own))
+        return
+    period_s = fmean(interval for each in series for interval in each.list_intervals())
+    if period_s >= _MIN_RANDOM_ROUNDS * round_s:
+        # The count must begin and end midway between two firings, or it misses the late ones.
+        warm_up_s = fmean(each.times_s[0] for each in series) - period_s / 2
+        yield Timer(series[0].name, round(period_s, 6), round(max(0.0, warm_up_s), 6))
+
+
+def _find_warm_up(series: _Series, period_s: float) -> float:
+    """Returns the time after which each period has one firing."""
+    odd = [at for at, interval in enumerate(series.list_intervals()) if interval != period_s]
+    if not odd:
+        return round(max(0.0, series.times_s[0] - period_s), 6)
+    last_odd_s, first_regular_s = series.times_s[odd[-1] : odd[-1] + 2]
+    return round(max((last_odd_s + first_regular_s) / 2, first_regular_s - period_s), 6)
+
+
+class _WatchedGroup(_dry_run.Group):
+    """A group that records the firings of its timers."""
+
+    def __init__(self, setup: Setup, seed: int) -> None:
+        super().__init__(setup, seed)
+        self._series: dict[tuple[int, str], _Series] = {}
+        self._firing: _Series | None = None
+        self._fired_kinds: set[str] = set()
+        self._cancelled_s: dict[str, float] = {}
+        """When a timer of each kind was last cancelled or postponed."""
+
+    def find_recurring(self) -> dict[str, list[_Series]]:
+        """Runs the group, and returns the series of each kind of timer that recurs."""
+        self._run_rounds()
+        watched = {
+            each: replace(each, times_s=[*each.times_s])
+            for each in self._series.values()
+            if each.recurs_at(self.now)
+        }
+        with suppress(Exception):  # the protocol need not work without its rounds
+            self._run_timers_alone()
+        recurring = defaultdict(list)
+        for series in dict.fromkeys(self._series.values()):
+            found = watched.get(series)
+            if len(series.times_s) >= _MAX_FIRINGS and not (found and found.find_fixed_period()):
+                is_endless = series.recurs_at(series.times_s[-1]) and not series.is_backing_off()
+                found = series if is_endless else None
+            if found:
+                recurring[_strip_numbers(series.name)].append(found)
+        return recurring
+
+    def _run_rounds(self) -> None:
+        self.start()
+        for k in range(1, _dry_run.MAX_ROUNDS + 1):
+            self.run_round(k)
+            if self.sent > _dry_run.MAX_MESSAGES or time.process_time() > _dry_run.TIMEOUT_S / 2:
+                return
+            firings = (len(self._series[key].times_s) for key in self._list_awaited())
+            if k > LONG_RUN_ROUNDS and all(each >= _WATCHED_FIRINGS for each in firings):
+                return
+
+    def _list_awaited(self) -> list[tuple[int, str]]:
+        """Returns the timers that are set, without the timeouts that are always cancelled."""
+        cancelled = {kind for kind, at_s in self._cancelled_s.items() if at_s > self.now / 3}
+        timeouts = cancelled - self._fired_kinds
+        return [key for key in self.timers if _strip_numbers(key[1]) not in timeouts]
+
+    def _run_timers_alone(self) -> None:
+        self.timers = {key: self.timers[key] for key in self._list_awaited()}
+        awaited_kinds = self._fired_kinds | {_strip_numbers(name) for _, name in self.timers}
+        timeouts = self._cancelled_s.keys() - awaited_kinds
+        self.receivers = frozenset()
+        while self.events and time.process_time() < 0.9 * _dry_run.TIMEOUT_S:
+            self.now, serial, me, name = heappop(self.events)
+            if isinstance(name, tuple) or self.timers.get((me, name)) != serial:
+                continue
+            is_known = len(self._series[me, name].times_s) >= _MAX_FIRINGS
+            if not is_known and _strip_numbers(name) not in timeouts:
+                self.fire_timer(me, name)
+
+    def fire_timer(self, me: int, name: str) -> None:
+        self._firing = self._series[me, name]
+        self._firing.times_s.append(self.now)
+        self._fired_kinds.add(_strip_numbers(name))
+        super().fire_timer(me, name)
+        self._firing = None
+
+    def set_timer(self, me: int, name: str, due_s: float) -> None:
+        kind, series = _strip_numbers(name), _Series(name)
+        if self._firing and _strip_numbers(self._firing.name) == kind:
+            series = self._firing  # "sync 2" continues "sync 1"
+        series = self._series.setdefault((me, name), series)
+        if due_s > series.due_s:
+            self.cancel_timer(me, name)
+        series.max_delay_s, series.due_s = max(series.max_delay_s, due_s - self.now), due_s
+        super().set_timer(me, name, due_s)
+
+    def cancel_timer(self, me: int, name: str) -> None:
+        if (me, name) in self.timers:
+            self._cancelled_s[_strip_numbers(name)] = self.now
+        super().cancel_timer(me, name)

@@ -1,0 +1,92 @@
+"""A protocol's recurring timers, and the length of a run that gives each its true share of a load.
+
+`_timer_search.py` finds the timers before the runs. The manifest keeps them for the analysis.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from itertools import count
+from math import ceil, inf
+from typing import Any
+
+MIN_PERIODS = 2
+"""With one period, the test for a changing load would take the timer for a change."""
+
+_PLANNED_BIAS = 0.01
+"""The largest `Timer.compute_bias` of a planned run. With a smaller one, timers whose periods have
+no common multiple would need far longer runs."""
+
+MAX_BIAS = 0.05
+"""A larger bias casts doubt on a load. Claims on loads have the same margin."""
+
+
+@dataclass(frozen=True, slots=True)
+class Timer:
+    """A timer that fires again and again."""
+
+    name: str
+    period_s: float
+    """The mean time between two firings on one host."""
+    warm_up_s: float = 0.0
+    """The time from which it fires at that rate; 0 if the first firing is within one period."""
+    round_s: float | None = None
+    """The round for which both times hold, if they follow a round that is "auto"."""
+
+    def period_rounds(self, round_s: float) -> float:
+        return self.period_s / (self.round_s or round_s)
+
+    def warm_up_rounds(self, round_s: float) -> int:
+        return round(self.warm_up_s / (self.round_s or round_s))
+
+    def compute_bias(self, rounds: int, round_s: float) -> float:
+        """Returns the share by which so many rounds miss a whole number of periods: 0.2 for 100
+        rounds and a period of 60. It is infinite for fewer than `MIN_PERIODS`."""
+        period = self.period_rounds(round_s)
+        if rounds < round(MIN_PERIODS * period):
+            return inf
+        return abs(round(rounds / period) * period - rounds) / rounds
+
+    def describe(self, round_s: float) -> str:
+        return _describe_period(self.name, self.period_rounds(round_s))
+
+
+def _describe_period(name: str, rounds: float) -> str:
+    return f'the timer "{name}" fires every {round(rounds, 1):,.10g} rounds'
+
+
+def describe_bias(slow_timer: Mapping[str, Any], cells: str = "") -> tuple[str, str]:
+    """Returns the doubt and the remedy for the `slow_timer` of a summary's row. `cells` is a phrase
+    such as " in 2 of 3 cells"."""
+    timer = _describe_period(slow_timer["name"], slow_timer["period_rounds"])
+    ((setting, value),) = slow_timer["needs"].items()
+    flaw = "not counted over two or more whole periods"
+    if setting == "warmup_rounds":
+        flaw = "counted before the timer had settled"
+    return f"{timer}, and the load{cells} was {flaw}", f"measure it again with {setting} = {value}"
+
+
+def read_timers(cell: Mapping[str, Any]) -> tuple[Timer, ...]:
+    """Returns the timers of a manifest's cell."""
+    return tuple(Timer(**fields) for fields in cell.get("timers", ()))
+
+
+def fit_periods(
+    rounds: int, timers: Sequence[Timer], round_s: float, max_rounds: float = inf
+) -> int:
+    """Returns the first length from `rounds` on that has whole periods of all timers.
+
+    If that length is above `max_rounds`, only the slowest timer gets whole periods. If even
+    `MIN_PERIODS` of that timer are above `max_rounds`, the result is `rounds`.
+    """
+    period = max((timer.period_rounds(round_s) for timer in timers), default=0)
+    if not period or round(MIN_PERIODS * period) > max_rounds:
+        return rounds
+    multiples = count(max(MIN_PERIODS, ceil((rounds - 0.5) / period)))
+    lengths = (max(rounds, round(multiple * period)) for multiple in multiples)
+    shortest = length = next(lengths)
+    while any(timer.compute_bias(length, round_s) > _PLANNED_BIAS for timer in timers):
+        if (length := next(lengths)) > max_rounds:
+            return shortest
+    return length
