@@ -15,7 +15,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from heapq import heappop
 from itertools import pairwise
-from math import inf, isclose
+from math import ceil, inf, isclose
 from statistics import fmean
 
 from agents import api
@@ -121,7 +121,11 @@ def _summarise(series: Sequence[_Series], round_s: float) -> Iterator[Timer]:
     if all(periods) and len(periods) <= _MAX_FIXED_PERIODS:
         for period_s in sorted((each for each in periods if each > round_s), reverse=True):
             own = [each for each in series if each.find_fixed_period() == period_s]
-            yield Timer(own[0].name, period_s, max(_find_warm_up(each, period_s) for each in own))
+            warm_ups_s = {_find_warm_up(each, period_s) for each in own}
+            warm_up_s = max(warm_ups_s)
+            if warm_up_s - min(warm_ups_s) > round_s:  # other nodes may draw a later start
+                warm_up_s = ceil(warm_up_s / period_s) * period_s
+            yield Timer(own[0].name, period_s, warm_up_s)
         return
     period_s = fmean(interval for each in series for interval in each.list_intervals())
     if period_s >= _MIN_RANDOM_ROUNDS * round_s:

@@ -11,6 +11,8 @@ from itertools import count
 from math import ceil, inf
 from typing import Any
 
+from testbed.experiment._steady_state import LONG_RUN_ROUNDS
+
 MIN_PERIODS = 2
 """With one period, the test for a changing load would take the timer for a change."""
 
@@ -18,7 +20,7 @@ _PLANNED_BIAS = 0.01
 """The largest `Timer.compute_bias` of a planned run. With a smaller one, timers whose periods have
 no common multiple would need far longer runs."""
 
-MAX_BIAS = 0.05
+_MAX_BIAS = 0.05
 """A larger bias casts doubt on a load. Claims on loads have the same margin."""
 
 
@@ -56,8 +58,24 @@ def _describe_period(name: str, rounds: float) -> str:
     return f'the timer "{name}" fires every {round(rounds, 1):,.10g} rounds'
 
 
+def find_bias(
+    timers: Sequence[Timer], rounds: int, round_s: float, warm_up_rounds: float = inf
+) -> dict[str, Any]:
+    """Returns a timer that such a run counts too often or too seldom, as `slow_timer` in
+    docs/reference/json.md. The result is empty if there is none."""
+    for timer in timers:
+        if timer.compute_bias(rounds, round_s) > _MAX_BIAS:
+            needs = {"rounds": fit_periods(max(rounds, LONG_RUN_ROUNDS), timers, round_s)}
+        elif timer.warm_up_rounds(round_s) - warm_up_rounds > _MAX_BIAS * rounds:
+            needs = {"warmup_rounds": timer.warm_up_rounds(round_s)}
+        else:
+            continue
+        return {"name": timer.name, "period_rounds": timer.period_rounds(round_s), "needs": needs}
+    return {}
+
+
 def describe_bias(slow_timer: Mapping[str, Any], cells: str = "") -> tuple[str, str]:
-    """Returns the doubt and the remedy for the `slow_timer` of a summary's row. `cells` is a phrase
+    """Returns the doubt and the remedy for a result of `find_bias`. `cells` is a phrase
     such as " in 2 of 3 cells"."""
     timer = _describe_period(slow_timer["name"], slow_timer["period_rounds"])
     ((setting, value),) = slow_timer["needs"].items()

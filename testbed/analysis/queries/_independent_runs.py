@@ -7,7 +7,6 @@ from `samples`. Claims may take rounds if nothing has a memory; see `verdicts/_l
 
 from __future__ import annotations
 
-from itertools import product
 from math import inf
 from typing import Any
 
@@ -133,8 +132,7 @@ def find_unfired_timer(tables: RunTables, cell: int) -> str:
 
 
 def find_biasing_timer(tables: RunTables, cell: int, batches: pd.DataFrame) -> dict[str, Any]:
-    """Returns a timer that the saturated runs in these rows of `batches` have counted too often or
-    too seldom, as `slow_timer` in docs/reference/json.md. It is empty if there is none."""
+    """Returns `_timers.find_bias` for the saturated runs in these rows of `batches`."""
     conditions = cell_conditions.of(tables)[cell]
     if not conditions.timers:
         return {}
@@ -143,16 +141,8 @@ def find_biasing_timer(tables: RunTables, cell: int, batches: pd.DataFrame) -> d
     runs = zip(run_lengths(tables, batches), rounds_s.groupby(samples).first(), strict=True)
     # A script's cell does not record how long its rumors had spread before the count.
     warm_up = inf if "script" in tables.manifest else conditions.run.warmup_rounds
-    for timer, (rounds, round_s) in product(conditions.timers, sorted({*runs})):
-        if timer.compute_bias(rounds, round_s) > _timers.MAX_BIAS:
-            min_rounds = max(rounds, LONG_RUN_ROUNDS)
-            needs = {"rounds": _timers.fit_periods(min_rounds, conditions.timers, round_s)}
-        elif timer.warm_up_rounds(round_s) - warm_up > _timers.MAX_BIAS * rounds:
-            needs = {"warmup_rounds": timer.warm_up_rounds(round_s)}
-        else:
-            continue
-        return {"name": timer.name, "period_rounds": timer.period_rounds(round_s), "needs": needs}
-    return {}
+    biases = (_timers.find_bias(conditions.timers, *run, warm_up) for run in sorted({*runs}))
+    return next(filter(None, biases), {})
 
 
 def _is_too_short(tables: RunTables, cell: int, batches: pd.DataFrame) -> bool:
