@@ -71,8 +71,9 @@ def amounts_of(
                 row[column + 1] += count.bytes
                 is_router = place[1] == count.router
                 if count.returns_to_core(graph) if is_router else count.input in subnets:
-                    row[4] += count.packets
-                    row[5] += count.bytes
+                    part = count.select_unicast() if is_router else count
+                    row[4] += part.packets
+                    row[5] += part.bytes
     amounts = np.zeros((len(graph.places), 6), np.int64)
     amounts[[*sums]] = np.reshape([*sums.values()], (-1, 6))
     return amounts if with_own else amounts[:, :4]

@@ -15,6 +15,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import ExitStack, closing
 
 from agents.address_table import PORT
+from testbed.emulator.counters import _copies
 from testbed.emulator.counters.routers import FORWARD_PRIORITY, MARK_TYPE_RULE, CountersError
 from testbed.emulator.kernel._nft_counters import CounterReader
 from testbed.emulator.kernel.netlink import NetlinkError
@@ -93,14 +94,13 @@ class RunCounters:
                 "is full or was changed during the run; lower run.concurrent"
             )
         names = self._names[router]
-        by_run: dict[int, list[Count]] = {}
+        rows: dict[int, list[tuple[str, str, int, int, int]]] = {}
         for key, amounts in sorted(elements.items()):
             *devices, mark = _KEY.unpack(key)
             came, went = (device.rstrip(b"\0").decode() for device in devices)
             run, kind = divmod(mark, 256)
-            count = Count(router, names.get(came, came), names.get(went, went), kind, *amounts)
-            by_run.setdefault(run, []).append(count)
-        return time_ns, by_run
+            rows.setdefault(run, []).append((came, went, kind, *amounts))
+        return time_ns, {run: _copies.make_counts(router, names, rows[run]) for run in rows}
 
     @property
     def miscounted(self) -> list[str]:
@@ -132,7 +132,7 @@ def table_text(keys: int, devices: Sequence[str] = ()) -> str:
     # The numbers of most runs are below 256, which saves two thirds of the rules.
     bits.insert(8, f"@th,{8 * (_UDP_HEADER_BYTES + _RUN_BYTES[-1])},16 == 0 return\n")
     marks = multicast_reach.marks(devices)
-    inputs = {0: "iifname"} | {mark: f'"{device}"' for device, mark in marks.items()}
+    inputs = {0: "iifname"} | {mark: f'"{_copies.name_input(mark)}"' for mark in marks.values()}
     chains = "".join(
         f"""chain from_{mark} {{
 jump marked

@@ -5,8 +5,8 @@ counts the same datagrams for each run, and `testbed.records.collector` makes th
 
 In each router's forward hook, an nftables set counts the testbed's datagrams by (device in, device
 out, message type). The type is the first byte of the UDP payload. Copies of multicasts are counted
-in the same way in the output hook (`testbed.emulator.network.multicast`). The set has room for
-every possible combination. A full set would drop keys silently, so a plain counter of the same
+in the output hook, under keys of their own (`testbed.emulator.counters._copies`). The set has room
+for every possible combination. A full set would drop keys silently, so a plain counter of the same
 datagrams checks the sum. ICMP and all other packets have their own counters. In the postrouting
 hook of the bridges, a second table counts the packets for each host before links can lose them.
 Bytes are those of the IP packet, with its headers.
@@ -19,6 +19,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from agents.address_table import PORT
+from testbed.emulator.counters import _copies
 from testbed.emulator.kernel import bridge_hooks
 from testbed.emulator.kernel.nft import Nft, NftError
 from testbed.emulator.shaping.backend import Nodes
@@ -106,16 +107,12 @@ class Counters:
 
     def _table(self, devices: Sequence[str], size: int | None = None) -> str:
         """The commands that start the counters of a router with these devices."""
-        return table_text(size or len(devices) ** 2 * TYPES, PORT, devices)
+        return table_text(size or 2 * len(devices) ** 2 * TYPES, PORT, devices)
 
     def read(self, router: str) -> list[Count]:
         """The counts so far, by devices and message type. Takes 0.1 ms."""
-        names = self._names[router]
         listed = self._listed(router, f"set ip {TABLE} traffic")
-        return [
-            Count(router, names.get(came, came), names.get(went, went), kind, packets, size)
-            for came, went, kind, packets, size in parse_traffic(listed)
-        ]
+        return _copies.make_counts(router, self._names[router], parse_traffic(listed))
 
     def totals(self, router: str) -> Totals:
         packets = parse_counters(self._listed(router, f"counters table ip {TABLE}"))
@@ -179,11 +176,11 @@ def table_text(keys: int, port: int, devices: Sequence[str] = ()) -> str:
     inputs = "".join(
         f"""chain copied_{mark} {{
 jump typed
-meta mark != {TYPES} update @traffic {{ "{device}" . oifname . meta mark }}
+meta mark != {TYPES} update @traffic {{ "{_copies.name_input(mark)}" . oifname . meta mark }}
 meta mark set {mark}
 }}
 """
-        for device, mark in marks.items()
+        for mark in marks.values()
     )
     ways = ", ".join(f"{mark} : goto copied_{mark}" for mark in marks.values())
     return f"""table ip {TABLE}

@@ -25,6 +25,9 @@ class Count:
     type: int
     packets: int
     bytes: int
+    multicast_packets: int = field(default=0, compare=False, repr=False)
+    multicast_bytes: int = field(default=0, compare=False, repr=False)
+    """The part of `packets` and `bytes` that the router has copied from IP multicasts."""
 
     def target(self, graph: Graph) -> str:
         """The subnet or router that `output` stands for."""
@@ -34,6 +37,11 @@ class Count:
         """Whether a router outside the core got these packets from the core, and sent them back."""
         source = self._resolve_side(graph, self.input)
         return graph.returns_to_core(self.router, source, self.target(graph))
+
+    def select_unicast(self) -> Count:
+        """The count without the copies of IP multicasts."""
+        amounts = self.packets - self.multicast_packets, self.bytes - self.multicast_bytes
+        return Count(self.router, self.input, self.output, self.type, *amounts)
 
     def _resolve_side(self, graph: Graph, side: str) -> str:
         return (side == "up" and graph.router(self.router).parent) or side
@@ -234,12 +242,12 @@ def _loss_since(later: Loss, earlier: Loss) -> Loss:
 
 def leaving_core(graph: Graph, counts: Iterable[Count]) -> list[Count]:
     """Selects the counts of packets where they leave the core. So a packet that crosses several
-    core routers counts once. Packets that the next router returns to the core will leave it again,
-    so that router's counts are included as negative numbers."""
+    core routers counts once. Unicast packets that the next router returns to the core will leave it
+    again, so they are included as negative numbers. Each copy of a multicast counts."""
     selected = []
     for count in counts:
         if graph.leaves_core(count.router, count.input, count.target(graph)):
             selected.append(count)
-        elif count.returns_to_core(graph):
-            selected.append(replace(count, packets=-count.packets, bytes=-count.bytes))
+        elif count.returns_to_core(graph) and (unicast := count.select_unicast()).packets:
+            selected.append(replace(unicast, packets=-unicast.packets, bytes=-unicast.bytes))
     return selected

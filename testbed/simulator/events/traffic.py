@@ -26,7 +26,7 @@ class Way:
 
     __slots__ = ("exits", "first_link", "places", "returns", "stops")
 
-    def __init__(self, graph: Graph, stops: tuple[str, ...]) -> None:
+    def __init__(self, graph: Graph, stops: tuple[str, ...], is_multicast: bool = False) -> None:
         self.stops = stops
         self.places = _places(graph, stops)
         self.first_link = 0
@@ -36,11 +36,13 @@ class Way:
         self.exits: tuple[tuple[str, str, str], ...] = ()
         """(router, input, output) wherever it leaves the core."""
         self.returns: tuple[tuple[str, str, str], ...] = ()
-        """The same wherever a router sends it straight back into the core."""
+        """The same wherever a router sends a unicast datagram straight back into the core."""
         for at in range(1, len(stops) - 1) if graph.cores else ():
             if graph.leaves_core(stops[at], stops[at - 1], stops[at + 1]):
                 self.exits += (_name_sides(graph, *stops[at - 1 : at + 2]),)
-            elif graph.returns_to_core(stops[at], stops[at - 1], stops[at + 1]):
+            elif not is_multicast and graph.returns_to_core(
+                stops[at], stops[at - 1], stops[at + 1]
+            ):
                 self.returns += (_name_sides(graph, *stops[at - 1 : at + 2]),)
 
     @property

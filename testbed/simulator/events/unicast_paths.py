@@ -213,7 +213,8 @@ class Paths(dict[int, UnicastPath]):
         """The tree from a subnet, given by its index, to a group of `agents.groups`."""
         if (home, group) not in self._trees:
             graph, hosts = self.network.graph, (self.sender, self.receiver)
-            tree = build_tree(graph, home, group, self._port, self._crossing, *hosts)
+            crossing = partial(self._crossing, is_multicast=True)
+            tree = build_tree(graph, home, group, self._port, crossing, *hosts)
             self._trees[home, group] = tree
         return self._trees[home, group]
 
@@ -252,11 +253,13 @@ class Paths(dict[int, UnicastPath]):
         for made in (self, self._ports, self._senders, self._receivers, self._trees):
             made.clear()
 
-    def _crossing(self, came: str, router: str, went: str) -> Counter | None:
-        """Counts the copies of multicasts on one way through a router; None if its link is down."""
+    def _crossing(
+        self, came: str, router: str, went: str, is_multicast: bool = False
+    ) -> Counter | None:
+        """Counts the datagrams on one way through a router; None if its link is down."""
         if (router, went) in self._down:
             return None
-        return partial(self.traffic.count, self.network.way((came, router, went)))
+        return partial(self.traffic.count, self.network.way((came, router, went), is_multicast))
 
     def _port(self, router: str, following: str) -> LinkModel | None:
         """The link from one router to the next; None when it is perfect."""

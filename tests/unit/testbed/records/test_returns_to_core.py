@@ -10,11 +10,13 @@ import networkx as nx
 import pytest
 
 import testbed
+from agents import groups
 from testbed.analysis.queries import cell_conditions, streams
 from testbed.analysis.summaries import network_line
 from testbed.analysis.summaries._hierarchy_line import hierarchy_lines
 from testbed.analysis.theory._network_load import network_load
 from testbed.analysis.verdicts._predicted_load import predicted_load
+from testbed.emulator.counters import _copies
 from testbed.records.fidelity.packet_counts import Count, leaving_core
 from testbed.records.loads import amounts_of
 from testbed.reports.plots._view import View
@@ -113,3 +115,22 @@ def test_the_load_is_predicted_and_a_result_without_the_counts_keeps_its_line(tm
     old = replace(tables, routers=tables.routers.drop(columns="returned_packets"))
     assert predicted_load(cell_conditions.of(old)[0]).core == pytest.approx(once + 2 * 8 / 11)
     assert "each time" in "".join(network_line.of_runs([old]))
+
+
+def test_each_copy_of_a_multicast_counts_where_it_leaves_the_core():
+    graph = meshes.plain([(hub, leaf) for hub in ("hub1", "hub2") for leaf in "abcd"], hosts=6)
+    assert graph.cores == {"hub1", "hub2"}
+    for sender in range(graph.nodes):
+        paths = unicast_paths.Paths(unicast_paths.Network(graph), 1)
+        paths.tree(paths.network.home[sender], groups.ALL).carry(sender, 1, 8, None)
+        assert sum(each.packets[1] for each in paths.crossings.values()) == 5  # the other subnets
+
+
+def test_only_the_unicast_part_of_a_count_returns_to_the_core():
+    graph = meshes.plain([(hub, leaf) for hub in ("hub1", "hub2") for leaf in "abcd"], hosts=6)
+    sides = {"eth0": "hub1", "eth1": "hub2"}
+    rows = [("eth0", "eth1", 1, 2, 80), (_copies.name_input(1), "eth1", 1, 3, 300)]
+    counts = _copies.make_counts("a", sides, rows)
+    assert leaving_core(graph, counts) == [Count("a", "hub1", "hub2", 1, -2, -80)]
+    amounts = amounts_of(graph, counts, {1}, with_own=True)
+    assert amounts[graph.numbers["a"]].tolist() == [5, 380, 0, 0, 2, 80]

@@ -1,0 +1,40 @@
+"""Tells a router's copies of multicasts from the unicast packets in the same set of counters.
+
+A copy leaves through the output hook, where it has no input device. So its key has a stand-in for
+the device through which the multicast arrived.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+
+from testbed.records.fidelity.packet_counts import Count
+
+_PREFIX = "/"
+"""Linux allows no slash in the name of a device."""
+
+
+def name_input(mark: int) -> str:
+    """The stand-in for the device that has this one of the `multicast_reach.marks`."""
+    return f"{_PREFIX}{mark}"
+
+
+def make_counts(
+    router: str, sides: Mapping[str, str], rows: Iterable[tuple[str, str, int, int, int]]
+) -> list[Count]:
+    """One count for each pair of devices and message type. `sides` says where each device leads,
+    and a row is (device in, device out, type, packets, bytes)."""
+    devices = [*sides]
+    sums: dict[tuple[str, str, int], list[int]] = {}
+    for came, went, kind, packets, size in rows:
+        is_copy = came.startswith(_PREFIX)
+        device = devices[int(came.removeprefix(_PREFIX)) - 1] if is_copy else came
+        amounts = sums.setdefault((device, went, kind), [0, 0, 0, 0])
+        amounts[0] += packets
+        amounts[1] += size
+        if is_copy:
+            amounts[2:] = packets, size
+    return [
+        Count(router, sides.get(came, came), sides.get(went, went), kind, *amounts)
+        for (came, went, kind), amounts in sorted(sums.items())
+    ]
