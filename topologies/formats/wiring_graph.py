@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property
 from ipaddress import IPv4Interface
@@ -59,14 +59,19 @@ def convert(
     core: Sequence[str] = "",
     spanning_tree: bool = True,
     grouping: str = "levels",
+    *,
+    links: Collection[str] = (),
+    levels: Collection[int] = (),
 ) -> Converted:
     """`core` names the routers or switches of the core. Without names, the routes decide.
-    `grouping` is "levels" or "subnets". Raises GraphError."""
+    `grouping` is "levels" or "subnets". `links` and `levels` are those that settings will impair,
+    so their switches become routers if necessary. Raises GraphError."""
     net, left_out = usable(wiring, spanning_tree)
     walks, named = _walks(net, wiring), core_names(core)
     layout = _Layout(net, name, named, walks, spanning_tree)
     if not named:
         layout = layout.with_chosen_core()
+    layout = layout.with_links(links, levels)
     graph, unfit = layout.with_paths(layout.graph(grouping))
     left_out += graph.left_out
     if unfit:
@@ -108,8 +113,15 @@ class _Layout:
     """The routers, links and subnets that the nodes of a `usable` network become."""
 
     def __init__(
-        self, net: Any, name: str, core: Sequence[str], walks: _Walks, spanning_tree: bool
+        self,
+        net: Any,
+        name: str,
+        core: Sequence[str],
+        walks: _Walks,
+        spanning_tree: bool,
+        kept: Collection[str] = (),
     ) -> None:
+        """The switches of the `core`, and the `kept` ones, become routers in any case."""
         import networkx as nx  # it takes 0.2 s
 
         self._net, self._name, self._walks = net, name, walks
@@ -123,7 +135,7 @@ class _Layout:
         self._backbone.remove_nodes_from(self._hosts)
         self._lans: list[_Lan] = []
         for switches in nx.connected_components(net.subgraph(of_kind(net, "switch"))):
-            self._place([node for node in self._backbone if node in switches], core)
+            self._place([node for node in self._backbone if node in switches], {*core, *kept})
         self._lans.sort(key=lambda lan: [*self._hosts].index(lan.hosts[0]))
         for host, router in self._hosts.items():
             if router in self._routers:
@@ -151,6 +163,34 @@ class _Layout:
             self._core = sorted(self._with_idle_spares(core & {*old}))
         layout._core_is_chosen = bool(core)
         return layout
+
+    def with_links(self, links: Collection[str], levels: Collection[int]) -> _Layout:
+        """The layout with the same core in which these links and levels exist, as far as the script
+        has them. A link is named by its two ends, or by the switch below it."""
+        core = [old for old, new in self.names.items() if new in self._core]
+        switches = {*links}
+        for a, b in self._net.edges if links else ():
+            if self._hosts.keys().isdisjoint((a, b)) and {f"{a}-{b}", f"{b}-{a}"} & {*links}:
+                switches |= {a, b}
+        if levels and core:
+            switches |= self._find_lans_for_level(core, max(levels))
+        if not (kept := switches & {*of_kind(self._net, "switch")} - {*self._backbone}):
+            return self
+        layout = _Layout(self._net, self._name, core, self._walks, self._spanning_tree, kept)
+        layout._core_is_chosen = self._core_is_chosen
+        return layout
+
+    def _find_lans_for_level(self, core: Sequence[str], level: int) -> set[str]:
+        """The first switches of the LANs at the last level of routers, if `level` is beyond it."""
+        import networkx as nx
+
+        layers = [*nx.bfs_layers(self._backbone, core)]
+        if level < len(layers):
+            return set()
+        gateways = {lan.gateway.node for lan in self._lans}.intersection(layers[-1])
+        merged = self._net.subgraph(self._net.nodes - self._backbone.nodes)
+        lans = (part for part in nx.connected_components(merged) if part & self._hosts.keys())
+        return {node for lan in lans for node in lan if gateways.intersection(self._net[node])}
 
     def _with_idle_spares(self, core: frozenset[str]) -> frozenset[str]:
         """Static routes may use one spine of a fabric. The idle ones belong to the core, too."""
@@ -195,12 +235,12 @@ class _Layout:
         costs = tuple((a, b, cost(ms, routing)) for a, b, ms in self._delays_ms())
         return on_shortest_paths(costs, tuple(subnets.items()), frozenset(skipped))
 
-    def _place(self, switches: list[str], core: Sequence[str]) -> None:
+    def _place(self, switches: list[str], kept: set[str]) -> None:
         """Makes linked switches a subnet, a link of two routers, or routers of their own."""
         hosts = [host for host, switch in self._hosts.items() if switch in switches]
         wires = [wire for *_, wire in self._backbone.edges(switches, data="wire")]
         uplinks = [w.seen_from(node) for w in wires for node in w.nodes if node not in switches]
-        plain = {*core}.isdisjoint(switches) and len(wires) - len(uplinks) < len(switches)
+        plain = kept.isdisjoint(switches) and len(wires) - len(uplinks) < len(switches)
         perfect = all(wire.a.out.perfect and wire.b.out.perfect for wire in wires)
         if plain and perfect and len(uplinks) == 1 and len(self._split(hosts, switches)) < 2:
             self._backbone.remove_nodes_from(switches)

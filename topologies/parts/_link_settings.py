@@ -33,8 +33,8 @@ def apply(
     added loss. Raises GraphError."""
     single: defaultdict[str | Link, list[Layer]] = defaultdict(list)
     hosts = {host.name for host in network.hosts} if links else set()
-    for part in filter(None, map(str.strip, links.split(";"))):
-        name, _, text = part.partition(" ")
+    for name, text in split_entries(links):
+        part = f"{name} {text}".strip()
         layers = single[name if name in hosts else _link_named(network, name)]
         place = f"the later entry {part!r}" if layers else "`links`"
         layers.append(Layer(place, parse(text), spares=not built))
@@ -68,6 +68,11 @@ def apply(
     return replace(
         network, hosts=new_hosts, links=new_links, overrides=(*dict.fromkeys(overrides),)
     )
+
+
+def split_entries(links: str) -> list[tuple[str, str]]:
+    """The name and the impairments of each entry of the setting `links`."""
+    return [part.partition(" ")[::2] for part in map(str.strip, links.split(";")) if part]
 
 
 def with_links_of(same: Tree, network: _Network) -> _Network:

@@ -5,19 +5,23 @@ from __future__ import annotations
 import random
 import re
 from dataclasses import replace
+from pathlib import Path
 from typing import Any
 
 import pytest
 from mininet.topo import Topo
 
 from testbed.emulator import network
+from testbed.emulator.shell import script_topology
+from testbed.errors import Notice
 from tests.unit.topologies.trees import campus
 from topologies.formats import manifest_json
-from topologies.formats.mininet_topo import read
+from topologies.formats.mininet_topo import read, wiring_of
 from topologies.formats.wiring import End, Wire, Wiring
 from topologies.formats.wiring_graph import convert
 from topologies.graph import Graph, Impairment
 from topologies.parts.errors import GraphError
+from topologies.parts.parameters import describe
 
 
 def test_names_addresses_and_the_core_are_those_of_the_topo() -> None:
@@ -187,3 +191,44 @@ def test_routers_of_our_own_topo_are_found_too() -> None:
     assert [router.name for router in graph.routers] == ["r1", "r2"]
     assert [host.name for host in graph.hosts] == ["h1", "h2"]
     assert graph.links[0].up.delay_ms == 5
+
+
+def build_script(wiring: Wiring, **settings: Any) -> Graph:
+    parameters = (*describe(script_topology._common), *describe(script_topology._levels))
+    with pytest.warns(Notice):
+        return script_topology.ScriptTopology(Path("mine"), parameters, stored=wiring)(**settings)
+
+
+def wire_up(links: str) -> Wiring:
+    pairs = [link.split("-") for link in links.split()]
+    kinds = {"h": "host", "r": "router", "s": "switch"}
+    nodes = {name: kinds[name[0]] for pair in pairs for name in pair}
+    return Wiring(nodes, [Wire(End(a), End(b)) for a, b in pairs])
+
+
+LANS = "s1-h1 s1-h2 s2-h3 s2-h4"
+
+
+@pytest.mark.parametrize(
+    ("links", "settings", "lossy"),
+    [
+        ("r0-s1 r0-s2", {"level1.loss_ratio": 0.2}, {"r0-s1", "r0-s2"}),
+        ("r0-s1 r0-s2", {"links": "s1-r0 loss_ratio=0.2"}, {"r0-s1"}),
+        ("r0-s1 r0-s2", {"links": "s2 loss_ratio=0.2", "core": "r0"}, {"r0-s2"}),
+        ("r0-s1 r0-s2", {"level1.loss_ratio": 0.2, "links": "r0-s1 loss_ratio=0"}, {"r0-s2"}),
+        ("r0-s1 r0-s3 s3-s2", {"level2.loss_ratio": 0.2}, {"s3-s2"}),
+        ("r0-r1 r0-r2 r1-s1 r2-s2", {"level2.loss_ratio": 0.2}, {"r1-s1", "r2-s2"}),
+        ("r0-r1 r0-r2 r1-s1 r2-s2", {"level1.loss_ratio": 0.2}, {"r0-r1", "r0-r2"}),
+        ("r0-s1 r0-s3 s3-r2 r2-s2", {"links": "s3-r2 loss_ratio=0.2", "core": "r0"}, {"s3-r2"}),
+    ],
+)
+def test_settings_impair_the_links_to_switches(links: str, settings: Any, lossy: set[str]) -> None:
+    graph = build_script(wire_up(f"{links} {LANS}"), **settings)
+    assert graph.cores == {"r0"}
+    both_ways = (each for each in graph.links if each.up.loss_ratio == each.down.loss_ratio == 0.2)
+    assert {f"{link.upper}-{link.lower}" for link in both_ways} == lossy
+
+
+@pytest.mark.parametrize("settings", [{}, {"level2.delay_ms": 5}, {"links": "h11 delay_ms=5"}])
+def test_a_lan_stays_one_unless_a_setting_needs_its_link(settings: Any) -> None:
+    assert build_script(wiring_of(campus()), **settings).routers == read(campus(), "mine").routers
