@@ -232,15 +232,23 @@ def check_path(graph: Tree, path: StaticPath) -> None:
     name = f"path {'-'.join(path.routers)}"
     subnets = [each for nodes in path[:2] for each in {graph.host(node).subnet for node in nodes}]
     gateways = tuple(graph.subnet(each).router for each in dict.fromkeys(subnets))
-    if len(subnets) != 2 or gateways != path.routers[:1] + path.routers[-1:]:
-        raise GraphError(f"{name}: let it lead from the router of one subnet to that of another")
+    if len(subnets) != 2 or len(gateways) != 2:
+        raise GraphError(
+            f"{name} does not join exactly two subnets; give it senders in one subnet, and "
+            "receivers in another"
+        )
+    if gateways != path.routers[:1] + path.routers[-1:]:
+        raise GraphError(
+            f"{name} does not join the routers of its senders and receivers; let it lead from "
+            f"{gateways[0]} to {gateways[1]}"
+        )
     hops = [*pairwise(path.routers)]
     for hop in hops:
         graph.link(*hop)
-    if len({*hops}) < len(hops) or len(path.routers) > LONGEST:
-        raise GraphError(
-            f"{name}: take each link once in a direction, and at most {LONGEST} routers"
-        )
+    if len({*hops}) < len(hops):
+        raise GraphError(f"{name} has a loop; take each link once in a direction")
+    if len(path.routers) > LONGEST:
+        raise GraphError(f"{name} is too long for the highest TTL; take at most {LONGEST} routers")
 
 
 def _unique(what: str, values: Iterable[object]) -> None:
