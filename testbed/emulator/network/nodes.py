@@ -230,11 +230,22 @@ class Node(mininet.node.Node):
         return results
 
     def setARP(self, ip: str, mac: str) -> str:
-        """Adds a permanent neighbour, on the interface that leads to it."""
+        """Adds a permanent neighbour, on the interface that leads to it.
+
+        Like Mininet's, it returns an error as text if there is no address or no route to it,
+        because `staticArp` tries all pairs of hosts.
+        """
+        if not ip:
+            return f"{self}: no ARP entry for {mac}, which has no IP address\n"
         self._as_built = False
         address, mac = _spellings.parse_address(ip, self), _spellings.parse_mac(mac, self)
         with self.channel() as channel:
-            index = rtnetlink.device_to(channel, address)
+            try:
+                index = rtnetlink.device_to(channel, address)
+            except NetlinkError as error:
+                if error.errno not in (errno.ENETUNREACH, errno.EHOSTUNREACH):
+                    raise
+                return f"{self}: no ARP entry for {ip}, because no route leads there\n"
             channel.ask([rtnetlink.neighbour(index, address, mac, f"interface {index}")])
         return ""
 
