@@ -92,6 +92,25 @@ def test_a_command_that_fails_ends_neither_shell_nor_network() -> None:
     assert said.returncode == 0
 
 
+def test_source_takes_a_path_with_a_space(tmp_path: Path) -> None:
+    (path := tmp_path / "my commands").write_text("py 1000 + 234\n")
+    spellings = path, f'"{path}"', str(path).replace(" ", r"\ ")
+    said = piped("".join(f"source {each}\n" for each in spellings), "two_subnets", "--nodes", "2")
+    assert said.stdout.count("1234\n") == 3
+
+
+def test_static_arp_leaves_out_the_entries_that_cannot_be_set(tmp_path: Path) -> None:
+    (script := tmp_path / "mine.py").write_text(
+        "from mininet.cli import CLI\nfrom mininet.net import Mininet\n"
+        "net = Mininet(controller=None, autoStaticArp=True)\nswitch = net.addSwitch('s1')\n"
+        "for n, ip in enumerate(['10.1.1.1/24', '10.1.2.1/24', None, '10.1.1.2/24'], 1):\n"
+        "    net.addLink(net.addHost(f'h{n}', ip=ip), switch)\n"
+        "net.start()\nCLI(net)\nnet.stop()\n"
+    )
+    said = piped("h1 ip neigh\n", str(script))
+    assert re.findall(r"([\d.]+) dev .* PERMANENT", said.stdout) == ["10.1.1.2"], said.stdout
+
+
 def test_lines_from_a_file_are_all_commands() -> None:
     said = piped("h1 ping -c1 h2\nh2 echo second\nh1 echo third", "two_subnets", "--nodes", "2")
     assert re.findall("received|second|third", said.stdout) == ["received", "second", "third"]

@@ -88,11 +88,11 @@ def test_a_datagram_to_nobody_is_refused_and_not_sent_in_circles() -> None:
     assert f"From {graph.routes('r0')[0].via} " in answer
 
 
-def _run(command: list[str], user: int | None = None, text: str = "") -> Any:
+def _run(command: list[str], user: int | None = None, text: str = "", cwd: str = "/") -> Any:
     """Runs a command without an active environment, as a plain user if asked for."""
     return subprocess.run(
         command,
-        cwd="/",
+        cwd=cwd,
         env={"PATH": PATH, "HOME": "/nonexistent", "LC_ALL": "C.UTF-8"},
         input=text,
         capture_output=True,
@@ -172,9 +172,9 @@ needs_stock = pytest.mark.skipif(
 )
 
 
-def _mn(topo: str, *more: str) -> Any:
+def _mn(topo: str, *more: str, cwd: str = "/") -> Any:
     command = [str(STOCK), "--custom", str(ROOT / "topologies/mn.py"), "--topo", topo]
-    return _run([*command, "--switch", "lxbr", "--controller", "none", *more])
+    return _run([*command, "--switch", "lxbr", "--controller", "none", *more], cwd=cwd)
 
 
 @pytest.mark.long
@@ -198,8 +198,8 @@ def test_stock_mininet_brings_a_topology_up_and_all_reach_all(topo: str, pings: 
 @needs_stock
 @pytest.mark.in_lab
 def test_stock_mininet_uses_the_names_and_addresses_of_the_graph() -> None:
-    commands = ROOT / "tests/network/names.mn"
-    done = _mn("two_subnets,hosts=2", "--test", "none", "--pre", str(commands))
+    folder = str(ROOT / "tests/network")  # mn splits the path of `--pre` at spaces
+    done = _mn("two_subnets,hosts=2", "--test", "none", "--pre", "names.mn", cwd=folder)
     for line in ("h2 h2-eth0:s2-eth2", "r0 d-r1:up d-r2:up", "r1 up:d-r1 br-s1:s1-eth1"):
         assert line in done.stderr.replace("\r", "")
     assert "inet 10.0.0.1/30 " in done.stderr
