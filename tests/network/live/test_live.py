@@ -206,7 +206,7 @@ def test_the_prompt_gossips_and_changes_links(tmp_path: Path) -> None:
         "gossip centralized mode=fire_and_forget": "centralized on 4 hosts",
         "kill h2": "3 of 4",
         "rumor h1": r"1/1 +2/2 +3/3 .*\n.* 2 packets through the core",
-        "counters": r"r0->r2 +2 ",
+        "counters": r"(?s)\nr0 +2 +\d+ +(\S+)\n.*r0->r2 +2 .*\ncore r0: \1 packets a round\n$",
         f"plot {tmp_path}/new/a.svg": "saved",
         "links": "r0:d-r1<->r1:up",
         "loss 30": "0.3 or 30%",
