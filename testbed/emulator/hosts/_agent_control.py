@@ -192,6 +192,14 @@ class AgentControl:
         self._killed_by_fault -= set(nodes)
         self._spawn(nodes)
 
+    def revive_all(self, kill_others: bool) -> None:
+        nodes = range(len(self._host_names))
+        if kill_others:
+            self.kill([node for node in nodes if node not in self._killed_by_fault])
+        if self._killed_by_fault:
+            self.revive(sorted(self._killed_by_fault))
+            self.await_ready(nodes)
+
     def set_clocks(self, ahead_s: Mapping[int, float]) -> None:
         self._clock_offsets_s |= ahead_s
         for node, seconds in ahead_s.items():
@@ -207,10 +215,10 @@ class AgentControl:
     def end_agents(self) -> None:
         """Sends all agents the command to exit, and waits until they have."""
         self._is_shutting_down = True
-        all_nodes = set(range(len(self._host_names)))
+        live_nodes = set(range(len(self._host_names))) - self._killed_by_fault
         self._hang_detector.ask(self._fleet.pids, [EXIT], time.monotonic())
         self.send({"do": "exit"})
-        self._wait_for_nodes("exit", lambda: all_nodes - self._exited_nodes)
+        self._wait_for_nodes("exit", lambda: live_nodes - self._exited_nodes)
 
     def _spawn(self, nodes: Sequence[int]) -> None:
         for node in nodes:

@@ -127,9 +127,10 @@ class FaultInjector:
         self._do([Step(self.seconds(), do, tuple(nodes), fault, lifts=do in ENDS)])
         return self._done[-1][0]
 
-    def end(self, *, restart_all: bool = False) -> None:
+    def end(self, *, restart_all: bool = False, revives: bool = True) -> None:
         """Undoes all faults, and waits until all agents run again and no link holds packets of the
-        weather. `restart_all` also kills and starts the agents that no fault has hit."""
+        weather. `restart_all` also kills and starts the agents that no fault has hit. Without
+        `revives`, the dead stay down until `Session.revive_all`."""
         self._links(sorted(self.state.down), up=True)
         for name in sorted(self.state.severed):
             self._router_link(name, up=True)
@@ -151,9 +152,10 @@ class FaultInjector:
             everyone = [*range(self._graph.nodes)]
             self._kill([node for node in everyone if node not in dead])
             dead = everyone
-        if dead:
+        if dead and revives:
             self._session.revive(dead)
-        self._session.await_ready(range(self._graph.nodes))
+        if revives or not dead:
+            self._session.await_ready(range(self._graph.nodes))
         self._session.mark_links_up()
         if self._weathers:  # packets that links still hold would delay those of later runs
             self._session.wait_until_idle()

@@ -340,6 +340,11 @@ class Session:
         """Restarts agents that `kill` has ended. They join the runs in progress."""
         self._agent_control.revive(nodes)
 
+    def revive_all(self, *, kill_others: bool = False) -> None:
+        """Restarts all agents that `kill` has ended, if any, and waits until they are ready.
+        `kill_others` also restarts the agents that are alive."""
+        self._agent_control.revive_all(kill_others)
+
     def set_clocks(self, ahead_s: Mapping[int, float]) -> None:
         """Sets how many seconds the clock of each given node is ahead, as its protocol sees it. The
         offset also applies to later runs, and after a restart."""

@@ -388,7 +388,7 @@ class HostProgram:
             hint = f"see base_port, which needs consecutive ports: {first}, {first + 1} and so on"
         instead = f", but has {self.open_ports_text()} ({hint})" if opened else ""
         prompt = printable(self._lines.unfinished(RECENT_LETTERS))
-        may_wait = prompt and opened <= {*self._needed_ports()}  # else a port is wrong
+        may_wait = prompt and opened <= {*self.needed_ports()}  # else a port is wrong
         asks = f" (if {prompt!r} is a prompt, see first_input)" if may_wait else ""
         return f"it has not opened port {closed} (UDP or TCP){instead}{asks}"
 
@@ -428,9 +428,9 @@ class HostProgram:
     def closed_ports(self) -> list[int]:
         """Returns the program's ports that are not open yet."""
         open_now = {port for _, port in self.sockets()}
-        return [port for port in self._needed_ports() if port not in open_now]
+        return [port for port in self.needed_ports() if port not in open_now]
 
-    def _needed_ports(self) -> list[int]:
+    def needed_ports(self) -> list[int]:
         shared = self.program.shared_ports(len(self.group.names))
         return [*dict.fromkeys([self.program.port_of(self.number), *shared])]
 

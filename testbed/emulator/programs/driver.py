@@ -38,6 +38,7 @@ from agents.address_table import AddressTable
 from agents.parts.membership_notes import FAILED, JOINED
 from agents.runtime.shared_process import ask_for_short_turns
 from agents.runtime.shared_trace import SUFFIX, SharedTrace
+from testbed.emulator.kernel import _closed_connections
 from testbed.emulator.kernel import namespaces as ns
 from testbed.emulator.programs import _host_sandbox, _usage
 from testbed.emulator.programs._commands import Commands, Result
@@ -182,6 +183,9 @@ class Driver:
             first = self._start_order.first(monotonic_ns())
             node.state.apply(Change.START)
             with self._enter_and_close(node.state.namespace):
+                # A host without a namespace of its own shares its connections with others.
+                if not os.path.sameopenfile(node.state.namespace, self._home):
+                    _closed_connections.forget(node.name, node.needed_ports())
                 self._diagnosis.add(node)
                 node.start(monotonic_ns(), first)
             for source, hear in node.sources().items():

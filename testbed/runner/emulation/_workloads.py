@@ -81,6 +81,8 @@ class Workloads:
         self._boot = boot
         self._meter = LoadMeter(session, tables)
         self._idle_traffic: IdleTraffic | None = None
+        self._must_restart_all = False
+        """Whether the programs that are alive also need a restart before the next run."""
 
     def measure_idle_traffic(self, cell: Cell, idle_s: float) -> None:
         """Measures the background traffic of an external program before its first multicast."""
@@ -211,6 +213,7 @@ class Workloads:
     ) -> None:
         """Runs a group of an external program's multicasts, and counts its packets until the
         traffic is back at the idle rate. Faults are undone only after that."""
+        self._restart_programs()
         planned_run_s = planned_s(self._experiment, cell) / cell.run.repeats
         group = batch.replicates
         dissemination = Dissemination(self._session, batch, cell, round_s, self._progress)
@@ -238,10 +241,16 @@ class Workloads:
         for replicate in group:
             replicate.until_idle, replicate.quiet_ns = True, replicate.stop_ns if is_idle else -1
             replicate.reasons += deaths
-        dissemination.fault_injector.end()
+        dissemination.fault_injector.end(revives=False)
         self._record_faults(cell, batch, dissemination.fault_injector)
         self._void_if_links_late(group)
         self._meter.add_program(cell, [*readings, final_reading], group)
+
+    def _restart_programs(self) -> None:
+        """Restarts the programs that earlier runs have killed. It is called before a run, because a
+        restart after the last run would only take time, and might fail."""
+        self._session.revive_all(kill_others=self._must_restart_all)
+        self._must_restart_all = False
 
     def _read_if_rate_limited(self, cell: Cell) -> Snapshot | None:
         """Reads the counters of the runs that have just ended, if links have rate limits. A later
@@ -342,13 +351,14 @@ class Workloads:
         counted.
 
         An external program that sends no multicasts, such as a failure detector, is restarted on
-        all hosts after each batch, because it may never readmit the hosts that it has declared
+        all hosts between batches, because it may never readmit the hosts that it has declared
         dead.
         """
         round_s = self._load_controller.round_of(cell)
         program = self._session.program
         restarts_all_hosts = program is not None and not cell.run.messages
         for batch in planned_batches:
+            self._restart_programs()
             group = batch.replicates
             # A program's rounds are not in step with the faults, but its multicasts are.
             fault_time_scale_s = max(round_s, cell.run.interval_s) if program else round_s
@@ -373,7 +383,8 @@ class Workloads:
             if early_reading is None and (program or not cell.run.messages):
                 # The restart of dead hosts is no part of the run.
                 early_reading = self._meter.read()
-            fault_injector.end(restart_all=restarts_all_hosts)
+            fault_injector.end(revives=program is None)
+            self._must_restart_all = restarts_all_hosts
             self._record_faults(cell, batch, fault_injector)
             self._session.wait_until_idle()
             self._void_if_links_late(group)

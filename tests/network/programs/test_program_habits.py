@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import re
 import subprocess
 from pathlib import Path
@@ -94,6 +95,30 @@ HABITS = {
 @NO_ALARM
 def test_a_habit_costs_no_host(tmp_path: Path, habit: str) -> None:
     assert reached_live(flood(tmp_path, *HABITS[habit])) == 4
+
+
+def describe_tcp_flood(folder: Path) -> Path:
+    return describe(folder / "mine.toml", "python3", "-S", SOURCES / "tcp_flood.py", "{peers}")
+
+
+def test_closed_connections_do_not_block_a_restart(tmp_path: Path) -> None:
+    if int(os.uname().release.partition(".")[0]) < 6:
+        pytest.skip("this kernel cannot forget a connection in TIME_WAIT")
+    with testbed.Network("two_subnets", hosts=4) as net:
+        gossip = net.start_gossip(str(describe_tcp_flood(tmp_path)))
+        assert gossip.multicast().wait(10).reached == 4
+        gossip.kill("h2")
+        gossip.restart("h2")
+        assert gossip.multicast().wait(10).reached == 4
+
+
+def test_dead_programs_restart_between_runs_but_not_after_the_last(tmp_path: Path) -> None:
+    program = flood(tmp_path, {BIND: f"print('started'); {BIND}"})
+    tables = play(tmp_path, program, dead_ratio="0.25,0.5", repeats=1)
+    assert_healthy(tables)
+    assert metrics.per_run(tables)["residue"].tolist() == [0, 0]
+    logs = {path.resolve() for path in tmp_path.glob("results/**/logs/**/*h?.log")}
+    assert sum(log.read_text().splitlines().count("started") for log in logs) == 4 + 1
 
 
 @NO_ALARM
