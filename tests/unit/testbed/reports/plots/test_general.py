@@ -335,8 +335,9 @@ def test_a_plain_core_stands_at_a_loss_of_0(cell: Cell) -> None:
 
 def missing(cell: Cell, misses: int, **settings: Any) -> Cell:
     """130 runs of 64 hosts, of which some miss one host."""
-    residue = describe([1 / 64] * misses + [0] * (130 - misses)) | {"n": 130}
-    row = {**cell.row, "nodes": 64, "residue": residue}
+    values = np.array([1 / 64] * misses + [0] * (130 - misses))
+    row = {**cell.row, "nodes": 64, "residue": describe(values) | {"n": 130}}
+    row["residue"] = _intervals.fit_interval("residue", row, values, 0.95)
     return replace(cell, row=row, settings={**cell.settings, **settings})
 
 
