@@ -214,7 +214,7 @@ class Result(_Judged):
     def _answer(self) -> Answer:
         from testbed.analysis.summaries import _answer
 
-        return _answer.of(self.summary, self.verdicts)
+        return _answer.make_answer(self.summary, self.verdicts)
 
     @property
     def headline(self) -> str:
@@ -406,7 +406,7 @@ class Sweep(_Stored):
     def _answer(self) -> Answer:
         from testbed.analysis.summaries import _answer
 
-        return _answer.of([*self._rows()], swept=[*self.points[0]])
+        return _answer.make_answer([*self._rows()], swept=[*self.points[0]])
 
     @property
     def headline(self) -> str:

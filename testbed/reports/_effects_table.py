@@ -14,8 +14,8 @@ from typing import Any
 
 from testbed.analysis.summaries import _cheapest, _remarks, _settings, figures
 from testbed.analysis.summaries._answer import Answer, sentences
-from testbed.analysis.summaries._axes import Cell, group
-from testbed.analysis.summaries._effects import Line, Table
+from testbed.analysis.summaries._axes import TableCell, group
+from testbed.analysis.summaries._effects import CellComparison, Table
 from testbed.analysis.summaries._measures import COVERAGE, UNTESTED, Measure
 from testbed.analysis.summaries.differences import Comparison
 from testbed.analysis.verdicts.verdict import REFUTED, SUPPORTED, VERIFIED
@@ -38,10 +38,10 @@ class Change:
     """A row below a series."""
 
     label: str
-    line: Line
+    line: CellComparison
 
 
-Rows = Sequence[Cell | Change]
+Rows = Sequence[TableCell | Change]
 
 
 def show(console: Terminal, answer: Answer) -> None:
@@ -167,7 +167,7 @@ def _explain_parentheses(table: Table, rows: Rows) -> list[tuple[str, str]]:
     return [("( )", " or ".join(sorted(reasons)))] if reasons else []
 
 
-def _select(table: Table, count: int) -> list[Cell]:
+def _select(table: Table, count: int) -> list[TableCell]:
     """At most `count` cells. A larger grid is cut to its largest size, and the headline's cells
     are kept first."""
     cells = table.grid.cells
@@ -180,7 +180,7 @@ def _select(table: Table, count: int) -> list[Cell]:
     return [cell for cell in cells if cell in chosen]
 
 
-def _choose_keys(table: Table, cells: Sequence[Cell]) -> tuple[list[str], str]:
+def _choose_keys(table: Table, cells: Sequence[TableCell]) -> tuple[list[str], str]:
     """The settings that have a column, and the one along which the series run, if any. That is the
     number with the most values. An option of only some protocols is in their names."""
     grid, differing = table.grid, _settings.differing([cell.settings for cell in cells])
@@ -199,8 +199,8 @@ def _choose_keys(table: Table, cells: Sequence[Cell]) -> tuple[list[str], str]:
 
 
 def _arrange(
-    table: Table, names: Mapping[Cell, str], keys: Sequence[str], inner: str
-) -> Iterator[Cell | Change]:
+    table: Table, names: Mapping[TableCell, str], keys: Sequence[str], inner: str
+) -> Iterator[TableCell | Change]:
     """The cells by name and outer settings. Each series is followed by its change."""
     grid, groups = table.grid, group(names, names.__getitem__)
     for key in (key for key in keys if key in grid.axes):
@@ -220,7 +220,7 @@ def _arrange(
             yield Change("change" if is_whole else span, line.between_ends)
 
 
-def _name_rows(rows: Rows, names: Mapping[Cell, str], keys: Sequence[str]) -> list[Column]:
+def _name_rows(rows: Rows, names: Mapping[TableCell, str], keys: Sequence[str]) -> list[Column]:
     """The columns that tell the rows apart. A name or an outer value stands only once."""
     labels: list[list[str]] = []
     above: list[str] = []
@@ -239,13 +239,13 @@ def _name_rows(rows: Rows, names: Mapping[Cell, str], keys: Sequence[str]) -> li
 
 def _make_headings(table: Table, rows: Rows, versus: str) -> Iterator[Heading]:
     """The columns of each measure that some cell has, and of each bound."""
-    summaries = [row.row for row in rows if isinstance(row, Cell)]
+    summaries = [row.row for row in rows if isinstance(row, TableCell)]
 
     def spread(column: Column, head: str, at: int | None = None) -> Column:
         """From a text for each cell to one for each row, with the changes of a measure."""
         own = iter(column.cells)
         texts = [
-            next(own) if isinstance(row, Cell) else "" if at is None else row.line.factor(at)
+            next(own) if isinstance(row, TableCell) else "" if at is None else row.line.factor(at)
             for row in rows
         ]
         return replace(column, head=head, cells=texts)
@@ -258,7 +258,7 @@ def _make_headings(table: Table, rows: Rows, versus: str) -> Iterator[Heading]:
             continue
         stated.add(measure.figure.metric)
         means = _format_means(measure, summaries)
-        lines = (table.rivals.get(row) if isinstance(row, Cell) else None for row in rows)
+        lines = (table.rivals.get(row) if isinstance(row, TableCell) else None for row in rows)
         factors = Column(versus, [line.factor(at) if line else "" for line in lines])
         has_factors = any(factors.cells) and measure.kind != COVERAGE
         yield Heading(means.head, [spread(means, "mean", at), *[factors] * has_factors])

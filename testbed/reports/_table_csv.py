@@ -84,7 +84,9 @@ def _list_records(all_rows: Sequence[Row], swept: Sequence[str] = ()) -> Iterato
             record: _Record = {"while": kind.removeprefix("while ")} if kind else {}
             record |= {name: own.get(name) for name in names}
             record |= {"runs": figures.healthy(row), "void_runs": row["voided"]}
-            record["runs_note"] = "; ".join(_remarks.of_intervals([row], with_remedy=False))
+            record["runs_note"] = "; ".join(
+                _remarks.describe_interval_omissions([row], with_remedy=False)
+            )
             for measure, mismatch in zip(measures, mismatches, strict=True):
                 record |= _describe_measure(measure, row, mismatch)
             if shown.topic and shown.topic.best is not None:
@@ -101,7 +103,7 @@ def _choose_measures(rows: Sequence[Row], shown: Figures) -> list[Measure]:
     """The measures of the terminal's table without the coverage, and those of the bounds."""
     if not rows:
         return []
-    found = _chosen.measures(rows, shown, _measures.of(rows, shown, has_misses=False))
+    found = _chosen.measures(rows, shown, _measures.choose_measures(rows, shown, has_misses=False))
     bounded = {bound["metric"] for row in rows for bound in row.get("bounds", ())}
     bounded -= {each.figure.metric for each in found}
     of_bounds = (each.metric for each in _cheapest.bound_figures(rows) if each.metric in bounded)

@@ -69,7 +69,7 @@ class Outcome:
 
     @cached_property
     def _answer(self) -> _answer.Answer:
-        return _answer.of([] if self.brief else self.summary, self.verdicts)
+        return _answer.make_answer([] if self.brief else self.summary, self.verdicts)
 
     @property
     def headline(self) -> str:

@@ -99,7 +99,7 @@ def answering(rows: Sequence[Mapping[str, Any]]) -> Sequence[Mapping[str, Any]]:
     compares."""
     if len(rows) <= MOST_ROWS:
         return rows
-    headline_rows = {*map(id, _answer.of(rows).rows)}
+    headline_rows = {*map(id, _answer.make_answer(rows).rows)}
     return [row for row in rows if id(row) in headline_rows] or rows
 
 

@@ -170,7 +170,7 @@ def measure(case: Case, seed: int, experiments: int) -> Tally:
         rows = cell_summary.rows(run_directory.load(simulation.record(file, seed, ())))
     tally, metrics = Tally(experiments), set()
     for pair in zip(rows[::2], rows[1::2], strict=True):
-        answer = _answer.of(pair)
+        answer = _answer.make_answer(pair)
         tally.with_effect += any(each["verdict"] in ("higher", "lower") for each in answer.effects)
         tally.with_remark += any("leave out how" in remark for remark in answer.remarks)
         metrics |= {each["metric"] for each in answer.effects if each["measure"] != "coverage"}

@@ -62,7 +62,7 @@ def _latency(tables: Sequence[RunTables], program: str) -> list[Finding]:
         )
         growth = rules.log_growth(arm)
         # The wait does not excuse missed hosts, so their refutation stands.
-        is_incomplete = growth.refutation == _each_size.Reach.of(arm).refutation
+        is_incomplete = growth.refutation == _each_size.Reach.from_arm(arm).refutation
         if late := _describe_wait(tables, arm):
             growth = replace(growth, shown="", remedy="", doubts=(), notes=(), details=())
             if not (is_incomplete and growth.p_refute <= ALPHA):
@@ -79,7 +79,7 @@ def _describe_wait(tables: Sequence[RunTables], arm: Arm) -> str:
     tolerates; otherwise ""."""
     for (place, _), runs in arm.healthy.groupby(["directory", "nodes"]):
         finished = runs[runs["seconds_to_all"] < math.inf]
-        waits = _polling.of_metric(tables[int(str(place))], "seconds_to_all", finished["run"])
+        waits = _polling.find_waits(tables[int(str(place))], "seconds_to_all", finished["run"])
         if waits.sum() > TOLERANCE * finished["seconds_to_all"].sum():
             return (
                 f"the times include a wait for ask of up to {waits.max():.2g} s; {_polling.REMEDY}"
@@ -101,7 +101,7 @@ def _survival(tables: Sequence[RunTables], program: str) -> list[Finding]:
 
 def _whole(claim: Claim, part: str, arm: Arm, words: str) -> Finding:
     """Judges the share of the runs in which a multicast reaches every correct node."""
-    reach = _each_size.Reach.of(arm).report("share of runs that reach every node that lives")
+    reach = _each_size.Reach.from_arm(arm).report("share of runs that reach every node that lives")
     finding = _for_programs(claim, assume.CONNECTED).finding(
         part, arm, blocks=arm.blocks(), **reach
     )

@@ -105,7 +105,7 @@ def model(engines: ModelSampler) -> list[Finding]:
 
 
 def assess(arm: Arm) -> Finding:
-    reach = _each_size.Reach.of(arm)
+    reach = _each_size.Reach.from_arm(arm)
     y = "share of the runs that reach all hosts"
     curves = (curve(y, reach.shares, "predicted", lambda _: 1),)
     return CLAIM.finding(WHOLE, arm, blocks=arm.blocks(), curves=curves, **reach.report())

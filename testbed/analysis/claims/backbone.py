@@ -110,7 +110,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     for choice, protocol in PROTOCOLS.items():
         arms = saturated(tables, stand_in.get(protocol, protocol))
         counted = [arm for arm in arms if not tables[arm.rows["directory"].iloc[0]].links.empty]
-        also = [_predicted_load.INDEPENDENT_TARGETS] * (choice == AWARE)
+        also = [_predicted_load.INDEPENDENT_TARGETS] if choice == AWARE else []
         arms, outside = CLAIM.split(counted, also=also)
         findings += outside
         for arm in arms:

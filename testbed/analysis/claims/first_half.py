@@ -181,7 +181,7 @@ def _exactly(part: str, form: str, arm: Arm) -> Finding:
     y = "rounds to half of the hosts"
     rounds = curve(y, means, "predicted: exact mean", partial(_exact, form), name=arm.protocol)
     return CLAIM.compared(
-        part, [arm], ratios, predicted=1.0, unit=unit, curves=(rounds,) * (part == EXACT)
+        part, [arm], ratios, predicted=1.0, unit=unit, curves=(rounds,) if part == EXACT else ()
     )
 
 
@@ -195,7 +195,8 @@ def _fastest(arm: Arm, predicted: float) -> Finding:
         predicted=predicted,
         measured=estimates.slope([math.log2(n) for n in arm.sizes], means),
         unit="rounds to half for each doubling of N",
-        blocks=arm.blocks() or unfinished * any(math.isinf(each.value) for each in means),
+        blocks=arm.blocks()
+        or (unfinished if any(math.isinf(each.value) for each in means) else ()),
     )
 
 

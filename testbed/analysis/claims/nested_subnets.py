@@ -117,7 +117,7 @@ def assess(arm: Arm) -> Finding:
     if blocks := _predicted_load.blocks(arm, expected):
         return CLAIM.finding(LOAD, arm, blocks=blocks)
     lossy = not all(math.isclose(expected[n], sent[n]) for n in sent)
-    formula = f"{branches} b{', less the loss before the core' * lossy}"
+    formula = f"{branches} b{', less the loss before the core' if lossy else ''}"
     counted = {n: uniform_core_load.load(arm, n) for n in arm.sizes}
     loads = {n: load.scaled(1 / expected[n]) for n, load in counted.items()}
     worst = max(loads, key=lambda n: abs(loads[n].value - 1))

@@ -141,7 +141,7 @@ def assess(failed: Arm, lossy: Arm | None, clean: Arm | None) -> list[Finding]:
     They are compared with runs in which half of the packets are lost instead, and with runs in
     which nothing fails.
     """
-    reach = _each_size.Reach.of(failed).report("share of runs that reach every survivor")
+    reach = _each_size.Reach.from_arm(failed).report("share of runs that reach every survivor")
     findings = [CLAIM.finding(REACH, failed, blocks=failed.blocks(), **reach)]
     if lossy is None or clean is None:
         because = "no runs without dead nodes, with and without 50% loss"

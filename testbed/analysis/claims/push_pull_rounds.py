@@ -119,7 +119,7 @@ def assess(arm: Arm, part: str = CONSTANT) -> Finding:
     unit = "mean T over log3 N + log2 ln N"
     rounds = curve(rules.ROUNDS_BY_SIZE, times, _FORMULA, formula)
     return CLAIM.compared(
-        part, [arm], ratios, predicted=1.0, unit=unit, curves=(rounds,) * (part == CONSTANT)
+        part, [arm], ratios, predicted=1.0, unit=unit, curves=(rounds,) if part == CONSTANT else ()
     )
 
 

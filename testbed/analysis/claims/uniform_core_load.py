@@ -154,7 +154,7 @@ def _assess_growth(arm: Arm, growth: Growth) -> Finding:
         measured=measured,
         margin=margin,
         unit=unit,
-        doubts=(_predicted_load.NOT_LINEAR,) * misfit,
+        doubts=(_predicted_load.NOT_LINEAR,) if misfit else (),
         notes=(", ".join(f"N={n}: {load.value:.1f}" for n, load in growth.means.items()),),
         details=rules.by_size(growth.means),
     )
@@ -164,7 +164,7 @@ def _formula_name(arm: Arm) -> str:
     if not arm.meets(*_predicted_load.LECTURES_NETWORK):
         return "the prediction from routes and losses"
     lossy = any(reaching_core(arm, nodes) < 1 for nodes in arm.sizes)
-    return f"b N^2 / (2 (N-1)){', less the loss before the core' * lossy}"
+    return f"b N^2 / (2 (N-1)){', less the loss before the core' if lossy else ''}"
 
 
 def load(arm: Arm, nodes: int) -> Estimate:

@@ -46,7 +46,7 @@ class Added:
     """Around 0: the error of the idle rate in the mean load of a multicast."""
 
 
-def of_cell(tables: RunTables, cell: int, counts: Floats) -> Added:
+def subtract_idle_traffic(tables: RunTables, cell: int, counts: Floats) -> Added:
     """`counts` has the packets for each row of `batches` and each place. The places are judged
     together; at a single one, chance may leave less than nothing, which counts as 0."""
     batches, idle = tables.batches, idle_rows(tables, cell)
@@ -58,7 +58,7 @@ def of_cell(tables: RunTables, cell: int, counts: Floats) -> Added:
     starts = np.searchsorted(np.flatnonzero(own), rows)
     packets, rounds = (np.add.reduceat(each[own], starts) for each in (counts, lengths))
     added = packets - np.outer(rounds, counts[idle].sum(axis=0) / lengths[idle].sum())
-    rate = IdleRate.of(counts[idle].sum(axis=1), lengths[idle])
+    rate = IdleRate.from_counts(counts[idle].sum(axis=1), lengths[idle])
     if not rate.rate:
         return Added(rows, added)
     if any(tables.runs["faults"][tables.runs["cell"] == cell]):
@@ -99,7 +99,7 @@ def at_core(tables: RunTables) -> dict[int, Added]:
         counted &= batches["cell"].isin(runs["cell"][runs["kind"] == "dissemination"])
         cells = batches["cell"][counted & outcomes.with_multicasts(tables)].unique()
         counts = batches[["core_packets"]].to_numpy(float)
-        _AT_CORE[tables] = {cell: of_cell(tables, cell, counts) for cell in cells}
+        _AT_CORE[tables] = {cell: subtract_idle_traffic(tables, cell, counts) for cell in cells}
     return _AT_CORE[tables]
 
 

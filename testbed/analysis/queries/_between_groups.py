@@ -66,7 +66,7 @@ def _less_idle(tables: RunTables, cell: int, table: pd.DataFrame) -> _added_load
     table = table[table["batch"].isin(tables.batches["batch"])]
     ends = np.searchsorted(tables.batches["batch"], table["batch"]) + table["part"].to_numpy(int)
     counts = np.bincount(ends, table["packets"], len(tables.batches))[:, None].astype(float)
-    return _added_load.of_cell(tables, cell, counts)
+    return _added_load.subtract_idle_traffic(tables, cell, counts)
 
 
 def with_idle_error(estimate: Estimate, metric: str, tables: RunTables, cell: int) -> Estimate:

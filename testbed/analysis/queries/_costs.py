@@ -64,7 +64,7 @@ def planned_end(tables: RunTables, runs: pd.DataFrame, cell: Conditions) -> str:
         return UNTIL_END
     if not linger:
         return UNTIL_LAST
-    return f"until {linger} round{'s' * (linger > 1)} after the last host had it"
+    return f"until {linger} round{'s' if linger > 1 else ''} after the last host had it"
 
 
 def last_delivery_ns(tables: RunTables) -> pd.Series[float]:

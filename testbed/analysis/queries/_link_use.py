@@ -53,10 +53,10 @@ def measure_link_use(tables: RunTables, cell: int, graph: Graph) -> LinkUse | No
         return None
     may_share_links = tables.evidence == "emulated"
     start_ns = by_row(of_run(tables, "start_ns"), sends["run"]) if may_share_links else None
-    return of_sends(tabulate_sends(sends, round_s, start_ns), round_s, graph)
+    return compute_use(tabulate_sends(sends, round_s, start_ns), round_s, graph)
 
 
-def of_sends(sends: pd.DataFrame, round_s: float, graph: Graph) -> LinkUse:
+def compute_use(sends: pd.DataFrame, round_s: float, graph: Graph) -> LinkUse:
     """`sends` are from `tabulate_sends`."""
     busy_s, may_overflow = 0.0, False
     by_round = (sends.assign(period=(sends["half_round"] + shift) // 2) for shift in (0, 1))

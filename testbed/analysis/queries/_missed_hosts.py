@@ -63,7 +63,8 @@ def as_sentence(pattern: Mapping[str, Any], which: str) -> str:
     count, words = pattern["runs"], pattern["words"]
     if count == 1:
         return f"the failed run{which} {words.replace('their misses', 'its misses')}"
-    return f"{'each of ' * ('their misses' not in words)}the {count:,} failed runs{which} {words}"
+    subject = "the" if "their misses" in words else "each of the"
+    return f"{subject} {count:,} failed runs{which} {words}"
 
 
 def _find_misses(tables: RunTables, graph: Graph, faulty: dict[int, list[int]]) -> Misses:
@@ -114,7 +115,7 @@ class Misses:
         for group in (group for group in ordered if shares[group] == 1):
             inside = self._mask(group)
             extent = "all" if self._missed_all(inside) else "only hosts"
-            words = f"{self._origin(ordered, group)}missed {extent} of {self._name(group)}"
+            words = f"{self._describe_origin(ordered, group)}missed {extent} of {self._name(group)}"
             yield words, self._log_p_only(inside) + math.log(len(ordered))
         yield from self._sides_of_source(subnets)
         yield from self._whole_subnets(subnets)
@@ -129,7 +130,9 @@ class Misses:
         if 0 < len(always) <= _NAMED_HOSTS:
             log_p = np.log(self.missed.sum(axis=1) / self.receivers.sum(axis=1)).sum()
             names = " and ".join(self.graph.hosts[node].name for node in always)
-            only = "only " * self._missed_only(np.isin(np.arange(self.graph.nodes), always))
+            only = (
+                "only " if self._missed_only(np.isin(np.arange(self.graph.nodes), always)) else ""
+            )
             yield f"missed {only}{names}", log_p + math.log(self.graph.nodes)
 
     def _sides_of_source(self, subnets: list[range]) -> Iterator[tuple[str, float]]:
@@ -162,9 +165,12 @@ class Misses:
             log_p = np.minimum(0, len(subnets) * math.log(2) - sets).sum()
             yield "missed whole subnets", log_p + math.log(2)
 
-    def _origin(self, groups: list[range], missed: range) -> str:
-        """`began in s2 and `, if the `missed` group was missed whole, and the other hosts are one
-        group. In a larger network, a few sources share some group by chance."""
+    def _describe_origin(self, groups: list[range], missed: range) -> str:
+        """Names the group of the sources for the start of a sentence: `began in s2 and `.
+
+        Returns "" unless the `missed` group was missed whole and all other hosts form one group.
+        In a larger network, a few sources share some group by chance.
+        """
         inside = self._mask(missed)
         rest = [group for group in groups if (self._mask(group) != inside).all()]
         return f"began in {self._name(rest[0])} and " if rest and self._missed_all(inside) else ""

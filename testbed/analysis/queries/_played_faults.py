@@ -171,7 +171,7 @@ def may_return(tables: RunTables) -> pd.Series[bool]:
     return returns
 
 
-def of_living(tables: RunTables, frame: pd.DataFrame) -> pd.DataFrame:
+def select_living(tables: RunTables, frame: pd.DataFrame) -> pd.DataFrame:
     """The rows of hosts that may yet pass on what they have: they are not killed or paused for
     good, nor dead and bound to forget. The frame has the columns run and host."""
     forgets, returns, dead = spread.forgets_on_restart(tables), may_return(tables), []

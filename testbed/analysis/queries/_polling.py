@@ -53,6 +53,6 @@ def waits(tables: RunTables) -> pd.DataFrame:
     )
 
 
-def of_metric(tables: RunTables, metric: str, runs: pd.Series[int]) -> pd.Series[float]:
+def find_waits(tables: RunTables, metric: str, runs: pd.Series[int]) -> pd.Series[float]:
     """The `waits` of some runs; 0 for a metric that is no time."""
     return runs.map(waits(tables).reindex(columns=[metric], fill_value=0.0)[metric])

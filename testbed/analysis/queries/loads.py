@@ -126,7 +126,7 @@ def _added(tables: RunTables, load: CellLoad, ends: npt.NDArray[np.intp]) -> Flo
     counts = np.zeros((len(own), load.rows.shape[1]))
     for row in (*np.flatnonzero(own), *_added_load.idle_rows(tables, load.cell)):
         counts[row] = load.table["packets"].to_numpy()[ends == row]
-    return _added_load.of_cell(tables, load.cell, counts).packets
+    return _added_load.subtract_idle_traffic(tables, load.cell, counts).packets
 
 
 def _measured(tables: RunTables, load: CellLoad) -> Floats:
@@ -164,13 +164,16 @@ def routers(tables: RunTables) -> pd.DataFrame:
 
 
 def links(tables: RunTables) -> pd.DataFrame:
-    """The same for each direction of each link between routers."""
+    """A row for each cell and each direction of a link between routers: its mean rates, and the
+    sums of `AMOUNTS`."""
     return _means(tables, "link")
 
 
 def access_links(tables: RunTables) -> pd.DataFrame:
-    """The same for the link of each host, from the traces of whole runs: what the host sent, and
-    what reached it. Programs have no traces, and so no rows."""
+    """Returns the load of each host's own link in each cell: the packets that the host sent, and
+    those that reached it. They come from the traces of whole runs.
+
+    Programs have no traces, and so no rows."""
     runs = tables.healthy()
     runs = runs[runs["cell"].isin(routers(tables)["cell"])]
     runs = runs[~runs["protocol"].isin([*program_runs.programs(tables)])]

@@ -79,11 +79,11 @@ def reaching_core(network: Graph) -> tuple[float, ...]:
     shares = []
     for place, subnet in enumerate(network.subnets):
         path = network.path(firsts[place], firsts[place - 1])
-        ways = _between(network, path[: path.index(core) + 1])
+        ways = _list_impairments(network, path[: path.index(core) + 1])
         sent = fmean(1 - host.send.loss_ratio for host in network.hosts_of(subnet.name))
         shares.append(sent * prod(1 - impairment.loss_ratio for impairment in ways))
     return tuple(shares)
 
 
-def _between(network: Graph, routers: tuple[str, ...]) -> Iterator[Impairment]:
+def _list_impairments(network: Graph, routers: tuple[str, ...]) -> Iterator[Impairment]:
     return (network.link(here, there).leaving(here) for here, there in pairwise(routers))

@@ -386,7 +386,7 @@ def _has_died_out(tables: RunTables, rounds: pd.Series[float]) -> pd.Series[bool
     quiet &= _last_event_round(tables, is_message).notna() & ~(_backlog.by_run(tables) > 0)
     quiet = (quiet & (pending != "events")) | (pending == "nothing")
     quiet &= ~_played_faults.may_return(tables)
-    holders = _played_faults.of_living(tables, spread.lasting_deliveries(tables))
+    holders = _played_faults.select_living(tables, spread.lasting_deliveries(tables))
     lost = (count_per_run(tables, holders["run"]) == 0) & (spread.ever_reached(tables) > 0)
     lost &= rounds_without_payload >= min_silence
     # Without types of control messages, as in SWIM, only the receiver tells which had a payload.

@@ -37,7 +37,7 @@ def losses(tables: RunTables) -> pd.DataFrame:
     came more than `LATE` delays after the first. `delay` is the time from when a node noticed the
     loss until it sent the first request.
     """
-    events = _of_srm(tables)
+    events = _select_srm_events(tables)
     if events.empty:
         return pd.DataFrame(columns=COLUMNS, dtype=float)
     data, requesting, repairing = (message_types.numbers(tables, kind) for kind in KINDS)
@@ -77,7 +77,7 @@ def multicasts(tables: RunTables) -> pd.DataFrame:
     """Returns a row for each multicast. Its columns are those of `NAME`; `asked`, 1 if a node
     requested a repair; `heard`, how often any node received a request or a repair; and `listeners`,
     the mean number of receivers of one request or repair (NaN if none was sent)."""
-    events = _of_srm(tables)
+    events = _select_srm_events(tables)
     if events.empty:
         return pd.DataFrame(columns=[*NAME, "asked", "heard", "listeners"], dtype=float)
     data, requesting, repairing = (message_types.numbers(tables, kind) for kind in KINDS)
@@ -125,7 +125,7 @@ def request_times(tables: RunTables, loss: Sequence[int]) -> NDArray[np.float64]
     return np.asarray((times - times.min()) / one_way_ns, dtype=float)
 
 
-def _of_srm(tables: RunTables) -> pd.DataFrame:
+def _select_srm_events(tables: RunTables) -> pd.DataFrame:
     """The events of runs in which SRM's first copies were sent."""
     events = tables.events
     runs = events.loc[events["type"].isin(message_types.numbers(tables, SrmData)), "run"].unique()

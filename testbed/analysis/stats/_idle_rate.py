@@ -28,7 +28,7 @@ class IdleRate:
     df: float
 
     @classmethod
-    def of(cls, packets: npt.ArrayLike, lengths: npt.ArrayLike) -> IdleRate:
+    def from_counts(cls, packets: npt.ArrayLike, lengths: npt.ArrayLike) -> IdleRate:
         """From the counts of some steps. A single count is taken for one of a Poisson process."""
         counts, times = np.asarray(packets, float), np.asarray(lengths, float)
         rate, df = counts.sum() / times.sum(), len(counts) - 1

@@ -26,7 +26,7 @@ _LEADING = (*_SIZE_AND_LOSS, "topology", "faults")
 
 
 @dataclass(frozen=True, eq=False)
-class Cell:
+class TableCell:
     """A row of a summary, with the settings in which it differs from other rows."""
 
     row: Row
@@ -56,9 +56,9 @@ class Grid:
 
     def __init__(self, rows: Sequence[Row], swept: Sequence[str] = ()) -> None:
         settings = _settings.of(rows, swept)
-        self._rows, self.cells = rows, [*map(Cell, rows, settings)]
+        self._rows, self.cells = rows, [*map(TableCell, rows, settings)]
         self.swept = [key.rpartition(".")[2] for key in swept]
-        self._names: dict[frozenset[str], dict[Cell, str]] = {}
+        self._names: dict[frozenset[str], dict[TableCell, str]] = {}
         self.varied = _settings.varied_by_protocol(settings)
         self.numeric = [
             name
@@ -73,7 +73,7 @@ class Grid:
                 self.axes.append(name)
         self.axes.sort(key=lambda name: (name == "nodes", name == "loss_ratio"))
 
-    def series(self, axis: str, cells: Sequence[Cell]) -> Iterator[list[Cell]]:
+    def series(self, axis: str, cells: Sequence[TableCell]) -> Iterator[list[TableCell]]:
         """The cells of one protocol that differ in this axis alone, in its order. Values without
         an order, such as networks, give pairs: of the first value and each other one, and then,
         if they are few, of the later values."""
@@ -93,7 +93,9 @@ class Grid:
                 elif len(line) > 1:
                     yield line
 
-    def rivals(self, cells: Sequence[Cell], lacks: Callable[[Cell], int]) -> Iterator[list[Cell]]:
+    def rivals(
+        self, cells: Sequence[TableCell], lacks: Callable[[TableCell], int]
+    ) -> Iterator[list[TableCell]]:
         """Pairs of one protocol and each other one, under the same conditions. It is the first one
         that `lacks` the fewest measures, because nobody can be compared with it in these."""
         shared = self.shared_by(RIVALS)
@@ -119,7 +121,7 @@ class Grid:
         rivals = group(self.cells, lambda cell: cell.settings.get(name))
         return len({frozenset(cell.settings.get(axis) for cell in own) for own in rivals}) == 1
 
-    def is_held(self, cells: Sequence[Cell]) -> bool:
+    def is_held(self, cells: Sequence[TableCell]) -> bool:
         """Whether each numeric axis in which the cells agree has its typical value: the largest
         size, and the middle value of any other setting."""
         own = [cell for cell in self.cells if cell.row["protocol"] == cells[-1].row["protocol"]]
@@ -132,7 +134,7 @@ class Grid:
                 return False
         return True
 
-    def _agreed(self, cells: Sequence[Cell]) -> list[str]:
+    def _agreed(self, cells: Sequence[TableCell]) -> list[str]:
         """The varied settings in which these cells agree. A single cell keeps those that are no
         numbers in its name."""
         return [
@@ -141,7 +143,7 @@ class Grid:
             if len({cell.settings.get(name) for cell in cells}) == 1 and name in cells[0].settings
         ]
 
-    def conditions(self, cells: Sequence[Cell], *, with_size: bool) -> str:
+    def conditions(self, cells: Sequence[TableCell], *, with_size: bool) -> str:
         """`with 32 hosts and fan_out = 2 at 20% loss`: what other rows of the table lack."""
         rows, first = [cell.row for cell in cells], cells[0]
         agreed = [name for name in self._agreed(cells) if name not in _SIZE_AND_LOSS]
@@ -152,7 +154,7 @@ class Grid:
         loss = _settings.shared_loss(rows, self._rows)
         return f"{settings} {loss} {_settings.total_loss(rows)}".strip()
 
-    def names(self, cells: Sequence[Cell], but: Sequence[str] = ()) -> list[str]:
+    def names(self, cells: Sequence[TableCell], but: Sequence[str] = ()) -> list[str]:
         """Returns the cells' names in the table. The settings in `but` are left out, and so are
         those in which the cells agree, because `conditions` names them."""
         left_out = frozenset([*but, *self._agreed(cells)])
@@ -161,7 +163,7 @@ class Grid:
             self._names[left_out] = dict(zip(self.cells, everywhere, strict=True))
         return [self._names[left_out][cell] for cell in cells]
 
-    def describe(self, axis: str, cells: Sequence[Cell]) -> tuple[str, str]:
+    def describe(self, axis: str, cells: Sequence[TableCell]) -> tuple[str, str]:
         """Returns two phrases for a comparison of `cells`: its subject, and what was varied or
         compared. Examples: ("push", "from 8 to 64 hosts"), and ("pull", "against push")."""
         if axis != RIVALS:
@@ -179,7 +181,7 @@ class Grid:
         return second, f"against {first}"
 
 
-def _differ(cells: Sequence[Cell], names: Iterable[str]) -> list[str]:
+def _differ(cells: Sequence[TableCell], names: Iterable[str]) -> list[str]:
     """The settings in which the cells differ. A cell that lacks one agrees with any value."""
     return [n for n in names if len({c.settings[n] for c in cells if n in c.settings}) > 1]
 
@@ -190,11 +192,13 @@ def _name_value(name: str, value: Any) -> str:
     return text if name == "faults" or text.startswith(name) else f"{name} = {text}"
 
 
-def _describe_span(name: str, cells: Sequence[Cell], *, is_axis: bool, variant: str = "") -> str:
+def _describe_span(
+    name: str, cells: Sequence[TableCell], *, is_axis: bool, variant: str = ""
+) -> str:
     """`from fan_out = 0 to 8`, or `0 via 300 to 8` if the middle does not lie between the ends.
     The `variant` of the first cell follows its value."""
     if name in _SIZE_AND_LOSS:
-        return "from " + along(name, [cells[0], cells[-1]], " to ").partition(" ")[2]
+        return along(name, [cells[0], cells[-1]], " to ", preposition="from")
     values = [cell.settings[name] for cell in cells if name in cell.settings]
     *middle, last = (_settings.words(name, value, bare=True) for value in values[1:])
     is_numeric = all(type(value) in (int, float) for value in values)
@@ -203,17 +207,18 @@ def _describe_span(name: str, cells: Sequence[Cell], *, is_axis: bool, variant: 
     return f"from {_settings.label(_name_value(name, values[0]), variant)}{via} to {last}"
 
 
-def along(axis: str, cells: Sequence[Cell], joint: str = "") -> str:
-    """The values of cells on an axis: `with 8 to 64 hosts`, `with fan_out = 1, 2`."""
+def along(axis: str, cells: Sequence[TableCell], joint: str = "", preposition: str = "") -> str:
+    """The values of cells on an axis: `with 8 to 64 hosts`, `with fan_out = 1, 2`. Sizes and
+    losses may get another `preposition`."""
     values = [cell.settings[axis] for cell in cells]
     if axis == "nodes":
-        return f"with {joint.join(f'{value:,}' for value in values)} hosts"
+        return f"{preposition or 'with'} {joint.join(f'{value:,}' for value in values)} hosts"
     if axis != "loss_ratio":
         return f"with {axis} = {joint.join(map(_settings.value_words, values))}"
     if len(cells) == 1:
         return _settings.loss_words([cells[0].row])
     noun = _settings.loss_noun([cell.row for cell in cells])
-    return f"at {joint.join(f'{100 * value:.4g}%' for value in values)} {noun}"
+    return f"{preposition or 'at'} {joint.join(f'{100 * value:.4g}%' for value in values)} {noun}"
 
 
 def group(items: Iterable[_T], key: Callable[[_T], Any]) -> list[list[_T]]:

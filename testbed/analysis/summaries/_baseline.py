@@ -9,10 +9,12 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from testbed.analysis.summaries import _settings
-from testbed.analysis.summaries._axes import RIVALS, Cell, Grid, group
+from testbed.analysis.summaries._axes import RIVALS, Grid, TableCell, group
 
 
-def find_pairs(grid: Grid, cells: Sequence[Cell], lacks: Callable[[Cell], int]) -> list[list[Cell]]:
+def find_pairs(
+    grid: Grid, cells: Sequence[TableCell], lacks: Callable[[TableCell], int]
+) -> list[list[TableCell]]:
     """Each cell after the baseline's cell with the same conditions. Of several protocols, the
     baseline is the first one that ran most often and `lacks` the fewest measures."""
     unordered = (
@@ -35,7 +37,7 @@ def find_pairs(grid: Grid, cells: Sequence[Cell], lacks: Callable[[Cell], int]) 
     return [[base, cell] for base, cell in pairs if base is not cell]
 
 
-def find_settings(pairs: Sequence[Sequence[Cell]]) -> _settings.Settings:
+def find_settings(pairs: Sequence[Sequence[TableCell]]) -> _settings.Settings:
     """The settings that tell the baseline from the cells that are compared with it."""
     return {
         name: value

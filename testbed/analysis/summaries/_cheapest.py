@@ -11,7 +11,7 @@ from dataclasses import replace
 
 from testbed.analysis import metrics
 from testbed.analysis.summaries import _equal_terms, _loads, figures
-from testbed.analysis.summaries._measures import CLEAR, COST, Measure, of_load
+from testbed.analysis.summaries._measures import CLEAR, COST, Measure, make_load_measure
 from testbed.analysis.summaries.figures import Figure, Figures, Row
 from testbed.analysis.verdicts.verdict import REFUTED, SUPPORTED, VERIFIED
 
@@ -66,7 +66,7 @@ def describe(rivals: Mapping[str, Row], shown: Figures) -> str:
     if cost.figure.metric == MBIT and PEAK_MBIT in row:
         peak = figures.number(figures.figure(PEAK_MBIT).mean(row).value)
         amount += f" ({peak} sent at the peak)"
-    doubt = "; the load decides where costs do not clearly differ" * (len(measures) > 1)
+    doubt = "; the load decides where costs do not clearly differ" if len(measures) > 1 else ""
     if ties:
         doubt += f"; {ties[0] if len(ties) == 1 else f'{len(ties)} others'} may be as cheap"
     if any(cost.value(other) < cost.value(row) for other in undecided):
@@ -78,7 +78,7 @@ def _choose_load(rows: Sequence[Row], shown: Figures) -> Measure | None:
     """The load at the core or between the groups, if all rows have it on equal terms."""
     if (figure := _loads.core(rows) or _loads.between_groups(rows)) is None:
         return None
-    load = of_load(figure, shown)
+    load = make_load_measure(figure, shown)
     return load if all(map(load.applies, rows)) and load.is_fair(rows) else None
 
 
@@ -101,7 +101,7 @@ def _choose_cost(rows: Sequence[Row], shown: Figures) -> Measure | None:
         has_mbit = any(figure.metric == mbit for figure in bound_figures(rows))
         if has_mbit or len({row.get("given_round_s") for row in rows}) > 1:
             rate = figures.figure(mbit)
-        candidates.insert(0, replace(of_load(load, shown), figure=rate))
+        candidates.insert(0, replace(make_load_measure(load, shown), figure=rate))
     for cost in candidates:
         is_counted = all(0 < cost.value(row) < math.inf for row in rows)
         if cost.is_lower_bound(min(rows, key=cost.value)):  # its whole cost may be the highest

@@ -11,7 +11,7 @@ from testbed.analysis.summaries.figures import Row
 SPREADING, SATURATED, IDLE = "while a rumor spreads", "while all hosts gossip", "without a rumor"
 
 
-def of(row: Row) -> str:
+def classify(row: Row) -> str:
     return (
         IDLE if row.get("only_detects") else SATURATED if figures.is_saturated([row]) else SPREADING
     )
@@ -20,7 +20,8 @@ def of(row: Row) -> str:
 def divided(rows: Sequence[Row]) -> dict[str, Sequence[Row]]:
     """The rows by the words for their kind; under "" unless live gossip has mixed them."""
     kinds = {
-        kind: [row for row in rows if of(row) == kind] for kind in (SPREADING, SATURATED, IDLE)
+        kind: [row for row in rows if classify(row) == kind]
+        for kind in (SPREADING, SATURATED, IDLE)
     }
     if sum(map(bool, kinds.values())) < 2 or not any(row.get("live") for row in rows):
         return {"": rows}
@@ -28,7 +29,7 @@ def divided(rows: Sequence[Row]) -> dict[str, Sequence[Row]]:
 
 
 def answering(rows: Sequence[Row]) -> dict[str, Sequence[Row]]:
-    """The same without the single rumors that have only prepared a series of loads."""
+    """The rows by their kind, without single rumors that have only prepared a series of loads."""
     kinds = divided(rows)
     rumors = sum(row["runs"] for row in kinds.get(SPREADING, ()))
     if 2 < rumors == len(kinds.get(SATURATED, ())):

@@ -7,7 +7,7 @@ counts confirm them in every cell.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from testbed.analysis.metrics._registry import traits
 from testbed.analysis.queries import _added_load, _between_groups
@@ -20,8 +20,6 @@ from testbed.analysis.summaries.figures import Figure, Row
 CROSSINGS = "core_crossings_per_round"
 """From the senders' traces. It ends at the last delivery, also for a protocol that stops later."""
 
-BETWEEN_GROUPS = "between groups"
-"""The place of the load in a network without a core."""
 GROUPS_PER_ROUND = "between_groups_packets_per_round"
 GROUPS_PER_MULTICAST = _between_groups.PER_MULTICAST
 
@@ -39,7 +37,32 @@ _OF_BUSIEST = {
 """The metrics of a load with their units, in order of preference."""
 
 
-def of(rows: Sequence[Row]) -> list[Figure]:
+@dataclass(frozen=True)
+class Place:
+    """Where a load is counted."""
+
+    name: str
+    is_proper_name: bool = False
+    """Whether the name is that of a router, and so takes no article."""
+
+    @property
+    def with_article(self) -> str:
+        return self.name if self.is_proper_name else f"the {self.name}"
+
+
+CORE, BUSIEST_LINK = Place("core"), Place("busiest link")
+BETWEEN_GROUPS = Place("between groups")
+"""The place of the load in a network without a core."""
+
+
+@dataclass(frozen=True)
+class Load(Figure):
+    """A figure that routers have counted."""
+
+    place: Place = CORE
+
+
+def of(rows: Sequence[Row]) -> list[Load]:
     """The loads that describe some rows: the core's, or without a core the load between the
     top-level groups; and the busiest router's if a network has no core or a doubtful one."""
     loads = core(rows), between_groups(rows), busiest(rows) if needs_busiest(rows) else None
@@ -58,35 +81,39 @@ def _is_core_idle(rows: Sequence[Row]) -> bool:
     return is_idle and figures.is_saturated(rows)
 
 
-def core(rows: Sequence[Row]) -> Figure | None:
+def core(rows: Sequence[Row]) -> Load | None:
     """The core's load; None if no row has a count of it."""
     if figures.has_detection_only(rows):
-        return _choose({"core_bytes_per_second": "byte{s} a second"}, rows, "core load")
-    load = _choose(_OF_CORE, rows, "core load")
+        return _choose({"core_bytes_per_second": "byte{s} a second"}, rows, "core load", CORE)
+    load = _choose(_OF_CORE, rows, "core load", CORE)
     if load and _equal_terms.mixes_windows(load.metric, rows) and has_crossings(rows):
         return replace(load, metric=CROSSINGS)
     return load
 
 
-def between_groups(rows: Sequence[Row]) -> Figure | None:
+def between_groups(rows: Sequence[Row]) -> Load | None:
     """The load between the top-level groups; None if no row has a count of it."""
-    head = f"load {BETWEEN_GROUPS}"
+    head = "load between groups"
     if figures.has_detection_only(rows):
-        return _choose({"between_groups_bytes_per_second": "byte{s} a second"}, rows, head)
-    return _choose(_OF_GROUPS, rows, head)
+        return _choose(
+            {"between_groups_bytes_per_second": "byte{s} a second"}, rows, head, BETWEEN_GROUPS
+        )
+    return _choose(_OF_GROUPS, rows, head, BETWEEN_GROUPS)
 
 
-def busiest(rows: Sequence[Row]) -> Figure | None:
+def busiest(rows: Sequence[Row]) -> Load | None:
     """The load of each cell's busiest router, under its name if all cells have the same one. None
     if no router forwarded a packet, as on a single switched LAN."""
     if not any(row.get(metric, {}).get("mean") for row in rows for metric in _OF_BUSIEST):
         return None
     names = {row["busiest_router"] for row in rows if "busiest_router" in row}
-    name = names.pop() if len(names) == 1 else f"busiest {figures.device(rows)}"
-    return _choose(_OF_BUSIEST, rows, f"load of {name}")
+    place = Place(f"busiest {figures.device(rows)}")
+    if len(names) == 1:
+        place = Place(names.pop(), is_proper_name=True)
+    return _choose(_OF_BUSIEST, rows, f"load of {place.name}", place)
 
 
-def _choose(units: dict[str, str], rows: Sequence[Row], head: str) -> Figure | None:
+def _choose(units: dict[str, str], rows: Sequence[Row], head: str, place: Place) -> Load | None:
     """The first of the metrics that most rows have. A rate per round says nothing about protocols
     that forward at once, or about programs, whose periods differ."""
     has_streams = any("delivery_ratio" in row for row in rows)
@@ -94,11 +121,11 @@ def _choose(units: dict[str, str], rows: Sequence[Row], head: str) -> Figure | N
     has_rounds |= figures.is_saturated(rows) or figures.has_detection_only(rows)
     counts = {
         metric: sum(metric in row or _equal_terms.is_unmeasurable(metric, row) for row in rows)
-        for metric, unit in units.items()
-        if has_rounds or unit != _PER_ROUND
+        for metric in units
+        if has_rounds or not traits(metric).is_per_round
     }
     metric = max(counts, key=counts.__getitem__)
-    return Figure(metric, head, units[metric]) if counts[metric] else None
+    return Load(metric, head, units[metric], place=place) if counts[metric] else None
 
 
 def mixes_rounds(metric: str, rows: Sequence[Row]) -> bool:
@@ -139,8 +166,11 @@ def notes(rows: Sequence[Row]) -> list[str]:
     if not (needs_busiest(rows) and busiest(rows)):
         return []
     device = figures.device(rows)
-    reason = "there is no core" + " in some cells" * any("core_routers" in row for row in rows)
-    reason += ", so the load is counted between the top-level groups" * bool(between_groups(rows))
+    reason = "there is no core"
+    if any("core_routers" in row for row in rows):
+        reason += " in some cells"
+    if between_groups(rows):
+        reason += ", so the load is counted between the top-level groups"
     if busier := [*dict.fromkeys(filter(None, map(busier_router, rows)))]:
         cause, own = "the chosen core is in doubt", rows
         if {row["protocol"] for row in rows if busier_router(row)} == {SPARES_CORE}:

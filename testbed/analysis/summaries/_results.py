@@ -64,16 +64,29 @@ def describe(row: Row, shown: Figures, measures: Sequence[Measure], among: Seque
     failure. The row is one of those `among`."""
     has_missed = has_failed(row, shown)
     if row.get("only_detects"):
-        parts = [*_detections(row), *_pauses(row), _mistakes(row), *_bandwidth(row)]
+        parts = [
+            *_describe_detections(row),
+            *_describe_pauses(row),
+            _describe_mistakes(row),
+            *_describe_bandwidth(row),
+        ]
         text = wording.listed(parts[:1] if has_missed and len(among) > 1 else parts)
     elif has_missed:
-        text = achievement(row, shown) + _costs(row, measures)
+        text = achievement(row, shown) + _describe_costs(row, measures)
     else:
-        return achievement(row, shown) + _time(row, shown) + _costs(row, measures)
+        return achievement(row, shown) + _describe_time(row, shown) + _describe_costs(row, measures)
     cause = (
         cause_of_misses(row, shown, among) if has_missed and has_cause(row, shown, among) else ""
     )
     return ": ".join(filter(None, [text, cause]))
+
+
+def states_size(row: Row, shown: Figures) -> bool:
+    """Whether the text of `describe` has the number of hosts."""
+    if row.get("only_detects"):
+        return False
+    counts_hosts = shown.topic in (figures.STREAM, figures.REPLICAS) and shown.is_whole(row)
+    return shown.topic is figures.SINGLE or counts_hosts
 
 
 def has_cause(row: Row, shown: Figures, among: Sequence[Row]) -> bool:
@@ -118,7 +131,9 @@ def cause_of_misses(row: Row, shown: Figures, among: Sequence[Row]) -> str:
 
 
 def _count_runs(count: int, runs: int) -> str:
-    return f"{count:,} of {runs:,} runs" if count < runs else f"the run{'s' * (runs > 1)}"
+    if count < runs:
+        return f"{count:,} of {runs:,} runs"
+    return "the runs" if runs > 1 else "the run"
 
 
 def describe_horizons(rows: Sequence[Row]) -> str:
@@ -153,7 +168,7 @@ def describe_uncompared(rows: Sequence[Row], shown: Figures) -> str:
         return ""
     topic, rows = shown.topic, [*filter(figures.has_result, rows)]
     if topic and topic.best is None:
-        return f", and {describe_no_load(topic, rows)}" * (not any(map(shown.share, rows)))
+        return "" if any(map(shown.share, rows)) else f", and {describe_no_load(topic, rows)}"
     shares, delivered = [100 * _mean(figures.STREAM.metric, row) for row in rows], ""
     if all(map(math.isfinite, shares)):
         delivered = f", and delivered {figures.span(shares, 100, '%')} of the multicasts"
@@ -163,7 +178,9 @@ def describe_uncompared(rows: Sequence[Row], shown: Figures) -> str:
     if topic is None or figures.has_detection_only(rows):
         return ""
     if all(has_figures(row, shown) and shown.is_whole(row) for row in rows):
-        hosts = "all hosts" + " that were up and connected" * any(map(figures.removed, rows))
+        hosts = "all hosts"
+        if any(map(figures.removed, rows)):
+            hosts += " that were up and connected"
         return f", and {topic.whole.format(hosts)}"
     return delivered
 
@@ -203,9 +220,10 @@ def achievement(row: Row, shown: Figures) -> str:
         count = round(nodes - sum(figures.hosts(state, row) for state in lost), 9)
         hosts = f"{part_of(count, nodes)} of {nodes:,} hosts"
         varies = figures.vary(lost, [row])
-        hosts += " on average" * bool(varies)
+        if varies:
+            hosts += " on average"
         if is_whole:
-            hosts += f" (all that were {_remaining(row)})"
+            hosts += f" (all that were {_describe_remaining(row)})"
         elif figures.removed(row):  # or these hosts would seem to be missed
             dead = figures.dead([row]).replace("dropping", "dropping packets")
             words = {"dead": dead, "cut_off": "cut off", "missed": "missed"}
@@ -217,29 +235,31 @@ def achievement(row: Row, shown: Figures) -> str:
         return topic.whole.format(f"all {nodes:,} hosts" if count == nodes else hosts)
     share = shown.share(row)
     if topic.best is None:
-        load, interval = with_interval(figures.figure(topic.metric).mean(row))
-        return topic.part.format(load, s="s" * (load.removeprefix("about ") != "1")) + interval
+        mean = figures.figure(topic.metric).mean(row)
+        load, interval = with_interval(mean)
+        is_one = (figures.number(mean.value) if mean.is_rough else load) == "1"
+        return topic.part.format(load, s="" if is_one else "s") + interval
     text = topic.part.format(percent(1 - share if topic is figures.FLIPS else share))
     is_stream = figures.STREAM.metric in row  # its shares include hosts that are cut off
     left_out = figures.hosts("dead", row) if is_stream else figures.removed(row)
     if topic in (figures.STREAM, figures.REPLICAS) and left_out:
         text += f" that {'was' if topic is figures.STREAM else 'were'} "
-        text += _remaining(row, with_cut_off=is_stream)
+        text += _describe_remaining(row, with_cut_off=is_stream)
     has_agreed = topic is figures.REPLICAS and math.isfinite(_mean("rounds_to_agreement", row))
-    return text + ", although the replicas of each run agreed" * has_agreed
+    return f"{text}, although the replicas of each run agreed" if has_agreed else text
 
 
 def percent(share: float) -> str:
     return f"{part_of(100 * share, 100)}%"
 
 
-def _remaining(row: Row, *, with_cut_off: bool = False) -> str:
+def _describe_remaining(row: Row, *, with_cut_off: bool = False) -> str:
     """What the hosts were that count. A host that drops packets is up, but does not count."""
     states = {"dropping": "forwarding"} | ({} if with_cut_off else {"cut_off": "connected"})
     return wording.listed(["up", *(word for s, word in states.items() if figures.hosts(s, row))])
 
 
-def _time(row: Row, shown: Figures) -> str:
+def _describe_time(row: Row, shown: Figures) -> str:
     if not (shown.topic and shown.time and math.isfinite((mean := shown.time.mean(row)).value)):
         return ""
     value, interval = with_interval(mean)
@@ -254,27 +274,28 @@ def with_interval(mean: figures.Mean) -> tuple[str, str]:
     if not (mean.scatters or mean.binomial_trials):
         return figures.number(mean.value), ""
     value, low, high = figures.numbers([mean.value, mean.low, mean.high])
-    return value, f" (95% interval {low} to {high})" * (low != high)
+    return value, f" (95% interval {low} to {high})" if low != high else ""
 
 
-def _costs(row: Row, measures: Sequence[Measure]) -> str:
+def _describe_costs(row: Row, measures: Sequence[Measure]) -> str:
     """`, for 5 messages a host and 17 packets a round through the core`. If all counts ended at
     the same point, that is said once."""
     costs = [each for kind in (MISTAKES, COST, LOAD) for each in measures if each.kind == kind]
-    amounts, ends = [], set()
-    for each in costs:
-        is_topic = not each.shown.topic or each.figure.metric == each.shown.topic.metric
-        if not (is_topic or each.obstacle(row)):
-            amounts.append(each.describe(row))
-            ends.add(each.figure.counted([row]))
+    stated = [
+        each
+        for each in costs
+        if each.shown.topic and each.figure.metric != each.shown.topic.metric
+        if not each.obstacle(row)
+    ]
+    ends = {each.figure.counted([row]) for each in stated}
     joint = "and" if figures.is_saturated([row]) else "for"
-    if len(amounts) > 1 and len(ends) == 1 and (end := ends.pop()):
-        amounts = [text.removesuffix(f" {end}") for text in amounts]
+    if len(stated) > 1 and len(ends) == 1 and (end := ends.pop()):
+        amounts = [each.describe_amount(row) for each in stated]
         return f", {joint} {join_clauses(amounts)}, each counted {end}"
-    return f", {joint} {join_clauses(amounts)}" * bool(amounts)
+    return f", {joint} {join_clauses([each.describe(row) for each in stated])}" if stated else ""
 
 
-def _amount(figure: Figure | str, row: Row) -> str:
+def _describe_amount(figure: Figure | str, row: Row) -> str:
     figure = figures.figure(figure) if isinstance(figure, str) else figure
     return figure.say(figures.number(figure.mean(row).value))
 
@@ -287,18 +308,18 @@ def _mean(metric: str, row: Row) -> float:
 # Failure detectors that multicast nothing
 
 
-def _detections(row: Row) -> Iterator[str]:
+def _describe_detections(row: Row) -> Iterator[str]:
     if (noticed := _mean("noticed", row)) == 1:
-        time = _amount("seconds_to_last_notice", row)
+        time = _describe_amount("seconds_to_last_notice", row)
         yield f"detected each failure on all hosts in a mean of {time}"
     elif noticed < 1:
         is_silent = not (noticed or _mean("false_convictions", row) > 0)
         is_silent &= figures.has_programs([row])
-        hint = " (does the pattern `failed` match its logs?)" * is_silent
+        hint = " (does the pattern `failed` match its logs?)" if is_silent else ""
         yield f"gave {percent(noticed)} of the failure reports that were due{hint}"
 
 
-def _pauses(row: Row) -> Iterator[str]:
+def _describe_pauses(row: Row) -> Iterator[str]:
     convictions, noticed = _mean("pause_convictions", row), _mean("pause_noticed", row)
     if noticed > 0:
         if noticed < 1:
@@ -307,27 +328,27 @@ def _pauses(row: Row) -> Iterator[str]:
             hosts = f"all {row['nodes'] - 1:,} others"
         else:
             hosts = "all running hosts"
-        time = _amount("seconds_to_pause_notice", row)
+        time = _describe_amount("seconds_to_pause_notice", row)
         yield f"had a paused host convicted by {hosts} in a mean of {time}"
     elif convictions > 0:
-        yield f"made {_amount('pause_convictions', row)}"
+        yield f"made {_describe_amount('pause_convictions', row)}"
     elif convictions == 0:
         yield "convicted no host during a pause"
 
 
-def _mistakes(row: Row) -> str:
+def _describe_mistakes(row: Row) -> str:
     if _mean("false_conviction_rate", row) > 0:
-        return f"made {_amount('false_conviction_rate', row)}"
+        return f"made {_describe_amount('false_conviction_rate', row)}"
     if _mean("false_convictions", row) > 0:
-        return f"began with {_amount('false_convictions', row)}"
+        return f"began with {_describe_amount('false_convictions', row)}"
     if "false_convictions" in row:
         return "made no false conviction"
     if "delivery_ratio" in row:
         return f"delivered {percent(_mean('delivery_ratio', row))} of the multicasts"
-    hint = " that name a host (see the pattern `failed`)" * figures.has_programs([row])
+    hint = " that name a host (see the pattern `failed`)" if figures.has_programs([row]) else ""
     return f"has no failure reports{hint}"
 
 
-def _bandwidth(row: Row) -> Iterator[str]:
+def _describe_bandwidth(row: Row) -> Iterator[str]:
     if "sent_bytes_per_second" in row:
-        yield f"sent {_amount('sent_bytes_per_second', row)}"
+        yield f"sent {_describe_amount('sent_bytes_per_second', row)}"

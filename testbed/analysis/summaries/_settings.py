@@ -262,8 +262,8 @@ def loss_words(rows: Sequence[Row]) -> str:
 def shared_loss(rows: Sequence[Row], grid: Sequence[Row]) -> str:
     """The loss of some rows of a grid in words; "" if they differ in it, or if no cell has any."""
     if not any(row["loss_ratio"] for row in grid):
-        return "on lossy links" * all(map(_has_lossy_links, rows))
-    return loss_words(rows) * (len({row["loss_ratio"] for row in rows}) == 1)
+        return "on lossy links" if all(map(_has_lossy_links, rows)) else ""
+    return loss_words(rows) if len({row["loss_ratio"] for row in rows}) == 1 else ""
 
 
 def total_loss(rows: Sequence[Row]) -> str:
@@ -274,7 +274,7 @@ def total_loss(rows: Sequence[Row]) -> str:
     if others or not is_lossy or all(math.isclose(end, 100 * ratio) for end in ends):
         return ""
     shares = dict.fromkeys(f"{end:.3g}%" for end in (min(ends), max(ends)))
-    return f"({' to '.join(shares)} between hosts)" * (loss_noun(rows) in _PARTIAL_LOSSES)
+    return f"({' to '.join(shares)} between hosts)" if loss_noun(rows) in _PARTIAL_LOSSES else ""
 
 
 def _has_lossy_links(row: Row) -> bool:

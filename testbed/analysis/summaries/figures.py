@@ -116,7 +116,8 @@ class Figure:
 
     def say(self, numbers: str) -> str:
         """One number or several, with the unit."""
-        return f"{numbers} {self.unit.format(s='s' * (numbers != '1'))}".rstrip()
+        unit = self.unit.format(s="" if numbers == "1" else "s")
+        return f"{numbers} {unit}".rstrip()
 
 
 _FALSE_RATE, _BANDWIDTH = "false_conviction_rate", "sent_bytes_per_second"
@@ -355,7 +356,7 @@ def dead(rows: Sequence[Row]) -> str:
     alive = ("paused", "dropping")
     killed = any(hosts("dead", r) - sum(hosts(state, r) for state in alive) > 1e-9 for r in rows)
     states = [state for state in alive if any(hosts(state, row) for row in rows)]
-    return " or ".join(["dead"] * (killed or not states) + states)
+    return " or ".join(["dead", *states] if killed or not states else states)
 
 
 def stopped(row: Row, among: Sequence[Row] = ()) -> int:

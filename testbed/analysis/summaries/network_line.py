@@ -130,7 +130,8 @@ def _describe(name: str, graphs: Sequence[Graph]) -> LongNote:
         corrupts |= any(link.corrupt_ratio for link in graph.impairments())
         radio |= bool(graph.near)
     parts = [_count(numbers, *nouns) for nouns, numbers in counts.items()]
-    parts += ["which stand for a radio field"] * radio
+    if radio:
+        parts.append("which stand for a radio field")
     delays, losses, rates = ends.values()
     rate = f"{_range(rates)} Mbit/s"
     if max(rates) == math.inf:
@@ -138,7 +139,8 @@ def _describe(name: str, graphs: Sequence[Graph]) -> LongNote:
             f"{_number(min(rates))} Mbit/s to unlimited" if min(rates) < math.inf else "unlimited"
         )
     loss = _range([100 * each for each in losses])
-    paths = f"delay {_range(delays)} ms, loss {loss}%{' and corruption' * corrupts}, rate {rate}"
+    corruption = " and corruption" if corrupts else ""
+    paths = f"delay {_range(delays)} ms, loss {loss}%{corruption}, rate {rate}"
     impairments = {
         f"one-way delay {_range(delays)} ms": any(delays),
         f"loss {loss}%": any(losses),

@@ -282,7 +282,7 @@ def sum_up(rows: Sequence[Verdict]) -> str:
             clauses.append(f"{listed(names)} {several if len(names) > 1 else one}")
     clauses += [_standing.subject(each) for each in standings if each.own]
     against = _standing.findings_against(standings[0]) if len(standings) == 1 else []
-    return f"{'; '.join(clauses)}{': ' * bool(against)}{'; '.join(against)}."
+    return f"{'; '.join(clauses)}{': ' if against else ''}{'; '.join(against)}."
 
 
 def count_up(rows: Sequence[Verdict]) -> str:
@@ -296,7 +296,7 @@ def count_up(rows: Sequence[Verdict]) -> str:
         _standing.ONLY_IN_MODEL: _standing.JUDGED_IN_PART,
     }
     counts = Counter(counted_as.get(each.word, each.word) for each in standings)
-    always = [_standing.HOLDS, *[_standing.IS_REFUTED] * (not counts[_standing.HOLDS_IN_PART])]
+    always = [_standing.HOLDS, *([] if counts[_standing.HOLDS_IN_PART] else [_standing.IS_REFUTED])]
     *others, last = (
         f"{counts[one]} {several if counts[one] > 1 else one}" if counts[one] else f"none {one}"
         for one, several in STANDINGS.items()

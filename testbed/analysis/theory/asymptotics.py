@@ -28,7 +28,7 @@ def push_slope(fan_out: int = 1, loss_ratio: float = 0.0) -> float:
 
 
 def pull_slope(fan_out: int = 1, loss_ratio: float = 0.0, legs: int = 2) -> float:
-    """The same for pull: 1/ln(1+kr) - 1/(k ln(1-r)), r = (1-loss_ratio)^legs.
+    """Rounds to all per ln N for pull: 1/ln(1+kr) - 1/(k ln(1-r)), r = (1-loss_ratio)^legs.
 
     Without loss the second half takes O(ln ln N), which adds nothing to the slope.
     pull_slope() = 1.443, pull_slope(1, 0.5, legs=1) = 3.909
@@ -41,7 +41,7 @@ def pull_slope(fan_out: int = 1, loss_ratio: float = 0.0, legs: int = 2) -> floa
 
 
 def push_pull_slope(loss_ratio: float = 0.0, legs: int = 2) -> float:
-    """The same for push-pull with fan-out 1: 1/ln(1+q+r) + 1/(q - ln(1-r)).
+    """Rounds to all per ln N for push-pull with fan-out 1: 1/ln(1+q+r) + 1/(q - ln(1-r)).
 
     push_pull_slope() = 0.910 = 1/ln 3 [Karp et al. 2000], push_pull_slope(0.5, legs=1) = 2.281
     """
@@ -53,7 +53,7 @@ def push_pull_slope(loss_ratio: float = 0.0, legs: int = 2) -> float:
 
 
 def topology_aware_slope(fan_out: int = 1) -> float:
-    """The same for topology-aware push over two equal subnets: 2/ln(1+b) + 1/b.
+    """Rounds to all per ln N for topology-aware push over two equal subnets: 2/ln(1+b) + 1/b.
 
     The rumor grows in the first subnet until about one node a round sends outside, then grows
     and finishes in the second one. topology_aware_slope() = 3.885, which is 1.59 push_slope()

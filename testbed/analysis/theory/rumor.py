@@ -24,7 +24,7 @@ def feedback_coin_residue(k: float) -> float:
 
 
 def blind_coin_residue(k: float) -> float:
-    """The same when every contact, needed or not, ends the gossip with chance 1/k.
+    """The residue if every contact, needed or not, ends the gossip with chance 1/k.
 
     ds/dt = -si, di/dt = si - i/k give s = e^(-k(1-s)), 1 up to k = 1: then it never takes off.
     blind_coin_residue(1) = 1, blind_coin_residue(2) = 0.2032

@@ -64,7 +64,7 @@ class Reach:
     """The nodes that a run must reach."""
 
     @classmethod
-    def of(cls, arm: Arm, column: str = "rounds_to_all") -> Reach:
+    def from_arm(cls, arm: Arm, column: str = "rounds_to_all") -> Reach:
         """`column` is infinite for a run that missed a host."""
         times = {nodes: arm.values(column, nodes) for nodes in arm.sizes}
         shares = {n: Proportion(int(np.isfinite(t).sum()), len(t)) for n, t in times.items()}

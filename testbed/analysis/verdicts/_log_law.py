@@ -46,12 +46,15 @@ def remedy(growth: Growth) -> str:
 
 def _misfit(growth: Growth) -> str:
     largest = max(growth.means)
+    rival = ", and sqrt N fits far better" if growth.sqrt_wins else ""
     text = (
-        f"log N does not fit{', and sqrt N fits far better' * growth.sqrt_wins}: the smaller "
+        f"log N does not fit{rival}: the smaller "
         f"sizes predict {growth.log_prediction.value:.3g} for {largest:,} hosts, and the runs have "
         f"{growth.means[largest].value:.3g}"
     )
-    return text + "; larger sizes would tell if that is chance" * (not growth.surely_exceeds_log)
+    if growth.surely_exceeds_log:
+        return text
+    return f"{text}; larger sizes would tell if that is chance"
 
 
 def notes(growth: Growth) -> list[str]:

@@ -36,7 +36,7 @@ def _count(arm: Arm) -> dict[str, Any]:
     """If no run missed a host, the finding states just that, however few the runs are. Otherwise
     the share of the runs is tested, as for several sizes."""
     (nodes,) = arm.sizes
-    complete = Reach.of(arm).pooled()
+    complete = Reach.from_arm(arm).pooled()
     if not complete.trials:
         return {}
     if complete.successes < complete.trials:

@@ -73,7 +73,7 @@ def too_few_sizes(arm: Arm, span: int = 1, sizes: int = rules.LEAST_SIZES) -> tu
     `span` times the smallest."""
     if len(arm.sizes) >= sizes and max(arm.sizes) >= span * min(arm.sizes):
         return ()
-    largest = f", the largest {span} times the smallest" * (span > 1)
+    largest = f", the largest {span} times the smallest" if span > 1 else ""
     return (f"sizes {arm.sizes}: needs {sizes} or more{largest}",)
 
 

@@ -182,7 +182,7 @@ def _ended_too_early(rows: pd.DataFrame, short: int, trials: int, tables: RunTab
 
 def _deciding_lateness(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> pd.Series[float]:
     """The lateness of each run that would be on the other side of the bound without it."""
-    measured, late = rows[bound.metric], _polling.of_metric(tables, bound.metric, rows["run"])
+    measured, late = rows[bound.metric], _polling.find_waits(tables, bound.metric, rows["run"])
     if _LATENESS.get(bound.metric) in rows:
         late = rows[_LATENESS[bound.metric]].fillna(0)
     earliest = measured - late
@@ -236,7 +236,10 @@ def _of_mean(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
         p_refute=p_refute,
         blocks=blocks,
         doubts=_load_samples.doubts(batches),
-        notes=(*missing.notes, *[_load_samples.SINGLE_RUN] * (len(values) > len(cell.healthy))),
+        notes=(
+            *missing.notes,
+            *([_load_samples.SINGLE_RUN] if len(values) > len(cell.healthy) else []),
+        ),
         refutation=f"{place} carried {mean.value:.4g} {unit}",
     )
 
@@ -266,7 +269,9 @@ def _span(bound: Bound, values: Iterable[float]) -> str:
     broke = sorted(value for value in values if not bound.keeps(value))
     finite = [*filter(math.isfinite, broke)]
     ends = dict.fromkeys(f"{value:.4g}" for value in (*finite[:1], *finite[-1:]))
-    ways = [f"with {' to '.join(ends)}"] * bool(ends) + ["by not finishing"] * (math.inf in broke)
+    ways = [f"with {' to '.join(ends)}"] if ends else []
+    if math.inf in broke:
+        ways.append("by not finishing")
     return f", {' or '.join(ways)}" if ways else ""
 
 

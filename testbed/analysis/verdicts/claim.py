@@ -261,7 +261,7 @@ class Claim:
             return outside
         blocks = [text for arm in arms for text in arm.blocks()]
         if not blocks and any(ratio.value == math.inf for ratio in ratios.values()):
-            reach = _each_size.Reach.of(arms[0])
+            reach = _each_size.Reach.from_arm(arms[0])
             if reach.p_refute <= SURE_ALPHA:
                 return self.finding(part, arms[0], refutation=reach.refutation, **reach.report())
         blocks = blocks or [

@@ -121,7 +121,7 @@ def log_growth(
     """
     times = {n: arm.values(column, n) for n in arm.sizes}
     finished = {n: t[np.isfinite(t)] for n, t in times.items()}
-    reach = _each_size.Reach.of(arm, column)
+    reach = _each_size.Reach.from_arm(arm, column)
     notes = [reach.describe()]
     blocks = list(arm.blocks())
     # The finished runs of such a size are its fastest, so their mean would hide growth.

@@ -84,7 +84,7 @@ def compared(
             usual = arm.meets(assume.FREE_TIMING, assume.NO_FAULTS, assume.CONNECTED)
             if usual and len(arm.healthy):
                 is_added = arm.conditions["evidence"] != arms[0].conditions["evidence"]
-                where = f"in simulation, up to {max(arm.sizes):,} hosts, " * is_added
+                where = f"in simulation, up to {max(arm.sizes):,} hosts, " if is_added else ""
                 yield where + _compared(arm, name)
 
 

@@ -31,7 +31,7 @@ def experiment(
     judged = wording.judgeable(verdicts)
     undecided = wording.undecided_claims(judged)
     decided = [row for row in judged if row.claim == BOUND or row.claim not in undecided]
-    answer = _answer.of(summary, verdicts).with_headline(headline)
+    answer = _answer.make_answer(summary, verdicts).with_headline(headline)
     return _html(
         answer,
         [_verdicts(decided)],
@@ -49,7 +49,7 @@ def validation(
 def sweep(
     headline: str, rows: Rows, keys: Sequence[str], remarks: Sequence[str], png: bytes | None = None
 ) -> str:
-    answer = _answer.of(rows, swept=keys).with_headline(headline)
+    answer = _answer.make_answer(rows, swept=keys).with_headline(headline)
     return _html(answer, [], [_settings.fixed_line(rows, keys), *answer.remarks, *remarks], png)
 
 

@@ -96,7 +96,7 @@ class IdleTraffic:
     def _rates_of(self, readings: Sequence[Snapshot]) -> list[IdleRate]:
         lengths = np.diff([each.time_ns for each in readings]) / self._step_ns
         counts = np.diff([self._packets(each) for each in readings], axis=0)
-        return [IdleRate.of(column, lengths) for column in counts.T]
+        return [IdleRate.from_counts(column, lengths) for column in counts.T]
 
     def _exceeds(self, rates: Sequence[IdleRate], before: Snapshot, after: Snapshot) -> bool:
         length = (after.time_ns - before.time_ns) / self._step_ns

@@ -29,7 +29,7 @@ def check(
         return []
     graph, round_s = cell.graph(), replicates[0].order.round_s
     sends = _link_use.tabulate_sends(events[events["event"] == "send"], round_s)
-    use = _link_use.of_sends(sends, round_s, graph)
+    use = _link_use.compute_use(sends, round_s, graph)
     conditions = replace(from_cell(asdict(cell)), link_use=use)
     if SPARE_CAPACITY.holds(conditions):
         neglected_ms = use.transmission_ms + _link_use.longest_wait_ms(sends, graph)

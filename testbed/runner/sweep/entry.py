@@ -78,7 +78,7 @@ class Sweep:
 
     @cached_property
     def _answer(self) -> _answer.Answer:
-        return _answer.of(self.rows, swept=self.keys).with_headline(self.headline)
+        return _answer.make_answer(self.rows, swept=self.keys).with_headline(self.headline)
 
     @property
     def remarks(self) -> list[str]:

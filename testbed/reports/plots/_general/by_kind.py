@@ -26,7 +26,7 @@ def assign_metrics(cells: Sequence[Cell], view: View) -> tuple[Sequence[Cell], V
     if len(rows_by_kind) < 2 or _KIND_SETTINGS & {view.x, view.hue, view.col}:
         return cells, view
     cells_by_kind = {
-        kind: [cell for cell in cells if _kinds.of(cell.row) == kind] for kind in rows_by_kind
+        kind: [cell for cell in cells if _kinds.classify(cell.row) == kind] for kind in rows_by_kind
     }
     default_metrics = {
         kind: layout.default_metrics(kind_cells)[0] for kind, kind_cells in cells_by_kind.items()

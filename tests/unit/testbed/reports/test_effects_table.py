@@ -28,7 +28,7 @@ def printed(rows: list[dict], width: int = 80) -> list[str]:
     console = Terminal()
     console.width = width
     with console.capture() as capture:
-        _effects_table.show(console, _answer.of(rows))
+        _effects_table.show(console, _answer.make_answer(rows))
     return capture.get().splitlines()
 
 
@@ -84,13 +84,15 @@ def test_a_terminal_without_utf_8_gets_ascii(monkeypatch: pytest.MonkeyPatch) ->
 
 
 def test_a_single_cell_is_one_sentence() -> None:
-    assert " ".join(printed(grid()[:1])) == _answer.of(grid()[:1]).headline
+    assert " ".join(printed(grid()[:1])) == _answer.make_answer(grid()[:1]).headline
 
 
 def test_one_baseline_serves_all_rows() -> None:
     """The effects compare with pull where it missed no host, and otherwise with push."""
     rows = grid(residue=0.01)[::-1]
-    assert {"against pull", "against push"} < {e["comparison"] for e in _answer.of(rows).effects}
+    assert {"against pull", "against push"} < {
+        e["comparison"] for e in _answer.make_answer(rows).effects
+    }
     assert "vs pull" not in " ".join(words(rows))
     assert any(line.startswith("pull 0% 3.0±0.2 ×0.75") for line in words(rows))
 
@@ -124,7 +126,7 @@ def test_queued_bytes_are_named_for_a_cell_that_the_headline_leaves_out() -> Non
     rows = [timed("push", 4, nodes=n, fan_out=b) for n in (8, 16, 32) for b in (1, 2, 3)]
     queued = row("push", backlog_bytes=80_000, sent_bytes=100, multicasts_sent=1)
     rows[0] = queued | rows[0]
-    assert rows[0] not in _answer.of(rows).rows
+    assert rows[0] not in _answer.make_answer(rows).rows
     assert "up to 10 kB a host still waited for a link" in " ".join(words(rows))
 
 
@@ -140,7 +142,7 @@ def test_of_many_cells_the_terminal_has_the_largest_size_and_the_page_all() -> N
     text = " ".join(words(rows))
     assert text.count("±") == 21
     assert "21 of 42 cells; the report page has all. Means of 9 runs with 16 hosts" in text
-    (table,) = _effects_table.for_template(_answer.of(rows))["effects"]
+    (table,) = _effects_table.for_template(_answer.make_answer(rows))["effects"]
     assert "".join(table.headings[0].columns[0].cells).count("±") == 42
 
 
@@ -192,7 +194,7 @@ def test_each_mark_has_a_line() -> None:
 def test_a_single_cell_says_once_when_its_counts_ended() -> None:
     until = "until 1 round after the last host had it"
     cell = row("push", rounds_to_all=4, traffic=8, core_packets_per_multicast=17)
-    assert _answer.of([cell | {"cost_until": until}]).headline.endswith(
+    assert _answer.make_answer([cell | {"cost_until": until}]).headline.endswith(
         f"8 messages a host, and 17 packets a multicast through the core, each counted {until}."
     )
 
@@ -204,7 +206,7 @@ def test_a_bound_on_a_metric_that_the_runs_lack_is_explained() -> None:
 
 
 def test_a_page_has_the_interval_of_each_factor() -> None:
-    answer = _answer.of(grid())
+    answer = _answer.make_answer(grid())
     ((names, times, *_),) = _effects_table.for_template(answer)["all_effects"]
     assert (names.cells[0], times.cells[0]) == ("push from 0% to 50% loss", "×2.0 [1.9, 2.1]")
     assert answer.title == "The effects of the loss and the protocol"
@@ -215,4 +217,4 @@ def test_a_page_has_the_interval_of_each_factor() -> None:
 
 def test_a_headline_that_a_caller_gives_is_shown() -> None:
     assert "<strong>Mine &lt;b&gt;</strong>" in notebook.validation("Mine <b>", [], [], None)
-    assert _answer.of(grid()).with_headline("Mine.").opening == "Mine."
+    assert _answer.make_answer(grid()).with_headline("Mine.").opening == "Mine."

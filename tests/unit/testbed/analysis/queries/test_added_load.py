@@ -51,7 +51,9 @@ def test_the_interval_has_the_error_of_the_idle_rate() -> None:
 def test_idle_traffic_leaves_its_interval_as_rarely_as_the_level_says() -> None:
     random, outside = np.random.default_rng(0), 0
     for _ in range(1000):
-        low, high = IdleRate.of(random.poisson(100, 5), [1] * 5).expected(12).interval(0.95)
+        low, high = (
+            IdleRate.from_counts(random.poisson(100, 5), [1] * 5).expected(12).interval(0.95)
+        )
         outside += not low <= random.poisson(1200) <= high
     assert 25 < outside < 75
 

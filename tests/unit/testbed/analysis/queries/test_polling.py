@@ -42,7 +42,7 @@ def test_a_run_has_its_longest_wait_and_one_without_notes_has_ask_s() -> None:
 def test_a_factor_needs_a_wait_that_is_small_beside_time_and_gap(time, wait, change) -> None:
     late = {"late_by_polling": {"rounds_to_all": wait}, "ask_s": 0.5} if wait else {}
     rows = [row("push", 9, 0.05, rounds_to_all=4), row("mine", 9, 0.05, rounds_to_all=time) | late]
-    answer = _answer.of(rows)
+    answer = _answer.make_answer(rows)
     assert answer.effects[0]["text"].endswith(change or "not comparable")
     assert ("of mine are late by up to ask_s = 0.5 s" in answer.headline) == bool(wait)
     assert differences._terms("rounds_to_all", rows)["comparable"] == bool(change)

@@ -64,7 +64,7 @@ def test_a_large_grid_hides_no_effect_in_the_other_direction() -> None:
 def test_a_random_search_shows_its_extremes() -> None:
     times = [5, 6, 4, 7, 1, 3, 9, 8, 2]
     rows = [row("push", rounds_to_all=x) | {"a": a, "b": -a} for a, x in enumerate(times)]
-    (table,) = _answer.of(rows, swept=["a", "b"]).tables
+    (table,) = _answer.make_answer(rows, swept=["a", "b"]).tables
     assert [line.effects[0].values for line in table.main_lines] == [[5, 1], [5, 9]]
 
 
@@ -144,7 +144,7 @@ def test_a_cost_that_was_cut_short_takes_no_other_comparison_away() -> None:
         "a against b": ["3 vs 3, alike", ">9 vs 4, no test"],
         "c against b": ["3 vs 3, alike", "8 vs 4, 2 times"],
     }
-    said = _answer.of_pairs(rows[:1], rows[1:2]).effects
+    said = _answer.compare_pairs(rows[:1], rows[1:2]).effects
     assert said[-1]["text"] == "4 vs >9, no test"
 
 
@@ -230,7 +230,7 @@ def test_all_sizes_together_decide_on_the_change(times: tuple, half: float, chan
     rows = [
         row("push", 10, half, rounds_to_all=x) | {"nodes": 4 * 2**at} for at, x in enumerate(times)
     ]
-    (line,) = _answer.of(rows).tables[0].lines
+    (line,) = _answer.make_answer(rows).tables[0].lines
     assert line.between_ends.factor(0) == change
     assert change != "flat" or headline.of(rows).endswith("from 4 to 4.2 rounds (flat).")
 

@@ -166,14 +166,14 @@ def row(name: str, runs: int = 5, half: float = 0.0, **means: float | None) -> d
 
 def with_remarks(rows: list[dict]) -> str:
     """The headline, and the remarks below the table."""
-    answer = _answer.of(rows)
+    answer = _answer.make_answer(rows)
     return " ".join([answer.headline, *answer.remarks])
 
 
 def entries(rows: list[dict], swept: Sequence[str] = ()) -> dict[str, list[str]]:
     """The entries of each line of the table of effects."""
     found: dict[str, list[str]] = {}
-    for each in _answer.of(rows, swept=swept).effects:
+    for each in _answer.make_answer(rows, swept=swept).effects:
         line = ", ".join(filter(None, [f"{each['name']} {each['comparison']}", each["conditions"]]))
         found.setdefault(line, []).append(each["text"])
     return found
@@ -230,7 +230,9 @@ def test_equal_protocols_seldom_have_a_winner(rivals: int, runs: int) -> None:
             }
             for n in range(rivals)
         ]
-        winners += any(each["verdict"] in ("higher", "lower") for each in _answer.of(rows).effects)
+        winners += any(
+            each["verdict"] in ("higher", "lower") for each in _answer.make_answer(rows).effects
+        )
     assert winners <= binom.ppf(0.999, trials, 0.05)
 
 
@@ -682,7 +684,7 @@ def test_no_remark_is_dropped() -> None:
         ),
         2,
     )
-    answer = _answer.of([row("push", rounds_to_all=3) | counts])
+    answer = _answer.make_answer([row("push", rounds_to_all=3) | counts])
     assert " ".join([answer.headline, *answer.remarks]).count("2 of 5 runs") == len(counts)
 
 

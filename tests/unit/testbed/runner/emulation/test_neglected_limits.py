@@ -82,5 +82,5 @@ def test_the_verdicts_also_count_a_burst_across_the_end_of_a_round(second_ms, se
     graph = experiment.load("latency", settings=settings).cells[0].graph()
     rows = [(1, 499 * 10**6)] * 5 + [(second_run, second_ms * 10**6)] * 5
     sends = pd.DataFrame(rows, columns=["run", "time_ns"]).assign(host=0, peer=1, bytes=83)
-    use = _link_use.of_sends(_link_use.tabulate_sends(sends, 0.5), 0.5, graph)
+    use = _link_use.compute_use(_link_use.tabulate_sends(sends, 0.5), 0.5, graph)
     assert use.may_overflow == ((second_ms, second_run) == (501, 1))
