@@ -14,7 +14,7 @@ import os
 import random
 import re
 import warnings
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from numbers import Integral, Real
 from pathlib import Path
@@ -26,6 +26,7 @@ from testbed import _spelling
 from testbed.api import _class_source
 from testbed.errors import TestbedError, UsageError, suggest_names
 from testbed.experiment import _metric_names, experiment_file, loader, plugin_index
+from testbed.experiment._users_names import chooses_owner
 from testbed.experiment.files import text
 from testbed.records import run_directory, schema_checks
 from testbed.runner import _lost_interrupts, _plugin_exit
@@ -63,6 +64,12 @@ _NO_SETTINGS = {
     "engine": "only testbed.simulate has engines",
 }
 """Keywords that users may take for settings, each with its remedy."""
+
+_LATER_KEYWORDS: dict[str, Callable[[Any], Any]] = {
+    "metrics": lambda value: _metric_names.check(texts("metrics", value)),
+}
+"""Keywords that the first version lacked, so a user's option may have their name. Each has the
+function that converts its value for `loader.load`."""
 
 
 def in_python_terms(message: str) -> str:
@@ -203,8 +210,14 @@ class Arguments:
         self, results: Any, seed: int | None = None, *, resume: bool = False, extend: Any = None
     ) -> None:
         self.results = path("results", results)
-        self.extend = self.stored_run("extend", extend)
-        self.seed = choose_seed(seed, continues=flag("resume", resume) or extend is not None)
+        self.extend: str | None = None
+        self._unknown_run = _plain(extend)
+        """A value of `extend` that names no stored run, so it may be meant for a user's option."""
+        with suppress(UsageError):
+            if stored := self.stored_run("extend", extend):
+                run_directory.find(stored, self.results)
+                self.extend, self._unknown_run = stored, None
+        self.seed = choose_seed(seed, continues=flag("resume", resume) or bool(self.extend))
         """It is chosen here, because the class of a Topo may draw from it."""
         self._classes: dict[str, str] = {}
         """The file of each class, by its name."""
@@ -241,17 +254,46 @@ class Arguments:
             "repeats": whole("repeats", repeats),
         }
 
-    def with_metrics(self, asked: dict[str, Any], metrics: Any) -> dict[str, Any]:
-        """Adds `metrics` to the arguments from `experiment`. A value that names no metrics is a
-        setting, if the user's protocol or topology has one of that name."""
-        try:
-            return asked | {"metrics": _metric_names.check(texts("metrics", metrics))}
-        except UsageError:
-            with suppress(UsageError), drawing_from(self._find_network_seed()):
-                asked = asked | {"settings": [*asked["settings"], self._line("metrics", metrics)]}
-                loader.load(**asked)
-                return asked
-            raise
+    def with_keywords(
+        self, asked: dict[str, Any], over: Sequence[str] = (), **keywords: Any
+    ) -> dict[str, Any]:
+        """Adds `_LATER_KEYWORDS` to the arguments from `experiment`. Each becomes a setting instead
+        if it means an option of the user, and so does an `extend` that names no stored run.
+        `over` are the axes of a sweep."""
+        if self._unknown_run is not None:
+            if own := self._with_users_option(asked, over, "extend", self._unknown_run):
+                asked = own
+            else:  # the extension says what is wrong with the run
+                self.extend = self.stored_run("extend", self._unknown_run)
+        for name, value in keywords.items():
+            value = _plain(value)
+            own = self._with_users_option(asked, over, name, value) if several(value) else None
+            asked = own or asked | {name: _LATER_KEYWORDS[name](value)}
+        return asked
+
+    def _with_users_option(
+        self, asked: dict[str, Any], over: Sequence[str], name: str, value: Any
+    ) -> dict[str, Any] | None:
+        """Returns the arguments with a keyword as a setting, by the rule of `UsersNames`. None if
+        the user has no such option, has set it in another way, or if it refuses the value."""
+        keys = (line.partition("=")[0].strip() for line in (*asked["settings"], *over))
+        if name in (key.rpartition(".")[2] for key in keys):
+            return None
+        owners = [*filter(chooses_owner, over)]
+        with suppress(UsageError, OptionError, GraphError), drawing_from(self._find_network_seed()):
+            loader.forget_files()
+            settings = [*asked["settings"], *owners]
+            tables = experiment_file.read(
+                asked["name"], asked["variant"], asked["protocols"], settings
+            )
+            tables.grid["protocol"] = asked["protocols"] or tables.names("protocol")
+            if name in (names := tables.find_users_names(settings)):
+                line = self._line(name, value)
+                with warnings.catch_warnings(action="ignore"):  # the real call repeats them
+                    loader.load(**asked | {"settings": [*settings, line]}, reread=False)
+                names.warn(name, f'also give settings={{"{names.qualify(name)}": VALUE}}')
+                return asked | {"settings": [*asked["settings"], line]}
+        return None
 
     def stored_run(self, argument: str, value: Any) -> str | None:
         if value is None:

@@ -63,6 +63,7 @@ def run(
         given = Arguments(results, whole("seed", seed), resume=resume, extend=extend)
         shown = flag("progress", progress)
         asked = given.experiment(experiment, variant, settings, protocols, repeats, keywords)
+        asked = given.with_keywords(asked, metrics=metrics)
         task = tasks.run(
             results=given.results,
             seed=given.seed,
@@ -70,7 +71,7 @@ def run(
             extend=given.extend,
             pcap=flag("pcap", pcap),
             plots=flag("plots", plots),
-            **given.with_metrics(asked, metrics),
+            **asked,
         )
         return _result(_carry_out(task, shown))
 
@@ -105,6 +106,7 @@ def simulate(
         given = Arguments(results, whole("seed", seed), resume=resume, extend=extend)
         shown = flag("progress", progress)
         asked = given.experiment(experiment, variant, settings, protocols, repeats, keywords)
+        asked = given.with_keywords(asked, metrics=metrics)
         task = tasks.simulate(
             results=given.results,
             seed=given.seed,
@@ -112,7 +114,7 @@ def simulate(
             extend=given.extend,
             engine=choice("engine", engine, simulation.ENGINES),
             plots=flag("plots", plots),
-            **given.with_metrics(asked, metrics),
+            **asked,
         )
         return _result(_carry_out(task, shown))
 
@@ -232,9 +234,11 @@ def sweep(
         if seed is None:
             raise wrong("seed", seed, "give a whole number; the same call must find its sweep")
         asked = given.experiment(experiment, variant, settings, protocols, repeats, keywords)
+        axes = given.axes(over)
+        asked = given.with_keywords(asked, axes, metrics=metrics)
         with tasks.sweep(
-            **given.with_metrics(asked, metrics),
-            over=given.axes(over),
+            **asked,
+            over=axes,
             plots=flag("plots", plots),
             number=whole("random", random, 1),
             simulated=flag("simulate", simulate),

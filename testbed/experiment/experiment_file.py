@@ -22,7 +22,8 @@ from agents import registry
 from agents.options import TYPE_WORDS, OptionInfo, describe
 from testbed import _spelling
 from testbed.errors import Notice, UsageError, suggest_names
-from testbed.experiment import _dead_hosts, _metric_names, _setting_hints, expectations, faults
+from testbed.experiment import _metric_names, _setting_hints, expectations, faults
+from testbed.experiment._users_names import UsersNames
 from testbed.experiment.expectations import Bound
 from testbed.experiment.faults import Fault
 from testbed.experiment.files import text, toml
@@ -32,7 +33,7 @@ from testbed.experiment.settings import Grid, RunSettings, check_type
 from topologies import catalog as topologies
 from topologies.parts._core import only_names, split_core
 from topologies.parts._setting_names import sets_field, with_named
-from topologies.parts._topo_parameters import PREFIX, UntypedParameter
+from topologies.parts._topo_parameters import PREFIX
 from topologies.parts.impairments import FIELDS
 
 FOLDER = Path(__file__).parent / "shipped"
@@ -51,13 +52,6 @@ HEAD = tuple(ABOUT)
 GRID = tuple(info.name for info in describe(Grid))
 RUN = tuple(info.name for info in describe(RunSettings))
 _TEXTS_OF_NETWORKS = ("core", "lan", "links", "loops", "which", "grouping")
-_FIRST_SETTINGS = (
-    *("protocol", "topology", "nodes", "loss_ratio", "timing", "kind", "sources", "messages"),
-    *("interval_s", "round_s", "warmup_rounds", "rounds", "horizon_rounds", "linger_rounds"),
-    *("repeats", "concurrent", "datagrams_per_s", "payload_bytes"),
-)
-"""The settings of the first version. This list never grows: if any other setting has the name of an
-option of a user's protocol or topology, the bare name means that option."""
 DEFAULT = "default"
 PROGRAM = "program"
 """In tables of [run], stands for all programs that the table does not name."""
@@ -293,13 +287,10 @@ class Document:
             )
         return BySize(zip(sizes, value, strict=True))
 
-    def _users_owner(self, kind: str, option: str) -> str:
-        """The file of a user's protocol or topology that has this option; "" if there is none."""
-        shipped = catalog.known() if kind == "protocol" else topologies.names()
-        for name in self.names(kind):
-            if name not in shipped and option in (each.name for each in describe_owner(kind, name)):
-                return Path(name).name
-        return ""
+    def find_users_names(self, settings: Sequence[str] = ()) -> UsersNames:
+        """The names of the user's files that the grid has once these `settings` are assigned."""
+        kinds = "protocol", "topology"
+        return UsersNames(*(_chosen_by(settings, kind) or self.names(kind) for kind in kinds))
 
     def _full(self, key: str) -> str:
         keys = [f"grid.{name}" for name in GRID] + [f"run.{name}" for name in RUN]
@@ -321,18 +312,10 @@ class Document:
                 if (of_file := f"{owned[1]}.{owner}.{owned[3]}") in keys:
                     return of_file
         homes = [known for known in short if known.partition(".")[2] == key]
-        if len(homes) > 1 and key == _dead_hosts.KEY:  # users' files had the name first
-            homes.remove(f"grid.{key}")
-        if len(homes) > 1 and self._yields_its_name(key):
-            homes = [home for home in homes if home != f"topology.{key}"]
+        if len(homes) > 1:
+            homes = self.find_users_names().narrow(key, homes)
         if len(homes) == 1:
             return homes[0]
-        for kind in ("protocol", "topology") if key not in _FIRST_SETTINGS else ():
-            if owner := self._users_owner(kind, key):
-                others = " or ".join(home for home in homes if home != f"{kind}.{key}")
-                message = f"{key} means the option of {owner}; for the testbed's, write {others}"
-                warnings.warn(message, Notice, stacklevel=1)
-                return f"{kind}.{key}"
         if homes:
             raise UsageError(f"{self.source}: {key}: could be {' or '.join(homes)}; write which")
         bare = [known.partition(".")[2] for known in short]
@@ -354,14 +337,6 @@ class Document:
                     f"choose one, as in {_spelling.setting(kind, owners[0])}"
                 )
         return ""
-
-    def _yields_its_name(self, key: str) -> bool:
-        """Whether a Topo's parameter needs the key `topology.NAME` if another setting has its
-        name. Its `nodes` needs no key, because the testbed's `nodes` sets it."""
-        infos = (info for name in self.names("topology") for info in topologies.parameters(name))
-        return key == "nodes" or any(
-            info.name == key and isinstance(info, UntypedParameter) for info in infos
-        )
 
 
 class BySize(dict[int, Any]):

@@ -36,6 +36,7 @@ from testbed.experiment import (
     plugin_index,
 )
 from testbed.experiment._sources import collect_sources
+from testbed.experiment._users_names import chooses_owner
 from testbed.experiment.cells import Cell, Experiment, build_graph
 from testbed.experiment.experiment_file import DEFAULT, Document, as_list
 from testbed.experiment.faults import Fault, sampling
@@ -249,13 +250,11 @@ def names() -> list[str]:
 def _assign_settings(document: Document, settings: Sequence[str]) -> None:
     """Assigns the settings in their order. A key may come before the protocol or topology that has
     it."""
-    # It comes last, because a user's protocol or topology may have an option of this name.
-    settings = sorted(settings, key=lambda each: each.partition("=")[0].strip() == _dead_hosts.KEY)
+    settings = document.find_users_names(settings).sort_settings(settings)
     for place, setting in enumerate(settings):
         try:
             document.assign_user_setting(*_parse_setting(document, setting))
         except UsageError:
-            chooses_owner = re.compile(r"\s*(grid\.)?(protocol|topology)\s*=").match
             for each in (*filter(chooses_owner, settings[place + 1 :]), setting):
                 document.assign_user_setting(*_parse_setting(document, each))
 

@@ -218,23 +218,3 @@ def test_missed_hosts_leave_the_time_to_half(command) -> None:
     )
     complete = testbed.simulate("latency", seed=1, **SMALL)
     assert "rounds_to_half" not in columns(complete.run_dir / "table.csv")
-
-
-OWN_OPTION = """
-from dataclasses import dataclass
-from agents.protocols.push import Push
-
-class Own(Push):
-    @dataclass(frozen=True)
-    class Options(Push.Options):
-        metrics: str = "none"
-"""
-
-
-def test_a_users_option_named_metrics_keeps_its_keyword(tmp_path: Path) -> None:
-    (tmp_path / "own.py").write_text(OWN_OPTION)
-    small = {"nodes": 4, "repeats": 1, "plots": False, "results": tmp_path}
-    result = testbed.simulate("latency", protocols=tmp_path / "own.py", metrics="all", **small)
-    assert result.tables.manifest["experiment"]["cells"][0]["options"]["metrics"] == "all"
-    with pytest.raises(UsageError, match="rounds_to_all"):
-        testbed.simulate("latency", metrics="rounds_to_al", **small)

@@ -1,12 +1,16 @@
 """A setting of the testbed that is newer than its first version takes no name from a user."""
 
+import inspect
 from pathlib import Path
 
 import pytest
 
+import testbed
 from testbed import experiment
 from testbed.errors import Notice, UsageError
 from testbed.experiment import experiment_file
+from testbed.experiment._users_names import FIRST_SETTINGS
+from testbed.runner import tasks
 from topologies import catalog
 
 PROTOCOL = """
@@ -22,10 +26,32 @@ class Mine(Push):
     Options = Options
 """
 NEWER = [
-    *(name for name in experiment_file.RUN if name not in experiment_file._FIRST_SETTINGS),
+    *(name for name in experiment_file.RUN if name not in FIRST_SETTINGS),
     *(each.name for each in catalog.parameters("two_subnets")),
     "level2",
 ]
+FIRST_KEYWORDS = {
+    *("experiment", "settings", "protocols", "repeats", "variant", "seed", "results", "resume"),
+    *("pcap", "plots", "progress", "keywords", "engine", "over", "random", "simulate", "workers"),
+    *("cluster", "remote"),
+}
+"""This list never grows, so each new keyword is tested."""
+NEWER_KEYWORDS = [
+    (function, name)
+    for function in ("run", "simulate", "sweep")
+    for name in inspect.signature(getattr(testbed, function)).parameters
+    if name not in FIRST_KEYWORDS
+]
+VALUES = {"metrics": "traffic", "expect": "rounds_to_all = O(log N)", "extend": "latest"}
+"""The testbed's keywords take these values too."""
+TOPOLOGY = """
+from topologies.graph import Router, topology
+
+@topology
+def build({name}: str = ""):
+    routers = [Router("r0", 0, None), Router("r1", 1, "r0"), Router("r2", 1, "r0")]
+    return routers, routers[1:]
+"""
 
 
 def load(folder: Path, name: str, *settings: str) -> experiment.Cell:
@@ -51,3 +77,64 @@ def test_the_setting_keeps_its_full_name(tmp_path: Path) -> None:
 def test_a_name_of_the_first_version_needs_its_table(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match=r"could be run\.rounds or protocol\.rounds"):
         load(tmp_path, "rounds", "rounds=7")
+
+
+@pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
+@pytest.mark.parametrize("name", [*NEWER, "branches", "dead_ratio"])
+def test_a_name_may_come_before_its_protocol(name: str, tmp_path: Path) -> None:
+    usual = load(tmp_path, name, "topology=hierarchy", f"protocol.{name}=7")
+    settings = ["nodes=8", "topology=hierarchy", f"{name}=7", f"protocol={tmp_path}/mine.py"]
+    assert experiment.load("latency", settings=settings).cells[0] == usual
+
+
+class Planned(Exception):
+    """Has the arguments of a task, and spares its runs."""
+
+
+@pytest.fixture
+def plan(monkeypatch: pytest.MonkeyPatch, tmp_path: Path):
+    """Returns the arguments that a function of the library gives to its task."""
+
+    def stop(**arguments) -> None:
+        raise Planned(arguments)
+
+    def plan(function: str, **keywords) -> dict:
+        monkeypatch.setattr(tasks, function, stop)
+        if function == "sweep":
+            keywords.setdefault("over", {"fan_out": [1, 2]})
+        with pytest.raises(Planned) as planned:
+            getattr(testbed, function)("latency", nodes=8, results=tmp_path, **keywords)
+        return planned.value.args[0]
+
+    return plan
+
+
+def write_text_option(folder: Path, owner: str, name: str) -> Path:
+    text = (
+        PROTOCOL.replace("int = option(1", 'str = option(""') if owner == "protocol" else TOPOLOGY
+    )
+    (file := folder / "mine.py").write_text(text.format(name=name))
+    return file
+
+
+@pytest.mark.parametrize("owner", ["protocol", "topology"])
+@pytest.mark.parametrize(("function", "name"), NEWER_KEYWORDS)
+def test_a_keyword_means_the_option_of_the_user(function, name, owner, plan, tmp_path) -> None:
+    keywords = {name: VALUES[name], owner: write_text_option(tmp_path, owner, name)}
+    with pytest.warns(Notice, match=f"{name} means the option of mine.py"):
+        asked = plan(function, **keywords)
+    assert f'{name}="{VALUES[name]}"' in asked["settings"] and not asked.get(name)
+    assert plan(function, **keywords, settings={f"{owner}.{name}": "x"})[name]
+
+
+def test_a_swept_protocol_keeps_its_keyword(plan, tmp_path: Path) -> None:
+    file = write_text_option(tmp_path, "protocol", "metrics")
+    with pytest.warns(Notice, match="metrics means the option"):
+        assert "metrics" not in plan("sweep", over={"protocol": [file]}, metrics="traffic")
+
+
+def test_a_keyword_keeps_a_value_that_the_option_refuses(plan, tmp_path: Path) -> None:
+    file = load(tmp_path, "metrics").protocol_source
+    assert plan("simulate", protocols=file, metrics="traffic")["metrics"] == ("traffic",)
+    with pytest.raises(UsageError, match="rounds_to_all"):
+        plan("simulate", metrics="rounds_to_al")

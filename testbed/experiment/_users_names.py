@@ -1,0 +1,83 @@
+"""The rule for a name that both a user's file and the testbed have.
+
+An option of the user's protocol, or a parameter of the user's topology, wins over each setting and
+Python keyword that the testbed's first version lacked. The order of the arguments does not matter.
+So a new setting takes no name from an existing program.
+"""
+
+from __future__ import annotations
+
+import re
+import warnings
+from collections.abc import Iterable, Sequence
+from pathlib import Path
+
+from agents.options import describe
+from testbed.errors import Notice
+from testbed.experiment import _dead_hosts
+from testbed.experiment.programs import catalog as programs
+from topologies import catalog as topologies
+from topologies.parts._topo_parameters import UntypedParameter
+
+FIRST_SETTINGS = (
+    *("protocol", "topology", "nodes", "loss_ratio", "timing", "kind", "sources", "messages"),
+    *("interval_s", "round_s", "warmup_rounds", "rounds", "horizon_rounds", "linger_rounds"),
+    *("repeats", "concurrent", "datagrams_per_s", "payload_bytes"),
+)
+"""The settings of the first version. This list never grows."""
+
+
+def chooses_owner(setting: str) -> bool:
+    """Whether a text `key=value` chooses protocols or topologies."""
+    return bool(re.match(r"\s*(grid\.)?(protocol|topology)\s*=", setting))
+
+
+class UsersNames:
+    """The names that the user's files among these protocols and topologies have."""
+
+    def __init__(self, protocols: Iterable[str], networks: Iterable[str]) -> None:
+        self._owners: dict[str, tuple[str, str]] = {}
+        """The table and the file of each name. A protocol comes before a topology."""
+        self._of_topos: set[str] = set()
+        for file in (name for name in protocols if name not in programs.known()):
+            for option in describe(programs.load(file).protocol.Options):
+                self._owners.setdefault(option.name, ("protocol", file))
+        for file in filter(topologies.is_file, networks):
+            for parameter in topologies.parameters(file):
+                self._owners.setdefault(parameter.name, ("topology", file))
+                if isinstance(parameter, UntypedParameter):
+                    self._of_topos.add(parameter.name)
+
+    def __contains__(self, name: str) -> bool:
+        return name in self._owners and name not in FIRST_SETTINGS
+
+    def sort_settings(self, settings: Sequence[str]) -> list[str]:
+        """Moves the settings with a user's name behind those that choose the user's files. Full
+        keys with such a name move too, so that the last value still wins."""
+        keys = {setting: setting.partition("=")[0].strip() for setting in settings}
+        names = {key for key in keys.values() if key in self}
+        return sorted(settings, key=lambda setting: not names.isdisjoint(keys[setting].split(".")))
+
+    def narrow(self, name: str, keys: Sequence[str]) -> list[str]:
+        """Returns those of several full `keys` that a bare name may mean; one if the rule decides.
+
+        A Mininet Topo's parameters became settings late, so they win only over `dead_ratio`, which
+        is newer still. A topology's `nodes` is set by the testbed's `nodes`.
+        """
+        keys = [key for key in keys if key != f"grid.{_dead_hosts.KEY}"]
+        if len(keys) > 1 and (name == "nodes" or name in self._of_topos):
+            keys = [key for key in keys if key != f"topology.{name}"]
+        if len(keys) == 1 or name not in self:
+            return keys
+        own = self.qualify(name)
+        self.warn(name, "write " + " or ".join(key for key in keys if key != own))
+        return [own]
+
+    def qualify(self, name: str) -> str:
+        """Returns the full key of a user's name."""
+        return f"{self._owners[name][0]}.{name}"
+
+    def warn(self, name: str, remedy: str) -> None:
+        file = Path(self._owners[name][1]).name
+        message = f"{name} means the option of {file}; for the testbed's, {remedy}"
+        warnings.warn(message, Notice, stacklevel=1)
