@@ -36,7 +36,7 @@ class EarlyVerdicts:
             printed = self._printed.get(claim)
             if not printed and sentence in decided:
                 names_clock = self.clock == "skip" and not self._printed
-                progress.say(sentence + " (idle time skipped)" * names_clock)
+                progress.say(f"{sentence} (idle time skipped)" if names_clock else sentence)
                 self._printed[claim] = [now]
             elif printed and printed[-1] != now:
                 progress.say(_correction(printed[-1], now))

@@ -49,7 +49,7 @@ def complete(
             added = _joined([size for size in enough if size not in sizes])
             _say(f"{loaded.name} also runs with {added} hosts, because growth needs {needs}")
             return larger
-    remedy = f"; give {spelled_sizes(enough)}" * ("nodes" in chosen)
+    remedy = f"; give {spelled_sizes(enough)}" if "nodes" in chosen else ""
     _say(
         f"{loaded.name} has only {_joined(sizes)} hosts, so it cannot judge the growth in {names}: "
         f"that needs {needs}{remedy}"

@@ -9,30 +9,26 @@ part is still open then, after as many runs more of that part's experiments.
 
 from __future__ import annotations
 
-import warnings
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any
 
-from testbed import _spelling, experiment
+from testbed import _spelling
 from testbed.analysis import claims as claim_registry
 from testbed.analysis.queries._same_records import TWINS_SKIP
 from testbed.analysis.stats.alpha_spending import EARLY, POWER, portion, spending
-from testbed.analysis.summaries._hierarchy_line import hierarchy_lines
-from testbed.analysis.verdicts import _larger_sizes, _real_time, _three_levels, target_check
+from testbed.analysis.verdicts import _larger_sizes, _real_time, target_check
 from testbed.analysis.verdicts.claim import Claim
 from testbed.analysis.verdicts.selection import LEAST_RUNS
 from testbed.analysis.verdicts.verdict import ALPHA
-from testbed.errors import Notice, PluginWarning, UsageError, suggest_names
-from testbed.experiment import Experiment, _saturation, _skipping, experiment_file
-from testbed.experiment.experiment_file import Document
+from testbed.errors import UsageError
+from testbed.experiment import Experiment, _saturation, _skipping
 from testbed.experiment.loader import forget_files
 from testbed.experiment.programs import catalog as programs
-from testbed.experiment.settings import Grid
 from testbed.runner import emulation, simulation
-from testbed.runner.validation import _clocks, _extension, _missing_sizes, _resumption
-from topologies._hooks import OTHER_DRAWS
+from testbed.runner.validation import _clocks, _extension, _resumption
+from testbed.runner.validation._loading import ExperimentLoader
 
 ONCE = (1.0,)
 TWICE = (0.5, 1.0)
@@ -40,15 +36,9 @@ DIVIDED = "full"
 """The only variant that divides the runs of an experiment among looks. In the others, a part of the
 runs would be too few to decide anything."""
 
-_ANY = "any"
-"""Stands for a variant that runs every experiment on hosts, in real time."""
-
 LIGHT_NODES, LIGHT_SHARE = 64, 0.05
 """The most hosts of a light experiment, and the time of its simulation over its time on hosts. The
 start of a larger network would make other experiments late."""
-
-_EFFORT = ("repeats", "rounds", "clock", "round_s", "concurrent", "datagrams_per_s", "agents")
-"""The settings that say how many runs are made and at what pace, but not of what."""
 
 
 @dataclass(frozen=True)
@@ -190,101 +180,61 @@ def make(
     experiment is left out if it refuses the settings, which may be meant for another claim.
     """
     wanted: list[Claim] = [claim_registry.load(name).CLAIM for name in claims]
-    chosen = [*map(_key, settings)]
-    unmodelled = next((key for key in chosen if key not in _EFFORT), "")
-    registered = dict.fromkeys(name for claim in wanted for name in claim.experiments)
-    absent: dict[str, str] = {}
-    if unmodelled or stand_ins:
-        change = f"the setting {unmodelled}" if unmodelled else _spelling.option("replace")
-        because = f"the runs on three levels are fixed, so {change} leaves them out"
-        absent = {name: because for name in _three_levels.EXPERIMENTS if name in registered}
-    names = [name for name in registered if name not in absent]
-    read = {name: experiment_file.read(name, variant) for name in names}
-    # By default, only a named claim can lack experiments.
-    variant_of = _choose_variants(wanted, read, variant, named or variant == "default")
-    planned = [name for name in names if variant_of[name] in (*read[name].variants, _ANY)]
-    run = planned if hosts else []
-    foreign = any(map(programs.find, stand_ins.values()))  # no simulator runs a program
-    instead = [
-        name
-        for name in names
-        if name not in run and not foreign
-        if variant_of[name] in read[name].simulated or name in planned
-    ]
-    if foreign and not run:
+    loader = ExperimentLoader(wanted, variant, settings, stand_ins, hosts=hosts, named=named)
+    if loader.has_program and not loader.on_hosts:
         raise UsageError(
             f"{', '.join(claims)}: judged by simulations alone, which cannot run a program; "
             "choose a longer validation or another claim"
         )
-    needed = {name: _protocols(name, wanted, read[name].names("protocol")) for name in names}
-    protocols = {protocol for name in [*run, *instead] for protocol in needed[name]}
-    if unknown := [old for old in stand_ins if old not in protocols]:
-        if any(unknown[0] in each for each in needed.values()):
-            full = _spelling.either("--full", 'variant="full"')
-            raise UsageError(f"{unknown[0]}: only a longer validation runs it; give {full}")
-        raise UsageError(
-            f"{unknown[0]}: no claim is about this protocol; {suggest_names(unknown[0], protocols)}"
-        )
-
+    loader.check_replaced_protocols()
     forget_files()  # once for all experiments
-
-    def load(name: str, more: Sequence[str] = ()) -> Experiment:
-        """The experiment without the protocols that no claim needs."""
-        loaded = experiment.load(
-            name, variant=variant, settings=[*settings, *more], stand_ins=stand_ins, reread=False
-        )
-        of_user = ((cell.topology, cell.graph(), None) for cell in loaded.cells if cell.network)
-        drawn = sorted({cell.topology for cell in loaded.cells if OTHER_DRAWS in cell.left_out})
-        remarks = (f"left out of {topology}: {OTHER_DRAWS}" for topology in drawn)
-        for line in (*hierarchy_lines(of_user), *remarks):
-            warnings.warn(line, Notice, stacklevel=1)
-        used, spare = (
-            {programs.load(stand_ins.get(old, old)).name for old in names}
-            for names in (needed[name], {*read[name].names("protocol")} - needed[name])
-        )
-        cells = tuple(cell for cell in loaded.cells if cell.protocol not in spare - used)
-        return replace(loaded, cells=cells or loaded.cells)  # the user may have asked for others
-
-    def load_with_enough_sizes(name: str) -> Experiment:
-        shipped = experiment_file.as_list(read[name].grid.get("nodes", Grid().nodes))
-        loaded = _missing_sizes.complete(partial(load, name), shipped, wanted, chosen)
-        return _missing_sizes.pool_runs(loaded, read[name], wanted, chosen, stand_ins)
-
-    def leave_out(name: str, error: UsageError) -> None:
-        warnings.warn(f"{error}; {name} is left out", PluginWarning, stacklevel=3)
-        absent[name] = str(error)
-
-    borrowed = {name for name in names if variant == "quick" and variant_of[name] != variant}
     looks = _looks(wanted, variant)
+    steps, obstacle = _choose_clocks(loader, _plan_on_hosts(loader, looks))
+    steps += _plan_simulated_twins(loader, steps)
+    steps += [Step(loaded, simulated=True) for loaded in loader.load_simulated()]
+    _check_used(stand_ins, steps, wanted)
+    steps += _plan_larger_sizes(loader, steps, on_hosts=hosts)
+    return Plan(
+        claims=tuple(claims),
+        variant=variant,
+        steps=tuple(steps),
+        looks=looks if hosts or variant != DIVIDED else {},  # simulated runs are not divided
+        left_out=loader.left_out,
+        stand_in={old: programs.load(new).name for old, new in stand_ins.items()},
+        request=_resumption.request_of(claims, variant, settings, stand_ins)
+        | ({} if hosts else {"simulated": True}),
+        needs_real_time=obstacle,
+        unmodelled=loader.unmodelled,
+        errors=loader.errors,
+    )
+
+
+def _plan_on_hosts(loader: ExperimentLoader, looks: Mapping[str, Sequence[float]]) -> list[Step]:
+    """Returns a step for each experiment on hosts, or for each of its looks if it is divided."""
     steps: list[Step] = []
-    for name in run:
-        try:
-            loaded = load_with_enough_sizes(name)
-        except UsageError as error:
-            if name not in borrowed:
-                raise
-            leave_out(name, error)
-            continue
-        if name == TWINS_SKIP and not _clocks.is_comparable(loaded):
-            continue
-        if not foreign:
-            try:
-                loaded = experiment.installed(loaded)
-            except UsageError as error:  # this machine has no program of the experiment
-                leave_out(name, error)
-                continue
-        users = {claim.family for claim in wanted if name in claim.experiments}
-        at = looks.get(next(iter(users)), ONCE) if variant == DIVIDED else ONCE
-        parts = [Step(_part(loaded, at, place), place) for place in range(len(at))]
+    for name, loaded in loader.load_for_hosts():
+        family = next(claim.family for claim in loader.claims if name in claim.experiments)
+        shares = looks.get(family, ONCE) if loader.variant == DIVIDED else ONCE
+        parts = [Step(_part(loaded, shares, look), look) for look in range(len(shares))]
         steps += [step for step in parts if step.experiment.cells]
-    as_shipped = all(map(_clocks.is_chosen_by, settings)) and not foreign
-    if variant == "quick" and as_shipped:  # others differ in fan-outs and rounds
-        steps = [_without_repeated_cells(step, wanted, run) for step in steps]
+    as_shipped = all(map(_clocks.is_chosen_by, loader.settings)) and not loader.has_program
+    if loader.variant == "quick" and as_shipped:  # others differ in fan-outs and rounds
+        steps = [_without_repeated_cells(step, loader.claims, loader.on_hosts) for step in steps]
     _skipping.check(cell for step in steps for cell in step.experiment.cells)
+    return steps
+
+
+def _choose_clocks(loader: ExperimentLoader, steps: list[Step]) -> tuple[list[Step], str]:
+    """Lets the steps skip idle time where they may, and adds the check in real time. Also returns
+    `Plan.needs_real_time`."""
     obstacle = ""
-    has_chosen = any(map(_clocks.is_chosen_by, settings))
-    free = [name for name in run if _clocks.may_skip(name, variant_of[name]) and name != TWINS_SKIP]
-    if not (any("clock" in read[name].run for name in free) or has_chosen):
+    has_chosen = any(map(_clocks.is_chosen_by, loader.settings))
+    free = [
+        name
+        for name in loader.on_hosts
+        if _clocks.may_skip(name, loader.variant_of[name]) and name != TWINS_SKIP
+    ]
+    if not (any("clock" in loader.documents[name].run for name in free) or has_chosen):
         obstacle = _clocks.obstacle(s.experiment for s in steps if s.experiment.name in free)
         steps = [
             replace(step, experiment=_clocks.skipping(step.experiment))
@@ -293,65 +243,40 @@ def make(
             for step in steps
         ]
     # A default validation that chooses its own clocks measures all times in real time anyway.
-    if variant == "quick" or has_chosen:
+    if loader.variant == "quick" or has_chosen:
         checked = [s.experiment for s in steps if not s.look and s.experiment.name != TWINS_SKIP]
-        steps += [Step(copies)] if (copies := _clocks.in_real_time(checked)) else []
-    times = {name: k for claim in wanted for name, k in claim.simulated.items()}
-    steps += [
+        if copies := _clocks.in_real_time(checked):
+            steps = [*steps, Step(copies)]
+    return steps, obstacle
+
+
+def _plan_simulated_twins(loader: ExperimentLoader, steps: Sequence[Step]) -> list[Step]:
+    """Returns the simulations that claims need beside these steps on hosts."""
+    times = {name: k for claim in loader.claims for name, k in claim.simulated.items()}
+    return [
         Step(_repeated(step.experiment, times[step.experiment.name]), simulated=True, thin=True)
         for step in steps
-        if step.experiment.name in times and not foreign
+        if step.experiment.name in times and not loader.has_program
     ]
-    for name in (name for name in instead if name != TWINS_SKIP):  # it has nothing to equal
-        try:
-            steps.append(
-                Step(simulation.without_programs(load_with_enough_sizes(name)), simulated=True)
-            )
-        except UsageError as error:
-            if hosts and name not in borrowed:
-                raise
-            leave_out(name, error)
-    _check_used(stand_ins, steps, wanted)
-    # A quick validation takes the time for larger sizes only for a replaced protocol.
-    timed = [_larger_sizes.PROTOCOLS.get(claim.id, "") for claim in wanted]
-    timed = [stand_ins.get(old, old) for old in timed if old in stand_ins or variant != "quick"]
+
+
+def _plan_larger_sizes(
+    loader: ExperimentLoader, steps: Sequence[Step], *, on_hosts: bool
+) -> list[Step]:
+    """Returns the step that continues `latency` with larger groups, if there is one. A quick
+    validation takes the time for it only for a replaced protocol."""
     usual = next((s for s in steps if s.experiment.name == _larger_sizes.CONTINUES), None)
-    if usual and not foreign:
-        extended = {programs.load(name).name for name in timed if name}
-        load_usual = partial(load, _larger_sizes.CONTINUES)
-        if larger := _extension.extend(usual.experiment, extended, load_usual, on_hosts=hosts):
-            steps.append(Step(larger, simulated=True, thin=True))
-    return Plan(
-        claims=tuple(claims),
-        variant=variant,
-        steps=tuple(steps),
-        looks=looks if hosts or variant != DIVIDED else {},  # simulated runs are not divided
-        left_out=tuple(n for n in registered if n not in (*run, *instead) or n in absent),
-        stand_in={old: programs.load(new).name for old, new in stand_ins.items()},
-        request=_resumption.request_of(claims, variant, settings, stand_ins)
-        | ({} if hosts else {"simulated": True}),
-        needs_real_time=obstacle,
-        unmodelled=unmodelled,
-        errors=absent,
-    )
-
-
-def _choose_variants(
-    wanted: Sequence[Claim], read: Mapping[str, Document], variant: str, judges_all: bool
-) -> dict[str, str]:
-    """For each experiment, the variant that decides whether and where it runs. With `judges_all`,
-    a claim that would have no runs gets those of the default, or else all of its experiments."""
-    chosen = dict.fromkeys(read, variant)
-    for longer in ("default", _ANY) if judges_all else ():
-        known = {n for n, each in read.items() if chosen[n] in (*each.variants, *each.simulated)}
-        unserved = (claim for claim in wanted if known.isdisjoint(claim.experiments))
-        chosen |= {n: longer for claim in unserved for n in claim.experiments if n in read}
-    return chosen
-
-
-def _key(setting: str) -> str:
-    """`repeats` for `run.repeats=10`."""
-    return setting.partition("=")[0].strip().removeprefix("run.").removeprefix("grid.")
+    if usual is None or loader.has_program:
+        return []
+    protocols = {
+        programs.load(loader.stand_ins.get(old, old)).name
+        for claim in loader.claims
+        if (old := _larger_sizes.PROTOCOLS.get(claim.id))
+        if old in loader.stand_ins or loader.variant != "quick"
+    }
+    load = partial(loader.load, _larger_sizes.CONTINUES)
+    larger = _extension.extend(usual.experiment, protocols, load, on_hosts=on_hosts)
+    return [Step(larger, simulated=True, thin=True)] if larger else []
 
 
 def _without_repeated_cells(step: Step, wanted: Sequence[Claim], run: Collection[str]) -> Step:
@@ -399,12 +324,6 @@ def _looks(wanted: Sequence[Claim], variant: str) -> dict[str, tuple[float, ...]
             if claim.family != other.family and {*claim.experiments} & {*other.experiments}:
                 by_family.pop(claim.family, None)
     return by_family
-
-
-def _protocols(name: str, wanted: Sequence[Claim], shipped: Sequence[str]) -> set[str]:
-    """The protocols of an experiment that some claim needs, out of the `shipped` ones."""
-    users = [claim for claim in wanted if name in claim.experiments]
-    return {protocol for claim in users for protocol in claim.protocols.get(name, shipped)}
 
 
 def _part(loaded: Experiment, looks: Sequence[float], place: int) -> Experiment:

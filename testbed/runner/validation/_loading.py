@@ -1,0 +1,186 @@
+"""Decides which experiments of a validation run on hosts, which are simulated and which are left
+out, and loads them with the user's settings.
+
+A quick validation *borrows* experiments from a longer one for a named claim that would have none.
+"""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from functools import partial
+
+from testbed import _spelling, experiment
+from testbed.analysis.queries._same_records import TWINS_SKIP
+from testbed.analysis.summaries._hierarchy_line import hierarchy_lines
+from testbed.analysis.verdicts import _three_levels
+from testbed.analysis.verdicts.claim import Claim
+from testbed.errors import Notice, PluginWarning, UsageError, suggest_names
+from testbed.experiment import Experiment, experiment_file
+from testbed.experiment.experiment_file import Document
+from testbed.experiment.programs import catalog as programs
+from testbed.experiment.settings import Grid
+from testbed.runner import simulation
+from testbed.runner.validation import _clocks, _missing_sizes
+from topologies._hooks import OTHER_DRAWS
+
+_ANY = "any"
+"""Stands for a variant that runs every experiment on hosts, in real time."""
+
+_EFFORT = ("repeats", "rounds", "clock", "round_s", "concurrent", "datagrams_per_s", "agents")
+"""The settings that say how many runs are made and at what pace, but not of what."""
+
+
+class ExperimentLoader:
+    """The experiments that some claims register. The arguments are those of `_plans.make`."""
+
+    def __init__(
+        self,
+        claims: Sequence[Claim],
+        variant: str,
+        settings: Sequence[str],
+        stand_ins: Mapping[str, str],
+        *,
+        hosts: bool,
+        named: bool,
+    ) -> None:
+        self.claims, self.variant = claims, variant
+        self.settings, self.stand_ins = settings, stand_ins
+        self._has_hosts = hosts
+        self._keys = [*map(_key, settings)]
+        self._registered = [*dict.fromkeys(name for claim in claims for name in claim.experiments)]
+        self.unmodelled = next((key for key in self._keys if key not in _EFFORT), "")
+        self.errors = self._refuse_fixed_experiments()
+        """Why experiments cannot run, by their names. Loading may add more."""
+        names = [name for name in self._registered if name not in self.errors]
+        self.documents = {name: experiment_file.read(name, variant) for name in names}
+        # By default, only a named claim can lack experiments.
+        judges_all = named or variant == "default"
+        self.variant_of = _choose_variants(claims, self.documents, variant, judges_all)
+        self.has_program = any(map(programs.find, stand_ins.values()))
+        self.on_hosts = [*filter(self._is_meant_for_hosts, names)] if hosts else []
+        self._simulated = [*filter(self._is_simulated, names)]
+
+    @property
+    def left_out(self) -> tuple[str, ...]:
+        """The experiments that only other variants have, and those with an error."""
+        running = {*self.on_hosts, *self._simulated} - self.errors.keys()
+        return tuple(name for name in self._registered if name not in running)
+
+    def check_replaced_protocols(self) -> None:
+        """Raises `UsageError` if no experiment of this validation has a replaced protocol."""
+        running = set[str]().union(*map(self._find_protocols, [*self.on_hosts, *self._simulated]))
+        for old in (old for old in self.stand_ins if old not in running):
+            if any(old in self._find_protocols(name) for name in self.documents):
+                full = _spelling.either("--full", 'variant="full"')
+                raise UsageError(f"{old}: only a longer validation runs it; give {full}")
+            raise UsageError(
+                f"{old}: no claim is about this protocol; {suggest_names(old, running)}"
+            )
+
+    def load_for_hosts(self) -> Iterator[tuple[str, Experiment]]:
+        """Yields the experiments that run on hosts, with their names."""
+        for name in self.on_hosts:
+            try:
+                loaded = self._load_with_enough_sizes(name)
+            except UsageError as error:
+                if not self._is_borrowed(name):
+                    raise
+                self._leave_out(name, error)
+                continue
+            if name == TWINS_SKIP and not _clocks.is_comparable(loaded):
+                continue
+            try:
+                yield name, loaded if self.has_program else experiment.installed(loaded)
+            except UsageError as error:  # this machine has no program of the experiment
+                self._leave_out(name, error)
+
+    def load_simulated(self) -> Iterator[Experiment]:
+        """Yields the experiments that are only simulated."""
+        for name in self._simulated:
+            if name == TWINS_SKIP:  # there are no records of hosts to compare it with
+                continue
+            try:
+                yield simulation.without_programs(self._load_with_enough_sizes(name))
+            except UsageError as error:
+                if self._has_hosts and not self._is_borrowed(name):
+                    raise
+                self._leave_out(name, error)
+
+    def load(self, name: str, more: Sequence[str] = ()) -> Experiment:
+        """Loads an experiment with `more` settings, without the protocols that no claim needs."""
+        loaded = experiment.load(
+            name,
+            variant=self.variant,
+            settings=[*self.settings, *more],
+            stand_ins=self.stand_ins,
+            reread=False,
+        )
+        of_user = ((cell.topology, cell.graph(), None) for cell in loaded.cells if cell.network)
+        drawn = sorted({cell.topology for cell in loaded.cells if OTHER_DRAWS in cell.left_out})
+        remarks = (f"left out of {topology}: {OTHER_DRAWS}" for topology in drawn)
+        for line in (*hierarchy_lines(of_user), *remarks):
+            warnings.warn(line, Notice, stacklevel=1)
+        needed = self._find_protocols(name)
+        used, spare = (
+            {programs.load(self.stand_ins.get(old, old)).name for old in names}
+            for names in (needed, {*self.documents[name].names("protocol")} - needed)
+        )
+        cells = tuple(cell for cell in loaded.cells if cell.protocol not in spare - used)
+        return replace(loaded, cells=cells or loaded.cells)  # the user may have asked for others
+
+    def _load_with_enough_sizes(self, name: str) -> Experiment:
+        document = self.documents[name]
+        shipped = experiment_file.as_list(document.grid.get("nodes", Grid().nodes))
+        loaded = _missing_sizes.complete(partial(self.load, name), shipped, self.claims, self._keys)
+        return _missing_sizes.pool_runs(loaded, document, self.claims, self._keys, self.stand_ins)
+
+    def _refuse_fixed_experiments(self) -> dict[str, str]:
+        """Returns the reason against each experiment that cannot take the user's changes."""
+        if not (self.unmodelled or self.stand_ins):
+            return {}
+        key = self.unmodelled
+        change = f"the setting {key}" if key else _spelling.option("replace")
+        because = f"the runs on three levels are fixed, so {change} leaves them out"
+        return {name: because for name in _three_levels.EXPERIMENTS if name in self._registered}
+
+    def _is_meant_for_hosts(self, name: str) -> bool:
+        return self.variant_of[name] in (*self.documents[name].variants, _ANY)
+
+    def _is_simulated(self, name: str) -> bool:
+        if name in self.on_hosts or self.has_program:  # no simulator runs a program
+            return False
+        is_listed = self.variant_of[name] in self.documents[name].simulated
+        return is_listed or self._is_meant_for_hosts(name)
+
+    def _is_borrowed(self, name: str) -> bool:
+        return self.variant == "quick" and self.variant_of[name] != self.variant
+
+    def _find_protocols(self, name: str) -> set[str]:
+        """Returns the protocols of an experiment that some claim needs."""
+        shipped = self.documents[name].names("protocol")
+        users = [claim for claim in self.claims if name in claim.experiments]
+        return {protocol for claim in users for protocol in claim.protocols.get(name, shipped)}
+
+    def _leave_out(self, name: str, error: UsageError) -> None:
+        warnings.warn(f"{error}; {name} is left out", PluginWarning, stacklevel=3)
+        self.errors[name] = str(error)
+
+
+def _choose_variants(
+    wanted: Sequence[Claim], read: Mapping[str, Document], variant: str, judges_all: bool
+) -> dict[str, str]:
+    """For each experiment, the variant that decides whether and where it runs. With `judges_all`,
+    a claim that would have no runs gets those of the default, or else all of its experiments."""
+    chosen = dict.fromkeys(read, variant)
+    for longer in ("default", _ANY) if judges_all else ():
+        known = {n for n, each in read.items() if chosen[n] in (*each.variants, *each.simulated)}
+        unserved = (claim for claim in wanted if known.isdisjoint(claim.experiments))
+        chosen |= {n: longer for claim in unserved for n in claim.experiments if n in read}
+    return chosen
+
+
+def _key(setting: str) -> str:
+    """`repeats` for `run.repeats=10`."""
+    return setting.partition("=")[0].strip().removeprefix("run.").removeprefix("grid.")
