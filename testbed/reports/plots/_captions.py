@@ -147,11 +147,12 @@ def _describe_fault(fault: Fault) -> str:
     words = [fault.kind]
     for field, text in fault.field_texts.items():
         value = getattr(fault, field)
+        plural = "" if value == 1 else "s"
         if field == "nodes" and isinstance(value, int):
-            text = f"({value} host{'s' * (value != 1)})"
+            text = f"({value} host{plural})"
         elif field == "nodes" and isinstance(value, float):
             text = f"({_style.percent(value)} of the hosts)"
-        words.append(_FAULT_FIELDS.get(field, f"{field} {{}}").format(text, s="s" * (value != 1)))
+        words.append(_FAULT_FIELDS.get(field, f"{field} {{}}").format(text, s=plural))
     return " ".join(words)
 
 

@@ -68,8 +68,8 @@ def legend_above(figure: Figure, panels: Sequence[Axes], entries: Entries) -> No
     texts = {text.get_text(): text for text in figure.texts}
     title, footnote = texts.get(figure.get_suptitle()), texts.get(figure.get_supxlabel())
     legend = _legend(figure, entries, 0.97 * width, loc="upper left") if entries else None
-    head = inches(title) + GAP * bool(title)
-    above, below = head + inches(legend), inches(footnote) + GAP * bool(footnote)
+    head = inches(title) + GAP if title else 0
+    above, below = head + inches(legend), inches(footnote) + (GAP if footnote else 0)
     total = above + height + below
     figure.set_figheight(total)
     for text, place in ((title, 1 - GAP / total), (footnote, GAP / total)):

@@ -35,7 +35,7 @@ Arm = tuple[str, str]
 """The subject of a line, mostly a protocol, and its variant."""
 
 
-class Line(NamedTuple):
+class NamedLine(NamedTuple):
     """One line; `low` and `high` are the ends of error bars, NaN where there is none."""
 
     arm: Arm
@@ -46,8 +46,8 @@ class Line(NamedTuple):
     high: Sequence[float] = ()
 
 
-def of(rows: pd.DataFrame, owner: str, x: str, y: str) -> list[Line]:
-    """The lines of a table, one for each `owner`, variant and evidence, without missing values."""
+def split_table(rows: pd.DataFrame, owner: str, x: str, y: str) -> list[NamedLine]:
+    """Returns a line for each `owner`, variant and evidence, without missing values."""
     lines = []
     for (name, variant, evidence), group in rows.groupby(
         [owner, "variant", "evidence"], sort=False
@@ -58,7 +58,7 @@ def of(rows: pd.DataFrame, owner: str, x: str, y: str) -> list[Line]:
         bars = [own[end].where(enough).tolist() for end in ends]
         if len(own):
             arm = (str(name), str(variant))
-            lines.append(Line(arm, str(evidence), own[x].tolist(), own[y].tolist(), *bars))
+            lines.append(NamedLine(arm, str(evidence), own[x].tolist(), own[y].tolist(), *bars))
     return lines
 
 
@@ -77,7 +77,7 @@ def coloured(arms: Sequence[Arm]) -> list[Arm]:
 
 def draw(
     axes: Axes,
-    lines: Sequence[Line],
+    lines: Sequence[NamedLine],
     styles: _style.Looks,
     called: Callable[[str, str], str] = _settings.label,
     markers: bool = True,
@@ -110,7 +110,8 @@ def draw(
             zorder=3 if named else 1,
             label=label,
         )
-        entries += [(artist, label)] * named
+        if named:
+            entries.append((artist, label))
         if named and len(line.low):
             reach = np.array([line.low, line.high])
             bars = np.nan_to_num(np.abs(reach - np.array(line.y)))
@@ -125,7 +126,7 @@ def draw(
 
 
 def name(
-    axes: Axes, lines: Sequence[Line], styles: _style.Looks, called: Callable[[str, str], str]
+    axes: Axes, lines: Sequence[NamedLine], styles: _style.Looks, called: Callable[[str, str], str]
 ) -> None:
     """Writes the name of each line beside the axes, at the height of its end."""
     ends: dict[Arm, float] = {}

@@ -40,8 +40,8 @@ def record_clock(axes: Axes, cells: Iterable[Conditions]) -> None:
         _clocks.setdefault(line, clock)
 
 
-def of(figure: Figure) -> pd.DataFrame:
-    """The table that was attached to a figure, or else the points of its lines and bars."""
+def read_table(figure: Figure) -> pd.DataFrame:
+    """Returns the table that was attached to a figure, or else the points of its lines and bars."""
     if figure in _attached:
         return _attached[figure]
     frames = []

@@ -173,7 +173,7 @@ def write(
         if hasattr(module, "table"):
             csv_tables = {"": module.table(shown_tables)}
         else:
-            csv_tables = {suffix: _numbers.of(figure) for suffix, figure in figures.items()}
+            csv_tables = {suffix: _numbers.read_table(figure) for suffix, figure in figures.items()}
         csv_tables |= {
             key: table(shown_tables) for key, table in getattr(module, "FURTHER", {}).items()
         }

@@ -204,7 +204,7 @@ def means(counts: Iterable[int], level: float | None = None) -> str:
 
 def left_out(count: int) -> str:
     """A sentence about runs that the plot has no room for; "" if there are none."""
-    return f" Not drawn: {count} more group{'s' * (count > 1)} of runs." if count else ""
+    return f" Not drawn: {count} more group{'s' if count > 1 else ''} of runs." if count else ""
 
 
 _size: ContextVar[str] = ContextVar("size", default="")
@@ -313,7 +313,7 @@ def title(figure: Figure, claim: str, says: str) -> None:
     """What the plot shows, and the claim that it belongs to. A paper has a caption instead."""
     if paper_size():
         return
-    head = says[:1].upper() + says[1:] + f" ({claim})" * bool(claim)
+    head = says[:1].upper() + says[1:] + (f" ({claim})" if claim else "")
     head = wrap(head, int(figure.get_figwidth() * 8.5))
     figure.suptitle(head, x=0.012, ha="left", fontsize=TEXT + 2, fontweight="bold", color=INK)
 

@@ -105,11 +105,13 @@ def _figure(
     rows = numbers[(numbers[asked.column] > 0) & np.isfinite(numbers[asked.column])]
     predicted = f"predicted_{asked.column}"
     _axes(axes, sorted(set(numbers["nodes"])), rows[[asked.column, predicted]], asked)
-    grey = _lines.draw(axes, _lines.of(rows, "way", "nodes", asked.column), styles, _called)
+    grey = _lines.draw(
+        axes, _lines.split_table(rows, "way", "nodes", asked.column), styles, _called
+    )
     (crosses,) = axes.plot(rows["nodes"], rows[predicted], "x", color=_style.INK, zorder=4)
     _style.title(figure, "C15", asked.title)
     label = "predicted slope, at a fitted height" if asked.column == "t_last_ms" else "predicted"
-    omitted = " Points that are 0 or infinite are not drawn." * (len(rows) < len(numbers))
+    omitted = " Points that are 0 or infinite are not drawn." if len(rows) < len(numbers) else ""
     if asked.column != "t_last_ms":
         summary = [cell.row for cell in _general.cells_of(tables)]
         if words := partial_words(asked.column, summary):

@@ -73,7 +73,9 @@ def draw(tables: Sequence[RunTables]) -> dict[str, Figure] | None:
         else:
             axes.set_ylim(0, 1.04)
             axes.yaxis.set_major_formatter(_style.percents())
-        grey = _lines.draw(axes, _lines.of(numbers, "policy", "load", column), styles, _called)
+        grey = _lines.draw(
+            axes, _lines.split_table(numbers, "policy", "load", column), styles, _called
+        )
         bounds = _draw_bounds(axes, numbers["load"]) if column == "delivered" else ""
         axes.set_ylabel(label)
         _style.title(figure, "", title)
@@ -153,13 +155,13 @@ def _delivered(
 ) -> pd.Series[float]:
     """The share of the pairs of one priority that were delivered, by run."""
 
-    def of_level(frame: pd.DataFrame) -> pd.DataFrame:
+    def select_level(frame: pd.DataFrame) -> pd.DataFrame:
         selected = frame[frame["run"].isin(levels.index)]
         priority = selected["sequence"] % selected["run"].map(levels)
         return selected[priority == selected["run"].map(level)]
 
-    due = of_level(streams.wanted(tables)).groupby("run")["hosts"].sum()
-    came = of_level(streams.pairs(tables)).groupby("run").size()
+    due = select_level(streams.wanted(tables)).groupby("run")["hosts"].sum()
+    came = select_level(streams.pairs(tables)).groupby("run").size()
     share: pd.Series[float] = came.reindex(due.index, fill_value=0) / due
     return share
 

@@ -61,7 +61,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     has_grey = any(map(plot.is_beaten, rivals))
     with _style.style_context():
         return plot.make_figure(
-            title, "", "Small grey points are beaten in every panel." * has_grey
+            title, "", "Small grey points are beaten in every panel." if has_grey else ""
         )
 
 

@@ -12,7 +12,7 @@ from testbed.analysis.verdicts import proportions
 from testbed.analysis.verdicts.selection import Arm
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _lines, _selection, _style
-from testbed.reports.plots._lines import Line
+from testbed.reports.plots._lines import NamedLine
 
 TITLE = "length of the logs when a replica dies"
 NEEDS = "it needs runs of refdbms in which a replica is killed: the experiment dead_replica"
@@ -45,8 +45,10 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     return figure
 
 
-def _line(tables: Sequence[RunTables], arm: Arm) -> Line:
+def _line(tables: Sequence[RunTables], arm: Arm) -> NamedLine:
     mean = _selection.mean_note(tables, arm, LOG)
     for_s = arm.faults[0].for_s
     name = f"dead for {for_s:g} s" if for_s else "killed"
-    return Line((name, ""), str(arm.conditions["evidence"]), mean.index.tolist(), mean.tolist())
+    return NamedLine(
+        (name, ""), str(arm.conditions["evidence"]), mean.index.tolist(), mean.tolist()
+    )

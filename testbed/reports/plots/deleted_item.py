@@ -18,7 +18,7 @@ from testbed.analysis.verdicts import proportions
 from testbed.analysis.verdicts.selection import Arm
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _lines, _selection, _style
-from testbed.reports.plots._lines import Line
+from testbed.reports.plots._lines import NamedLine
 
 TITLE = "replicas that have an item which was deleted during an outage"
 NEEDS = "it needs runs of clearinghouse in which hosts are cut off: the experiment deleted_item"
@@ -69,7 +69,7 @@ def _draw_panel(tables: Sequence[RunTables], panel: Axes, arms: Sequence[Arm]) -
         name = arm.options["certificates"], ""
         words[name] = WORDS[name[0]].format(**arm.options)
         share = _have_it(tables, arm, times_s)
-        lines.append(Line(name, str(arm.conditions["evidence"]), list(times_s), list(share)))
+        lines.append(NamedLine(name, str(arm.conditions["evidence"]), list(times_s), list(share)))
     panel.set_ylim(-0.04, 1.04)
     panel.set_xlim(0, times_s[-1])
     styles = {(kind, ""): _style.nth_style(place) for place, kind in enumerate(WORDS)}

@@ -77,12 +77,13 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     _style.size_axis(axes, sorted({n for arm in arms for n in arm.sizes}))
     axes.set_ylim(bottom=0)
     some_dead = any((arm.healthy["survivors"] < arm.healthy["nodes"]).any() for arm in arms)
-    words = f"time to reach all {'reachable ' * some_dead}hosts"
+    words = f"time to reach all {'reachable ' if some_dead else ''}hosts"
     axes.set_ylabel(_style.with_unit(words, "rounds_to_all"))
     calm = [arm for arm in arms if arm.meets(assume.NO_FAULTS)]
     _style.title(figure, _captions.claims(calm, {"push": "C1", "topology_aware": "C12"}), TITLE)
     left_out = [p for p in protocols if all(arm.protocol != p for arm in arms)]
-    _style.footnote(figure, _note(arms) + f" Not drawn: {', '.join(left_out)}." * bool(left_out))
+    not_drawn = f" Not drawn: {', '.join(left_out)}." if left_out else ""
+    _style.footnote(figure, _note(arms) + not_drawn)
     _captions.legend(figure, axes, entries)
     return figure
 
@@ -98,10 +99,11 @@ def _note(arms: Sequence[Arm]) -> str:
     never = (
         f" {unreached} runs left a host unreached and are not drawn; their sizes have no mean, and "
         "their lines no fit."
-    ) * bool(unreached)
+    )
+    fits = " Coloured lines: fits of a + b ln N." if len(arms) > FORMULAS else ""
     return (
         f"Dots: runs, n = {span} a size. Bars: {LEVEL:.0%} interval of the mean."
-        f"{' Coloured lines: fits of a + b ln N.' * (len(arms) > FORMULAS)}{never} "
+        f"{fits}{never if unreached else ''} "
         f"{_captions.conditions(arms)}"
     )
 

@@ -66,7 +66,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     panels[0].set_yticks([tick for tick in panels[0].get_yticks() if tick <= min(top, 1)])
     panels[0].set_ylabel("share of the multicasts")
     panels[0].yaxis.set_major_formatter(_style.percents())
-    _style.title(figure, "C7" * any(arm.meets(*_BRANCHING) for arm in arms), TITLE)
+    _style.title(figure, "C7" if any(arm.meets(*_BRANCHING) for arm in arms) else "", TITLE)
     counts = " and ".join(dict.fromkeys(str(len(arm.healthy)) for arm in arms))
     _style.footnote(
         figure,

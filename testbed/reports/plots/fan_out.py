@@ -50,7 +50,7 @@ def _answer(cells: Sequence[_general.Cell]) -> str:
     if len(lines) > _MOST_ANSWERS:
         return ""
     names = (
-        f" with {labels.describe_group(line[0], others, cells)}" * bool(others) for line in lines
+        f" with {labels.describe_group(line[0], others, cells)}" if others else "" for line in lines
     )
     return " ".join(
         f"Fan-outs{name}: {_verdicts(line)}." for name, line in zip(names, lines, strict=True)
@@ -70,7 +70,8 @@ def _verdicts(line: Sequence[_general.Cell]) -> str:
         else:
             verdict = "too small" if point.mean.low > _GOAL.value else "undecided (too few runs)"
         fan_outs.setdefault(verdict, []).append(str(fan_out))
-        predicted += [f"in theory {fan_out} is enough"] * bool(point.predicted <= _GOAL.value)
+        if point.predicted <= _GOAL.value:
+            predicted.append(f"in theory {fan_out} is enough")
     measured = [f"{join_words(own)} {verdict}" for verdict, own in fan_outs.items()]
     return "; ".join([*measured, *predicted[:1]])
 

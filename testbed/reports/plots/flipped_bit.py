@@ -18,7 +18,7 @@ from testbed.analysis.verdicts import proportions
 from testbed.analysis.verdicts.selection import Arm
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _lines, _selection, _style
-from testbed.reports.plots._lines import Line
+from testbed.reports.plots._lines import NamedLine
 
 TITLE = "wrong states and traffic after one bit has flipped"
 NEEDS = "it needs runs of state_gossip in which a bit flips: the experiment flipped_bit"
@@ -80,7 +80,7 @@ def _place(arm: Arm) -> int:
     return [*WORDS].index(arm.options["checksum"])
 
 
-def _lines_of(tables: Sequence[RunTables], arm: Arm) -> tuple[Line, Line]:
+def _lines_of(tables: Sequence[RunTables], arm: Arm) -> tuple[NamedLine, NamedLine]:
     """Means over the runs, in each round before and after the flip."""
     wrong, sent, rounds = [], [], np.arange(0)
     for _, run in arm.healthy.iterrows():
@@ -96,6 +96,6 @@ def _lines_of(tables: Sequence[RunTables], arm: Arm) -> tuple[Line, Line]:
         sent.append(np.histogram(data_ns, [*times_ns, times_ns[-1] + round_ns])[0] / run["nodes"])
     name, evidence = (arm.options["checksum"], ""), str(arm.conditions["evidence"])
     return (
-        Line(name, evidence, list(rounds), list(np.mean(wrong, axis=0))),
-        Line(name, evidence, list(rounds + 0.5), list(np.mean(sent, axis=0))),
+        NamedLine(name, evidence, list(rounds), list(np.mean(wrong, axis=0))),
+        NamedLine(name, evidence, list(rounds + 0.5), list(np.mean(sent, axis=0))),
     )

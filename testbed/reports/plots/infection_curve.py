@@ -38,6 +38,7 @@ from testbed.reports.plots import (
 TITLE = "how a multicast spreads"
 NEEDS = "it needs disseminations, such as those of the experiment latency"
 CLAIMS = ("C1", "C12", "C21")
+_PREDICTED, _MODEL = "predicted", "lecture's model"
 PANELS = 3
 """The most panels in each of two rows."""
 BAND = (0.1, 0.9)
@@ -89,12 +90,15 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         panel.set_title(_style.wrap(name, 36))
         panel.yaxis.set_major_formatter(_style.percents())
     some_dead = any(np.isnan(curve).any() for curve in curves)
-    had = "had " * any(arm.faults for arm in arms)  # a restarted host may have forgotten it
+    # A restarted host may have forgotten the multicast.
+    had = "had " if any(arm.faults for arm in arms) else ""
     for panel in panels[::across]:
-        panel.set_ylabel(f"{'reachable ' * some_dead}hosts that have {had}it")
+        panel.set_ylabel(f"{'reachable ' if some_dead else ''}hosts that have {had}it")
     calm = [arm for arm in arms if arm.meets(assume.KEEP_GOSSIPING, NO_FAULTS, *LOSS_RATIO_ONLY)]
     claims = _captions.claims(calm, {"push": "C1", "topology_aware": "C12"})
-    _style.title(figure, claims + ", C21" * ("lecture's model" in entries), f"{TITLE}, N = {nodes}")
+    if _MODEL in entries:
+        claims += ", C21"
+    _style.title(figure, claims, f"{TITLE}, N = {nodes}")
     counts = " and ".join(dict.fromkeys(str(len(curve)) for curve in curves))
     absences = ""
     if some_dead:
@@ -109,7 +113,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         shown = "A single run a panel: a multicast from one host."
     _style.footnote(
         figure,
-        f"{shown} {'Predicted: the independent reference. ' * ('predicted' in entries)}"
+        f"{shown} {'Predicted: the independent reference. ' if _PREDICTED in entries else ''}"
         f"{absences}{_captions.conditions(arm.cell(nodes) for arm in arms)}"
         f"{_selection.left_out(tables, (arm.cell(nodes) for arm in arms))}",
     )
@@ -168,12 +172,12 @@ def _draw_panel(
         (line,) = axes.plot(
             times, _predict_median(arm, nodes, times), "--", color=_style.INK, lw=1.4
         )
-        entries["predicted"] = line
+        entries[_PREDICTED] = line
     if arm.protocol == "push" and rules.has_reference(arm):
         fan_out = int(arm.conditions["fan_out"])
         model = logistic.infected(nodes, times, fan_out, loss) / nodes
         (line,) = axes.plot(times, model, ":", color=_style.INK, lw=1.8)
-        entries["lecture's model"] = line
+        entries[_MODEL] = line
     return entries
 
 

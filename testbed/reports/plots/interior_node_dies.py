@@ -139,7 +139,7 @@ def _runs(tables: Sequence[RunTables]) -> pd.DataFrame:
 
     Runs of trees have the survivors that were cut off. Without runs of trees the result is empty.
     """
-    frames = variant_names.named(tables, [*map(_of, tables)], among="way", beside=("nodes",))
+    frames = variant_names.named(tables, [*map(_read_runs, tables)], among="way", beside=("nodes",))
     placed = [frame.assign(place=place) for place, frame in enumerate(frames)]
     runs = pd.concat(placed, ignore_index=True)
     if not runs["tree"].any():
@@ -148,7 +148,7 @@ def _runs(tables: Sequence[RunTables]) -> pd.DataFrame:
     return runs.fillna({"k": arity}).astype({"k": int})
 
 
-def _of(tables: RunTables) -> pd.DataFrame:
+def _read_runs(tables: RunTables) -> pd.DataFrame:
     """The runs of one directory; those of gossip lack a `k`."""
     runs = _selection.with_conditions(metrics.per_run(tables), tables)
     runs = runs[(runs["kind"] == "stream") & runs["sources"].isin(["one", "1"])]

@@ -42,7 +42,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         return None
     view = _general.View(x="distance_power", y=_selection.measured(cells, (LOAD, "t_last")))
     predicted = any(math.isfinite(_calls(cell, LOAD)) for cell in cells)
-    note = _NOTE + " The prediction counts calls, not answers." * predicted
+    note = f"{_NOTE} The prediction counts calls, not answers." if predicted else _NOTE
     return _general.draw(cells, view, title=TITLE, claim=CLAIM.id, note=note, predict=_calls)
 
 

@@ -14,7 +14,7 @@ from testbed.analysis.verdicts import proportions
 from testbed.analysis.verdicts.selection import Arm
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _lines, _selection, _style
-from testbed.reports.plots._lines import Line
+from testbed.reports.plots._lines import NamedLine
 
 TITLE = "calendars and tentative bookings during and after a partition"
 NEEDS = "it needs runs of bayou with a partition: the experiment meeting_room"
@@ -32,7 +32,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     bookings = _selection.mean_note(tables, arm, TENTATIVES)
     lines = [
         _calendars(tables, arm),
-        Line((BOOKINGS, ""), "", bookings.index.tolist(), bookings.tolist()),
+        NamedLine((BOOKINGS, ""), "", bookings.index.tolist(), bookings.tolist()),
     ]
     figure, axes = _style.canvas(width=8.6)
     axes.set_ylim(0, 1.04 * max(max(line.y) for line in lines))
@@ -48,7 +48,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     _style.title(figure, "bayou", TITLE)
     _style.footnote(
         figure,
-        f"{_style.means([len(arm.healthy)])}. {'Grey: the partition. ' * bool(outages)}"
+        f"{_style.means([len(arm.healthy)])}. {'Grey: the partition. ' if outages else ''}"
         "The primary may still move a tentative booking. Each writer makes "
         f"{'a booking' if count == 1 else f'{count} bookings'}, from 0 s on. "
         f"{_captions.conditions([arm], in_seconds=True)}{_style.left_out(left_out)}",
@@ -56,7 +56,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     return figure
 
 
-def _calendars(tables: Sequence[RunTables], arm: Arm) -> Line:
+def _calendars(tables: Sequence[RunTables], arm: Arm) -> NamedLine:
     """How many different databases there are over time."""
     rows = arm.healthy
     times_s = np.linspace(0, float((rows["stop_ns"] - rows["start_ns"]).min()) / 1e9, 200)
@@ -64,4 +64,4 @@ def _calendars(tables: Sequence[RunTables], arm: Arm) -> Line:
         replica_agreement.counts(tables[place], run, times_s * 1e9)
         for place, run in zip(rows["directory"], rows["run"], strict=True)
     ]
-    return Line((CALENDARS, ""), "", times_s.tolist(), np.mean(each, axis=0).tolist())
+    return NamedLine((CALENDARS, ""), "", times_s.tolist(), np.mean(each, axis=0).tolist())

@@ -131,7 +131,7 @@ def _figure(panels: Sequence[_Panel], left_out: str) -> Figure:
         columns,
         rows=rows,
         width=PANEL_INCHES * columns * (1 + 0.025 * columns),
-        height=rows * (height * POINTS / 72 + 0.9) + 1.1 + 0.4 * (columns == 1),
+        height=rows * (height * POINTS / 72 + 0.9) + 1.1 + (0.4 if columns == 1 else 0),
         shared=False,
     )
     figure.set_layout_engine("constrained", w_pad=0.012 * figure.get_figwidth(), h_pad=0.1)
@@ -155,8 +155,9 @@ def _figure(panels: Sequence[_Panel], left_out: str) -> Figure:
     _style.footnote(
         figure,
         "A link is as thick as its packets in both directions"
-        f"{', on the same scale in all maps' * (len(panels) > 1)}. Dots are routers; filled ones "
-        f"have hosts. {_hierarchy_legend(panels)}{_style.means(panel.runs for panel in panels)}. "
+        f"{', on the same scale in all maps' if len(panels) > 1 else ''}. "
+        "Dots are routers; filled ones have hosts. "
+        f"{_hierarchy_legend(panels)}{_style.means(panel.runs for panel in panels)}. "
         + _captions.conditions((panel.cell for panel in panels), ("topology", "nodes"))
         + left_out,
     )
@@ -183,9 +184,9 @@ def _group_colours(graph: Graph) -> dict[str, str]:
 def _hierarchy_legend(panels: Sequence[_Panel]) -> str:
     has_core = any(panel.graph.cores for panel in panels)
     groups = max(len({*_top_groups(panel.graph).values()}) for panel in panels)
-    repeated = ", and colours repeat" * (groups > len(_GROUP_COLOURS))
-    legend = f"The routers of a top-level group share a colour{repeated}. " * bool(groups)
-    return "A ring marks the core. " * has_core + legend
+    repeated = ", and colours repeat" if groups > len(_GROUP_COLOURS) else ""
+    legend = f"The routers of a top-level group share a colour{repeated}. " if groups else ""
+    return f"A ring marks the core. {legend}" if has_core else legend
 
 
 def _radius(graph: Graph) -> float:
@@ -204,10 +205,10 @@ def _busiest(graph: Graph, load: pd.Series[float], per: str) -> str:
     link = graph.link_named(str(load.idxmax()))
     a, b = (_map_layout.short(graph.router(end).title) for end in sorted((link.upper, link.lower)))
     alike = int((load >= (1 - ALIKE) * most).sum()) - 1
-    others = f"; {alike:,} more link{'s' * (alike > 1)} within {ALIKE:.0%}"
+    others = f"; {alike:,} more link{'s' if alike > 1 else ''} within {ALIKE:.0%}"
     return (
         f"busiest link: {a} \N{EN DASH} {b}\n{most:{',.0f' if most >= 100 else '.3g'}} packets a "
-        f"{per}{others * bool(alike)}"
+        f"{per}{others if alike else ''}"
     )
 
 

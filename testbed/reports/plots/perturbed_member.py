@@ -95,7 +95,7 @@ def _against_share(
     axes.set_ylim(0, 1.12 * max(numbers["others"].max(), *rates))
     axes.set_xlim(-0.02, max(cell.asleep for cell in cells) + 0.02)
     axes.xaxis.set_major_formatter(_style.percents())
-    grey = _lines.draw(axes, _lines.of(numbers, "protocol", "asleep", "others"), styles)
+    grey = _lines.draw(axes, _lines.split_table(numbers, "protocol", "asleep", "others"), styles)
     axes.set_xlabel("share of the time that a member sleeps")
     axes.set_ylabel("deliveries per second\nat each of the others")
     _style.title(figure, "", TITLE)
@@ -110,7 +110,7 @@ def _over_time(cells: Sequence[Cell], styles: _style.Looks) -> Figure:
     for cell in shown:
         delivered = np.cumsum(_mean(cell.others)) * BIN_S
         ends_s = cell.times_s + BIN_S
-        lines.append(_lines.Line(cell.arm, cell.evidence, ends_s.tolist(), delivered.tolist()))
+        lines.append(_lines.NamedLine(cell.arm, cell.evidence, ends_s.tolist(), delivered.tolist()))
     figure, axes = _style.canvas(width=8.6)
     axes.set_ylim(0, 1.08 * max(max(line.y) for line in lines))
     axes.set_xlim(0, max(line.x[-1] for line in lines))
@@ -156,7 +156,8 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
 
 
 def series(tables: Sequence[RunTables]) -> pd.DataFrame:
-    """A row a (protocol, variant, evidence, share asleep) and window: deliveries per second."""
+    """Returns the deliveries per second over time, at the sleeping member and at the others. There
+    is a row for each cell and each time window."""
     frames = [
         pd.DataFrame(
             {

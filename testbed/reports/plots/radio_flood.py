@@ -40,7 +40,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     panels = panels if isinstance(panels, list) else [panels]
     for panel, ((topology, copies), by_p) in zip(panels, sorted(columns.items()), strict=True):
         _draw(panel, by_p)
-        panel.set_title(topology + f", copies = {copies}" * bool(copies))
+        panel.set_title(f"{topology}, copies = {copies}" if copies else topology)
     panels[0].set_ylabel("hosts that a run reaches")
     panels[0].yaxis.set_major_formatter(_style.percents())
     panels[0].set_ylim(-0.02, 1.02)

@@ -37,7 +37,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     sized = numbers["nodes"].nunique() > 1
     names = [
         _settings.label(row["protocol"], row["variant"])
-        + f", N = {row['nodes']}" * sized
+        + (f", N = {row['nodes']}" if sized else "")
         + _style.evidence_label(row["evidence"], numbers["evidence"])
         for _, row in numbers.iterrows()
     ]

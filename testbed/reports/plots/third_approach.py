@@ -95,7 +95,9 @@ def draw(tables: Sequence[RunTables]) -> dict[str, Figure] | None:
     figures = {}
     for ending, asked in GROWTH.items():
         figure, axes = _style.canvas(width=8.6)
-        lines = _lines.of(at_loss[at_loss[asked.column] > 0], "protocol", "nodes", asked.column)
+        lines = _lines.split_table(
+            at_loss[at_loss[asked.column] > 0], "protocol", "nodes", asked.column
+        )
         _size_axes(axes, at_loss, asked.column)
         grey = _lines.draw(axes, lines, styles)
         if zeros := at_loss.loc[at_loss[asked.column] == 0, "protocol"].tolist():
@@ -122,7 +124,9 @@ def _arrival(
     axes.set_ylim(min(0.9, rows["delivery_ratio"].min() - 0.02), 1.005)
     axes.set_xlim(losses[0] - 0.01, losses[-1] + 0.01)
     axes.set_xticks(losses)
-    grey = _lines.draw(axes, _lines.of(rows, "protocol", "loss_ratio", "delivery_ratio"), styles)
+    grey = _lines.draw(
+        axes, _lines.split_table(rows, "protocol", "loss_ratio", "delivery_ratio"), styles
+    )
     for axis in (axes.xaxis, axes.yaxis):
         axis.set_major_formatter(_style.percents())
     axes.set_xlabel("packet loss (loss_ratio)")

@@ -48,5 +48,5 @@ def test_what_nobody_saw_a_program_send_is_unknown_and_not_zero() -> None:
 def test_the_core_traffic_of_a_program_is_drawn_busy_and_idle() -> None:
     figure = core_traffic.draw([synthetic.program(repeats=4)])
     assert figure is not None
-    means = _numbers.of(figure).groupby("metric")["mean"].min()
+    means = _numbers.read_table(figure).groupby("metric")["mean"].min()
     assert means[core_traffic.BUSY] > means[core_traffic.IDLE] > 0

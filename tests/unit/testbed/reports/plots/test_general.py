@@ -142,7 +142,7 @@ def test_stopped_runs_are_a_lower_bound_and_no_mean(result: testbed.Result) -> N
     figure = result.plot("overview")
     bounds = [20, 20, *result.cells.query("loss_ratio == 0.99")["traffic_mean"]]
     assert drawn(figure, "censored") == [(0.99, bound) for bound in bounds]
-    rows = _numbers.of(figure).query("unfinished > 0")
+    rows = _numbers.read_table(figure).query("unfinished > 0")
     assert rows["mean"].isna().all() and [*rows["at_least"]] == bounds
     assert legibility.faults(figure) == []
 
@@ -359,6 +359,6 @@ def test_each_line_of_fan_outs_has_its_own_answer(cell: Cell) -> None:
 @pytest.mark.long
 def test_points_that_are_moved_aside_have_their_true_size_in_the_table() -> None:
     result = testbed.simulate("latency", protocols=["push"], nodes=[4, 8, 16], repeats=3, **QUIET)
-    rows = _numbers.of(result.plot("dissemination_time"))
+    rows = _numbers.read_table(result.plot("dissemination_time"))
     assert {*rows[rows["series"].str.endswith("runs")]["x"]} == {4, 8, 16}
     assert [*rows.dropna(subset="low")["x"]] == [4, 8, 16]

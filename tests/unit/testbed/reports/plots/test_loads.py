@@ -17,7 +17,7 @@ def drawn(result: testbed.Result, view: View) -> tuple[pd.DataFrame, str]:
     """The numbers of the plot, and the label of its first y axis."""
     figure = overview.draw([result.tables], view)
     assert figure is not None
-    return _numbers.of(figure), " ".join(figure.axes[0].get_ylabel().split())
+    return _numbers.read_table(figure), " ".join(figure.axes[0].get_ylabel().split())
 
 
 def assert_predicted(points: pd.DataFrame) -> None:

@@ -219,7 +219,8 @@ def test_lines_are_named_where_they_end_and_the_seventh_is_grey() -> None:
     protocols = ["pull", "push_pull", "pbcast", "srm", "rmtp", "tree", "centralized", "mine"]
     arms = [(protocol, "") for protocol in protocols]
     lines = [
-        _lines.Line(arm, "simulated", [8, 16], [1.0, 1.0 + 0.01 * n]) for n, arm in enumerate(arms)
+        _lines.NamedLine(arm, "simulated", [8, 16], [1.0, 1.0 + 0.01 * n])
+        for n, arm in enumerate(arms)
     ]
     _, axes = _style.canvas()
     axes.set_ylim(0, 2)

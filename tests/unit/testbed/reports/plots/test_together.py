@@ -155,7 +155,7 @@ def test_a_sleeper_in_a_larger_group_is_a_line_of_its_own(runs: Runs) -> None:
 
 def test_points_of_several_retentions_stand_apart(runs: Runs) -> None:
     one = runs("reliability", *RELIABILITY, "c=1,2", "protocol.default.fan_out=2,3")
-    points = _numbers.of(drawn("reliability", one))
+    points = _numbers.read_table(drawn("reliability", one))
     assert points.groupby(["c", "fan_out"])["n"].sum().to_list() == [2] * 4
 
 
@@ -263,7 +263,7 @@ def test_a_run_that_was_stopped_has_not_died_out(runs: Runs) -> None:
 def test_a_cell_whose_runs_are_void_keeps_its_place(runs: Runs) -> None:
     one = runs("fan_out", *FAN_OUT)
     void = dataclasses.replace(one, runs=one.runs.assign(voided=one.runs["fan_out"] == 3))
-    assert {*_numbers.of(drawn("fan_out", void))["fan_out"]} == {2, 3}
+    assert {*_numbers.read_table(drawn("fan_out", void))["fan_out"]} == {2, 3}
     assert table("fan_out", void)["fan_out"].to_list() == [2]
 
 
@@ -370,7 +370,7 @@ def test_a_title_names_a_setting_that_is_paired_with_the_x_axis(runs: Runs) -> N
 
 def test_no_load_is_predicted_for_messages_of_several_packets(runs: Runs) -> None:
     small = ("protocol=push", "nodes=4,8,16", "repeats=3", "payload_bytes=10,100,9000")
-    rows = _numbers.of(drawn("overview", runs("latency", *small)))
+    rows = _numbers.read_table(drawn("overview", runs("latency", *small)))
     loads = rows[rows["metric"] == "core_packets_per_round"]
     assert [*loads["predicted"].notna()] == [True, True, False]
 

@@ -58,7 +58,7 @@ def test_each_cell_is_a_point_with_both_intervals_on_a_labelled_curve(runs):
 def test_rings_and_the_csv_file_mark_the_cells_that_no_rival_beats(runs):
     """Topology-aware gossip with fan-out 4 is faster than push with 1 or 2, with less load."""
     figure = overview.draw([runs(*FAN_OUTS)], View(x=LOAD))
-    table = _numbers.of(figure)
+    table = _numbers.read_table(figure)
     marked = table[table["unbeaten"] & (table["metric"] == LOAD)]
     assert {*zip(marked["protocol"], marked["fan_out"], strict=True)} == {
         *(("topology_aware", fan_out) for fan_out in (1, 2, 4)),
@@ -70,7 +70,7 @@ def test_rings_and_the_csv_file_mark_the_cells_that_no_rival_beats(runs):
 def test_cells_under_different_conditions_are_no_rivals(runs):
     figure = overview.draw([runs(*LOSSES)], View(x="traffic"))
     assert len(lines(figure.axes[0], "curve")[0]) == 3
-    assert not _numbers.of(figure)["unbeaten"].any()
+    assert not _numbers.read_table(figure)["unbeaten"].any()
     assert choice.draw([runs(*LOSSES)]) is None
 
 
@@ -95,7 +95,7 @@ def test_the_choice_begins_with_the_core_and_greys_only_a_loser_of_all_panels(ru
     settings = ("nodes=32", "protocol=push,pull,topology_aware", "fan_out=1,4", "repeats=15")
     figure = choice.draw([runs("latency", *settings)])
     assert figure.axes[0].get_xlabel().startswith("core load")
-    table = _numbers.of(figure)
+    table = _numbers.read_table(figure)
     is_chosen = table.groupby("series")["unbeaten"].any()
     assert is_chosen.filter(like="topology_aware").all()
     assert not table.query("panel == 2 and series.str.startswith('topology')")["unbeaten"].all()
