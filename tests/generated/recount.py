@@ -320,7 +320,8 @@ class Run:
         graph = self.cell.graph
         home = {host: subnet.name for subnet in graph.subnets for host in graph.span(subnet.name)}
         until = [each for each in self.sends if each.time_ns <= last_s * 1e9 + 1 and each.peer >= 0]
-        return sum(home[each.host] != home[each.peer] for each in until) * self.row.round_s / last_s
+        rounds = max(1.0, last_s / self.row.round_s)
+        return sum(home[each.host] != home[each.peer] for each in until) / rounds
 
     @property
     def core_peak_mbit_per_second(self) -> float | None:

@@ -283,14 +283,16 @@ def core_crossings_per_round(tables: RunTables) -> pd.Series[float]:
 
     This comes from the senders' traces, not from the kernel. It is the core's load only in a cell
     where the core's counts confirm it. Missing for a run that left a node unreached, if the hosts'
-    subnets were not recorded, and in a network with cycles or without a core.
+    subnets were not recorded, and in a network with cycles or without a core. A run that is shorter
+    than a round counts as one round.
     """
     last = last_infection_ns(tables)
     if tables.hosts.empty:
         return last * np.nan
     counts = _core_counts.crossings(tables)["to_last"]
     periods = periods_to(tables, 1.0)
-    rates: pd.Series[float] = counts.where(np.isfinite(last)) / periods.where(periods > 0)
+    periods = periods.clip(lower=1.0).where(periods > 0)
+    rates: pd.Series[float] = counts.where(np.isfinite(last)) / periods
     cells = tables.manifest.get("experiment", {}).get("cells", ())
     meshes = [cell["index"] for cell in cells if not _has_single_core(cell)]
     has_no_rates = outcomes.by_run(tables)["window_rounds"] == 0

@@ -10,7 +10,7 @@ import pytest
 
 from agents import registry
 from testbed import experiment
-from testbed.analysis import claims
+from testbed.analysis import claims, metrics
 from testbed.analysis.summaries import cell_summary
 from testbed.analysis.verdicts.verdict import Verdict
 from testbed.progress import Progress
@@ -214,6 +214,20 @@ def test_packets_that_are_lost_before_the_core_are_not_its_load(tmp_path: Path) 
     counted, sent = (row[f"core_{kind}_per_round"]["mean"] for kind in ("packets", "crossings"))
     assert counted < 0.7 * sent
     assert judged(tables)["load: while spreading"].measured == pytest.approx(counted, rel=0.15)
+
+
+@pytest.mark.long
+def test_runs_shorter_than_a_round_have_the_load_of_the_table(tmp_path: Path) -> None:
+    loaded = experiment.load(
+        "latency", protocols=["topology_aware"], settings=["nodes=6"], repeats=40
+    )
+    tables = run_directory.load(
+        simulation.simulate(loaded, seed=1, folder=tmp_path, progress=Progress())
+    )
+    assert metrics.per_run(tables)["rounds_to_all"].min() < 1
+    (row,) = cell_summary.rows(tables)
+    counted = row["core_packets_per_round"]["mean"]
+    assert judged(tables)["load: while spreading"].measured == pytest.approx(counted)
 
 
 AT_ONCE = """
