@@ -7,12 +7,14 @@ from __future__ import annotations
 
 import math
 import warnings
+from collections import Counter
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from testbed.analysis import metrics
+from testbed.analysis.summaries._settings import join_words
 from testbed.analysis.verdicts import _larger_sizes
 from testbed.analysis.verdicts._each_size import RUNS_TO_SHOW_REACH
 from testbed.analysis.verdicts._predicted_load import LAWS
@@ -90,6 +92,16 @@ def extend(
         claims=(),
         cells=tuple(replace(cell, index=index) for index, cell in enumerate(cells)),
     )
+
+
+def describe(usual: Experiment, larger: Experiment) -> str:
+    """Returns a sentence that names the sizes which `larger` adds, and their numbers of runs."""
+    runs: Counter[int] = Counter()
+    for cell in larger.cells:
+        if cell.nodes > max(map(_size, usual.cells)):
+            runs[cell.nodes] += cell.run.repeats
+    added = join_words([f"{runs[nodes]:,} runs with {nodes:,} hosts" for nodes in sorted(runs)])
+    return f"To tell log N from faster laws, {added} are simulated, too."
 
 
 def _with_repeats(cell: Cell, usual: Experiment) -> Cell:

@@ -141,6 +141,12 @@ class Plan:
         checked = [claim for claim in checked if target_check.CHECK in claim.parts]
         return sum(len(self.levels(claim.family)) for claim in checked) or 1
 
+    def describe_added_sizes(self) -> str:
+        """Returns a sentence on the larger groups that continue `latency`; "" if there are none."""
+        usual = [s.experiment for s in self.steps if s.experiment.name == _larger_sizes.CONTINUES]
+        larger = next((step.experiment for step in self.steps if step.extends), None)
+        return _extension.describe(usual[0], larger) if larger else ""
+
     def claims_of(self, family: str) -> list[str]:
         return [name for name in self.claims if claim_registry.load(name).CLAIM.family == family]
 

@@ -25,7 +25,7 @@ from testbed.records.fidelity import health
 from testbed.records.tables import RunTables
 from testbed.reports.outcome import Outcome
 from testbed.runner import _work_queue, emulation, simulation
-from testbed.runner._process_pool import Workers, run_parallel
+from testbed.runner._process_pool import Workers
 from testbed.runner._repetition import describe_copies, keep_for_command
 from testbed.runner._seeded_loading import choose_seed, has_random_network
 from testbed.runner._work_queue import Task, WorkQueue
@@ -118,6 +118,9 @@ def _validate(
     plan: Plan, ledger: ResumeLog, folder: Path, progress: Progress, cluster: ClusterWorkers | None
 ) -> Outcome:
     work = PlanExecutor(plan, ledger, folder, progress, cluster)
+    # Whoever chose sizes or a protocol does not expect further sizes, which may take longest.
+    if (plan.request.get("settings") or plan.stand_in) and (added := plan.describe_added_sizes()):
+        progress.say(added)
     hosts = [step for step in plan.steps if not (step.look or step.simulated)]
     progress.expect(sum(step.expected_s for step in work.left(hosts)))
     early = [name for family in plan.looks for name in plan.claims_of(family)]
@@ -449,16 +452,16 @@ class PlanExecutor:
         """Simulates what is not `done` yet, on all processors. Hosts must not run at the same time:
         they would be late."""
         steps = self.plan.steps if steps is None else steps
-        self._collect([step for step in steps if step.simulated])
-        tasks = self.simulations(steps)
-        expected_s = {step.name: step.expected_s for step in steps}
-        left = {name: task for name, task in tasks.items() if name not in done}
-        self.progress.expect(sum(expected_s[name] for name in left))
-        if left:
-            self.progress.note("simulating")
-        outcomes = run_parallel(left, lambda name, _: self.progress.advance(expected_s[name]))
-        for name in tasks:
-            self.ledger.add(name, {**done, **outcomes}[name])
+        steps = [step for step in steps if step.simulated]
+        self._collect(steps)
+        for step in self.left(steps):
+            if step.name in done:
+                self.ledger.add(step.name, done[step.name])
+        if left := sorted(self.left(steps), key=lambda step: -step.expected_s):
+            self.progress.expect(sum(step.expected_s for step in left))
+            tasks = {step.name: partial(self._in_worker, step) for step in left}
+            self._queue.begin(tasks, machine.processors())
+            self._collect(left)
 
     def _simulate(self, step: Step, progress: Progress) -> Path:
         # Only a comparison of records gets the seeds of the runs on hosts, and needs the events.

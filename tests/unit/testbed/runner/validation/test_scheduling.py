@@ -9,17 +9,19 @@ from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
 import testbed
 from testbed import machine
 from testbed.analysis.verdicts.verdict import INCONCLUSIVE
+from testbed.errors import UsageError
 from testbed.experiment import Experiment
 from testbed.progress import Progress
 from testbed.reports.outcome import Outcome
 from testbed.runner import emulation, simulation
-from testbed.runner.validation import _clocks, _plans, _resumption
+from testbed.runner.validation import _clocks, _extension, _plans, _resumption
 from testbed.runner.validation.entry import PlanExecutor, validate
 
 pytestmark = [pytest.mark.long, pytest.mark.usefixtures("two_workers")]
@@ -144,3 +146,19 @@ def test_runs_that_can_be_late_wait_until_the_queue_is_idle(tmp_path: Path, host
             work.carry_out([step for step in plan.steps if step.name == "core_load"])
             assert queue.results(["met hosts"]) == {"met hosts": False}
     assert begun.is_set()
+
+
+def test_added_sizes_are_named_first_and_a_simulation_shows_its_progress(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def simulate_a_little(*_: object, progress: Progress, **__: object) -> Path:
+        progress.advance(0.25)
+        raise UsageError("no step ends")
+
+    monkeypatch.setattr(_extension, "_check_can_run", lambda *_: None)
+    monkeypatch.setattr(simulation, "simulate", simulate_a_little)
+    progress = Mock(Progress)
+    with pytest.raises(UsageError, match="no step ends"):
+        judged(tmp_path, progress=progress, settings=(), stand_ins={"push": "pull"}, hosts=False)
+    assert "59 runs with 1,024 hosts" in progress.say.call_args_list[0].args[0]
+    progress.advance.assert_any_call(0.25)
