@@ -116,7 +116,8 @@ def details(standing: Standing) -> list[str]:
     said = _standing.findings_against(standing)
     rows = [row for row in standing.rows if not row.from_model and row.shown not in said]
     one_size = [ONE_SIZE] * standing.one_size
-    return [*findings(standing, rows), *reasons(standing), *other_constants(standing), *one_size]
+    unsaid = [reason for reason in reasons(standing) if reason not in said]
+    return [*findings(standing, rows), *unsaid, *other_constants(standing), *one_size]
 
 
 def findings(standing: Standing, rows: Sequence[Verdict]) -> list[str]:

@@ -171,14 +171,26 @@ def subject(standing: Standing) -> str:
 
 
 def findings_against(standing: Standing) -> list[str]:
-    """What the runs showed of the title's parts that do not hold, if these have one result each."""
+    """What the runs showed of the title's parts that do not hold, if these have one result each.
+    For an open claim, what is missing: the best guess of its runs may well be the claim itself."""
+    if standing.word == IS_OPEN:
+        return [] if standing.fails_a_check else [_describe_missing(standing.failed)]
     rows = [row for row in standing.rows if row.part in standing.title_parts and not row.from_model]
     if len({row.part for row in rows}) < len(rows):
         return []  # the sentences would need their conditions
-    refuted = [row for row in rows if row.verdict == REFUTED]
-    if refuted and not any(row.shown for row in refuted):
-        return []  # the sentence of an open part would read like the cause
-    return [row.shown for row in rows if row.shown and row.verdict not in (SUPPORTED, VERIFIED)]
+    # Beside a refuted part, the sentence of any other would read like the cause.
+    cause = REFUTED if standing.failed else NOT_RUN
+    return [row.shown for row in rows if row.shown and row.verdict == cause]
+
+
+def _describe_missing(rows: Sequence[Verdict]) -> str:
+    """Says what these open verdicts lack. It names runs only if nothing else stands in the way."""
+    row = min(rows, key=lambda row: (not row.blocked, bool(row.needs or row.more_runs)))
+    if row.blocked and row.reasons:
+        return row.reasons[0]
+    if row.needs or row.more_runs:
+        return f"the runs are too few to judge “{row.part}”"
+    return "; ".join([f"“{row.part}” is undecided", *row.reasons[-1:]])
 
 
 def has_one_size(row: Verdict) -> bool:

@@ -119,7 +119,7 @@ def test_a_claim_that_does_not_hold_says_why_and_what_to_do(screen, word, status
 def test_an_open_check_is_not_hidden(screen) -> None:
     check = verdict("C1", "check: time", check=True, verdict=INCONCLUSIVE, reasons=["late"])
     text = screen([verdict("C1", "form"), check])
-    assert text.startswith("C1 is still open.") and "; late" in text
+    assert text.startswith("C1 is still open: “check: time” is undecided; late.")
 
 
 def test_a_busy_machine_is_named_once(screen) -> None:

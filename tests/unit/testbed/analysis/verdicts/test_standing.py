@@ -189,6 +189,23 @@ def test_an_open_part_is_not_given_as_the_cause_of_a_refutation() -> None:
     assert "the load grows like N^0.43" in _claim_lines.details(found)
 
 
+@pytest.mark.parametrize(
+    ("fields", "missing"),
+    [
+        ({"needs": {"repeats": 600}}, "the runs are too few to judge “time: form”"),
+        ({"blocked": True, "reasons": ["it needs 5 sizes"]}, "it needs 5 sizes"),
+        ({"reasons": ["log N does not fit"]}, "“time: form” is undecided; log N does not fit"),
+    ],
+)
+def test_an_open_claim_says_what_is_missing_and_not_what_it_claims(fields, missing: str) -> None:
+    guess = "the time grows like log N"
+    rows = [row("C12", "time: form", verdict=INCONCLUSIVE, shown=guess, **fields)]
+    assert wording.count_up(rows) == f"C12 is still open: {missing}."
+    assert _claim_lines.sentence(standing(rows)) == f"C12 is still open: {missing}"
+    refuted = row("C12", "load: form", verdict=REFUTED, shown="the load grows like N")
+    assert wording.count_up([refuted, *rows]) == "C12 is refuted: the load grows like N."
+
+
 def open_claim(value: float, length: dict[str, int], se=0.05, **more: object) -> list[Verdict]:
     measured, margin = Estimate(value, se), Interval(0.9, 1.1)
     finding = Finding("C11", "form", "", "", SUPPORTED, {"sizes": SIZES}, runs=100, length=length)
