@@ -15,12 +15,15 @@ from matplotlib.backends.backend_agg import RendererAgg
 from matplotlib.figure import Figure
 from matplotlib.font_manager import FontProperties
 from matplotlib.legend import Legend
+from matplotlib.lines import Line2D
 from matplotlib.textpath import text_to_path
 from matplotlib.transforms import ScaledTranslation
 
 HANDLE, PAD, SPACING = 2.4, 0.5, 1.3
 """In a legend: the length of a line, its distance from the name, and that of two columns, in font
 sizes."""
+LONG_HANDLE = 3.6
+"""The length of a line whose dashes must show on both sides of its marker."""
 GAP = 0.07
 """Between title, legend, panels and footnote, in inches."""
 
@@ -96,16 +99,25 @@ def legend_above_axes(axes: Axes, entries: Entries) -> None:
     _legend(axes, entries, width, loc="lower left", bbox_to_anchor=(0, 1), bbox_transform=above)
 
 
+def _differ_only_in_dashes(handles: Sequence[Any]) -> bool:
+    """Returns whether two lines have the same marker, so that in grey only their dashes differ."""
+    lines = [each for each in handles if isinstance(each, Line2D)]
+    styles = {(line.get_marker(), line.get_linestyle()) for line in lines}
+    markers = [marker for marker, _ in styles if marker not in ("", "None")]
+    return len({*markers}) < len(markers)
+
+
 def _legend(owner: Axes | Figure, entries: Entries, inches: float, **place: Any) -> Legend:
     """A legend with as few rows as its width allows."""
     room = 72 * inches / FontProperties(size=mpl.rcParams["legend.fontsize"]).get_size_in_points()
-    names = [fold(name, room - HANDLE - PAD) for _, name in entries]
-    widths = np.array([text_width(name) + HANDLE + PAD + SPACING for name in names])
+    handles = [artist for artist, _ in entries]
+    length = LONG_HANDLE if _differ_only_in_dashes(handles) else HANDLE
+    names = [fold(name, room - length - PAD) for _, name in entries]
+    widths = np.array([text_width(name) + length + PAD + SPACING for name in names])
     for rows in range(1, len(names) + 1):
         columns = -(-len(names) // rows)
         if sum(map(max, np.array_split(widths, columns))) - SPACING <= room:
             break
-    spacing: Any = {"handlelength": HANDLE, "handletextpad": PAD, "columnspacing": SPACING}
+    spacing: Any = {"handlelength": length, "handletextpad": PAD, "columnspacing": SPACING}
     spacing |= {"borderpad": 0, "borderaxespad": 0, "labelspacing": 0.3}
-    handles = [artist for artist, _ in entries]
     return owner.legend(handles, names, ncols=columns, frameon=False, **spacing, **place)

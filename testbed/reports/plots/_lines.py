@@ -90,7 +90,6 @@ def draw(
     """
     bright = coloured([line.arm for line in lines])
     entries = []
-    scale = _style.text_size() / _style.TEXT
     for line in lines:
         style = styles[line.arm]
         named = line.arm in bright
@@ -105,8 +104,8 @@ def draw(
             color=colour,
             marker=style.marker if named and markers else "",
             mfc=_style.face(line.evidence, style),
-            lw=scale * (2.2 if named else 1.2),
-            ms=7 * scale,
+            lw=_style.scale_mark(2.2 if named else 1.2),
+            ms=_style.scale_mark(7),
             zorder=3 if named else 1,
             label=label,
         )

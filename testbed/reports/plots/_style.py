@@ -234,6 +234,11 @@ def text_size() -> float:
     return float(mpl.rcParams["font.size"])
 
 
+def scale_mark(points: float) -> float:
+    """Scales the width of a line or marker on the screen with the text, as for a paper."""
+    return points * text_size() / TEXT
+
+
 def style_context() -> AbstractContextManager[None]:
     """The style, for all text that is written inside this context."""
     if _size.get() == LENT:

@@ -1,11 +1,12 @@
 """The distribution of arrival times: which share of the hosts has a multicast after how long.
 
-A line is the mean over the runs of a cell, and its band the interval of that mean. A dot marks the
-mean time to 95%. Of several sizes, the largest is drawn.
+A line is the mean over the runs of a cell, and its band the interval of that mean. A dot marks
+where the line reaches 95%. Of several sizes, the largest is drawn.
 """
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
@@ -26,6 +27,7 @@ NEEDS = "it needs a protocol that forwards at once, or links with a delay or a r
 CLAIMS = ()
 POINTS = 400
 """Times at which the shares are computed; a line has about a pixel for each."""
+_MARKED_SHARE = 0.95
 _PATTERNS = 4
 """Solid, dashed, dash-dotted and dotted."""
 _MOST_SHADED = 0.12
@@ -39,6 +41,22 @@ class Curve(NamedTuple):
     row: Mapping[str, Any]
     ms: NDArray[np.float64]
     shares: NDArray[np.float64]
+
+    @property
+    def _marked_ms(self) -> float:
+        """When the mean share of the correct hosts reaches 95%; infinite if it never does."""
+        return float(self.row["marked_ms"])
+
+
+class _Run(NamedTuple):
+    """The sorted times of a run's arrivals at correct hosts, and how many arrivals were due."""
+
+    ms: NDArray[np.float64]
+    due: int
+    correct_share: float
+
+    def compute_shares(self, at_ms: NDArray[np.float64]) -> NDArray[np.float64]:
+        return np.searchsorted(self.ms, at_ms, "right") / self.due
 
 
 def fits(tables: Sequence[RunTables]) -> bool:
@@ -60,20 +78,26 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     entries, notes = [], []
     for curve, points in zip(curves, means, strict=True):
         style, times = styles[curve.row["protocol"], curve.name], curve.ms / unit_ms
-        (line,) = axes.plot(times, points["share"], style.line, color=style.colour, lw=2)
+        (line,) = axes.plot(times, points["share"], style.line, color=style.colour)
+        line.set(lw=_style.scale_mark(1.6), ms=_style.scale_mark(4.5), mew=_style.scale_mark(1))
         if sum(other.line == style.line for other in styles.values()) > 1:  # to differ in grey
-            line.set(marker=style.marker, markevery=0.15, mfc="white", ms=5)
+            line.set(marker=style.marker, markevery=0.15, mfc="white")
         if has_bands:
             band = points["share_low"], points["share_high"]
             axes.fill_between(times, *band, color=style.colour, alpha=0.2, lw=0)
         else:
             notes.append(" The intervals are too wide to draw; the CSV file has them.")
-        p95_s = curve.row["seconds_to_p95"]["mean"]
-        if p95_s is not None and not figures.removed(curve.row):
-            axes.plot(1e3 * p95_s / unit_ms, 0.95, style.marker, color=style.colour, ms=7, zorder=3)
-            notes.append(" Filled dots: the mean time until 95% have it.")
+        if math.isfinite(curve._marked_ms) and not figures.removed(curve.row):
+            (dot,) = axes.plot(
+                curve._marked_ms / unit_ms, _MARKED_SHARE, style.marker, gid="marked"
+            )
+            dot.set(color=style.colour, ms=_style.scale_mark(6), mew=0, zorder=3)
+            notes.append(
+                " Filled dots: where the mean share reaches 95%, which is not the mean of the "
+                "runs' own times to 95%."
+            )
         entries.append((line, _label(curve, unit, unit_ms)))
-    axes.axhline(0.95, color=_style.GREY, lw=0.8, ls=":")
+    axes.axhline(_MARKED_SHARE, color=_style.GREY, lw=0.8, ls=":")
     axes.set(xlim=(0, end_ms / unit_ms), ylim=(0, 1.02), yticks=np.linspace(0, 1, 5))
     axes.set(xlabel=f"time since the multicast was sent ({unit})", ylabel="hosts that have it")
     axes.yaxis.set_major_formatter(_style.percents())
@@ -108,9 +132,9 @@ def _label(curve: Curve, unit: str, unit_ms: float) -> str:
     name, p95 = curve.name, curve.row["seconds_to_p95"]
     removed = figures.removed(curve.row)
     gone, whose = (f"{removed:.3g} dead or cut off, ", " of the others") if removed else ("", "")
-    if p95["mean"] is None:
+    if math.isinf(curve._marked_ms):
         return f"{name}: {gone}{p95['n'] - p95['infinite']} of {p95['n']} runs reach 95%{whose}"
-    return f"{name}: {gone}95%{whose} after {figures.number(1e3 * p95['mean'] / unit_ms)} {unit}"
+    return f"{name}: {gone}95%{whose} after {figures.number(curve._marked_ms / unit_ms, 3)} {unit}"
 
 
 def table(tables: Sequence[RunTables]) -> pd.DataFrame:
@@ -153,11 +177,11 @@ def _curves(tables: RunTables) -> list[Curve]:
     cells = dict(zip(healthy["run"], healthy["cell"], strict=True))
     # A share is of all hosts, but only arrivals at correct hosts are due.
     correct = dict(zip(healthy["run"], healthy["survivors"] / healthy["nodes"], strict=True))
-    runs: dict[int, list[tuple[NDArray[np.float64], float]]] = {row["cell"]: [] for row in rows}
+    runs: dict[int, list[_Run]] = {row["cell"]: [] for row in rows}
     for run, seconds, due in _arrivals.by_run(tables):
         if cells.get(run) in runs and due:
-            runs[cells[run]].append((1e3 * seconds, due / correct[run]))
-    last_ms = max((ms.max(initial=0) for each in runs.values() for ms, _ in each), default=0)
+            runs[cells[run]].append(_Run(1e3 * seconds, due, correct[run]))
+    last_ms = max((run.ms.max(initial=0) for each in runs.values() for run in each), default=0)
     if not last_ms:  # simulated links without a delay
         return []
     at = np.linspace(0, 1.03 * last_ms, POINTS)
@@ -165,13 +189,23 @@ def _curves(tables: RunTables) -> list[Curve]:
     return [
         Curve(
             f"{name}, {_style.percent(row['loss_ratio'])} loss" if losses else name,
-            row,
+            {**row, "marked_ms": _find_marked_time(runs[row["cell"]])},
             at,
-            np.array([np.searchsorted(ms, at, "right") / due for ms, due in runs[row["cell"]]]),
+            np.array([run.compute_shares(at) * run.correct_share for run in runs[row["cell"]]]),
         )
         for name, row in zip(cell_summary.names(rows), rows, strict=True)
         if runs[row["cell"]]
     ]
+
+
+def _find_marked_time(runs: Sequence[_Run]) -> float:
+    """Returns `Curve._marked_ms`. The points of the plot would be too coarse for a fast protocol
+    beside a slow one."""
+    ms = np.concatenate([run.ms for run in runs])
+    steps = np.concatenate([np.full(len(run.ms), 1 / run.due) for run in runs]) / len(runs)
+    order = np.argsort(ms)
+    is_reached = steps[order].cumsum().round(9) >= _MARKED_SHARE
+    return float(ms[order][is_reached].min(initial=math.inf))
 
 
 def _is_slow(tables: RunTables, index: int) -> bool:

@@ -107,7 +107,9 @@ def line(axes: Axes, arm: Arm, look: int, shift: float, *, at: float = 1.0) -> A
 
 def _twice(axes: Axes, arm: Arm) -> Any:
     means = [estimates.mean(arm.values("rounds_to_all", n)).value for n in arm.sizes]
-    (drawn,) = axes.plot(arm.sizes, 2 * np.array(means), ":", color=_style.INK, linewidth=1.6)
+    (drawn,) = axes.plot(
+        arm.sizes, 2 * np.array(means), ":", color=_style.INK, linewidth=_style.scale_mark(1.6)
+    )
     return drawn
 
 

@@ -163,20 +163,26 @@ def _draw_panel(
     share = share_of(curves, times)
     low, high = np.quantile(share, BAND, axis=0)
     band = axes.fill_between(times, low, high, color=style.colour, alpha=0.2, lw=0)
-    (line,) = axes.plot(times, np.median(share, axis=0), color=style.colour, lw=2.6)
+    (line,) = axes.plot(
+        times, np.median(share, axis=0), color=style.colour, lw=_style.scale_mark(2.6)
+    )
     entries: dict[str, Any] = {"median run": line, "80% of runs": band}
     if len(curves) == 1:
         entries = {"single run": line}
     loss = float(arm.conditions["loss_ratio"])
     if rules.has_reference(arm):
         (line,) = axes.plot(
-            times, _predict_median(arm, nodes, times), "--", color=_style.INK, lw=1.4
+            times,
+            _predict_median(arm, nodes, times),
+            "--",
+            color=_style.INK,
+            lw=_style.scale_mark(1.4),
         )
         entries[_PREDICTED] = line
     if arm.protocol == "push" and rules.has_reference(arm):
         fan_out = int(arm.conditions["fan_out"])
         model = logistic.infected(nodes, times, fan_out, loss) / nodes
-        (line,) = axes.plot(times, model, ":", color=_style.INK, lw=1.8)
+        (line,) = axes.plot(times, model, ":", color=_style.INK, lw=_style.scale_mark(1.8))
         entries[_MODEL] = line
     return entries
 

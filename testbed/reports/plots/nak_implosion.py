@@ -129,7 +129,7 @@ def _draw_panel(axes: Axes, numbers: pd.DataFrame, column: str, styles: _style.L
             color=style.colour,
             lw=1.3,
             marker="_" if len(rows) == 1 else "",
-            ms=24,
+            ms=_style.scale_mark(24),
         )
         axes.errorbar(
             rows["nodes"] + shift[name],
@@ -138,7 +138,7 @@ def _draw_panel(axes: Axes, numbers: pd.DataFrame, column: str, styles: _style.L
             fmt=style.marker,
             color=style.colour,
             mfc=_style.face(rows["evidence"].iloc[0], style),
-            markersize=6,
+            markersize=_style.scale_mark(6),
             capsize=3,
             label=_settings.label(name, differs),
         )

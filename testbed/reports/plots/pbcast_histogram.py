@@ -132,7 +132,7 @@ def _panel(panel: Axes, cell: dict[str, Any], floor: float) -> None:
         exact[drawn],
         "_",
         color=_style.INK,
-        ms=9,
+        ms=_style.scale_mark(9),
         mew=2,
         label="predicted: the exact distribution",
     )

@@ -59,7 +59,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
             yerr=_style.bars(numbers, column),
             fmt=style.marker,
             color=style.colour,
-            markersize=6,
+            markersize=_style.scale_mark(6),
             capsize=3,
             label=f"{name}, measured",
         )

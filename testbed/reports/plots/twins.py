@@ -109,7 +109,9 @@ def _draw_pair(
         if not len(mine) or not len(other):
             continue
         colour = _style.nth_style(sizes.index(nodes)).colour
-        (shown,) = axes.step(mine, _share(mine), line, color=colour, lw=3.2, alpha=0.6)
+        (shown,) = axes.step(
+            mine, _share(mine), line, color=colour, lw=_style.scale_mark(3.2), alpha=0.6
+        )
         _numbers.record_clock(axes, arm.cells)
         (thin,) = axes.step(other, _share(other), line, color=_style.INK, lw=0.9)
         _numbers.record_clock(axes, twin.cells)

@@ -294,6 +294,19 @@ def test_arrivals_have_their_protocols_colours_the_healing_and_no_flood_of_bands
     assert "the partition heals" in labels(drawn("infection_curve", one))
 
 
+def test_dots_and_legend_have_the_time_at_which_each_curve_reaches_95_percent(runs: Runs) -> None:
+    one = runs("latency", "nodes=4", "repeats=2", "core_delay_ms=5,50")
+    (axes,) = drawn("arrival_times", one).axes
+    curves = [line for line in axes.lines if "95% after" in line.get_label()]
+    dots = [line.get_xdata()[0] for line in axes.lines if line.get_gid() == "marked"]
+    assert len(dots) == 4 and axes.get_legend().handlelength > 3
+    for curve, dot in zip(curves, dots, strict=True):
+        times, shares = curve.get_xydata().T
+        assert shares[times < dot].max() < 0.95 <= shares[times >= dot].min()
+        stated = float(curve.get_label().split()[-2].replace(",", ""))
+        assert stated == pytest.approx(dot, rel=0.005)
+
+
 def test_dashes_stand_for_a_setting_and_markers_for_a_protocol(runs: Runs) -> None:
     one = runs("latency", "nodes=4", "repeats=2", "core_delay_ms=5,50")
     lines = drawn("arrival_times", one).axes[0].get_legend().get_lines()
