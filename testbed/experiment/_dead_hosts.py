@@ -32,13 +32,20 @@ def add_fault(source: str, tables: list[dict[str, Any]], values: Sequence[Any]) 
 
 
 def find(faults: Sequence[Fault]) -> Fault:
-    """The fault that the setting stands for, in a cell that has the setting."""
+    """The fault that the setting stands for, in a cell that has the setting above 0."""
     return next(fault for fault in faults if _kills_a_share(asdict(fault)))
 
 
-def share(faults: Sequence[Fault]) -> float:
-    """The value of the setting, in a cell that has it."""
-    return cast(float, find(faults).nodes)
+def resolve(faults: tuple[Fault, ...]) -> tuple[float, tuple[Fault, ...]]:
+    """The setting's value and a cell's faults, from those after `add_fault`. 0 is no fault."""
+    share = cast(float, find(faults).nodes)
+    return share, faults if share else list_others(faults, share)
+
+
+def list_others(faults: Sequence[Fault], dead_ratio: float | None) -> tuple[Fault, ...]:
+    """The faults without that of the setting, which stored results may have even for 0."""
+    own = next((f for f in faults if f.nodes == dead_ratio and _kills_a_share(asdict(f))), None)
+    return tuple(fault for fault in faults if fault is not own)
 
 
 @contextmanager
@@ -47,7 +54,7 @@ def named_in_errors(faults: Sequence[Fault], dead_ratio: float | None) -> Iterat
     try:
         yield
     except UsageError as error:
-        if dead_ratio is None or str(find(faults)) not in str(error):
+        if not dead_ratio or str(find(faults)) not in str(error):
             raise
         raise UsageError(f"{KEY} = {dead_ratio:g}: {error}") from error
 

@@ -14,10 +14,11 @@ from agents._hooks import get_hook
 from agents.api import Protocol
 from agents.options import OptionError, describe, make
 from testbed.errors import Notice
-from testbed.experiment import experiment_file
+from testbed.experiment import _dead_hosts, experiment_file
 from testbed.experiment._protocol_traits import knows_options
 from testbed.experiment.cells import build_graph
 from testbed.experiment.experiment_file import BySize, Document, as_list
+from testbed.experiment.faults import Fault
 from testbed.experiment.files import _overlays
 from testbed.experiment.programs import catalog as programs
 from testbed.experiment.settings import Grid, check_type
@@ -80,6 +81,7 @@ def sizes(
     options: Mapping[str, Any],
     topology: str,
     parameters: Mapping[str, Any],
+    fault_sets: Sequence[Sequence[Fault]],
     network: bool,
 ) -> list[Any]:
     """The numbers of nodes for one point of the grid."""
@@ -99,7 +101,11 @@ def sizes(
             return f"sources = {sources}"
         built = network and not catalog.is_file(topology)
         of_network = _objection_of_network(topology, parameters, nodes) if built else ""
-        return of_network or _objection_of_protocol(protocol, options, nodes)
+        return (
+            of_network
+            or _objection_of_protocol(protocol, options, nodes)
+            or _objection_of_faults(tables, fault_sets, nodes)
+        )
 
     if not (reason := objection(min(listed)).partition(";")[0]):
         return listed
@@ -110,6 +116,22 @@ def sizes(
     fitting = [size for size in listed if size >= least] or [least]
     _say(f"nodes = {_joined(fitting)} instead of {_joined(listed)}, because of {reason}")
     return fitting
+
+
+def _objection_of_faults(
+    tables: Document, fault_sets: Sequence[Sequence[Fault]], nodes: int
+) -> str:
+    """Names a share that is less than one host. All cells count, so that they keep equal sizes."""
+    for faults in fault_sets:
+        for fault in faults:
+            shares = (
+                each for each in (fault.nodes, *(fault.sets or ())) if isinstance(each, float)
+            )
+            if any(0 < share * nodes < 1 - 1e-9 for share in shares):
+                is_setting = _dead_hosts.KEY in tables.grid and fault is _dead_hosts.find(faults)
+                cause = f"{_dead_hosts.KEY} = {fault.nodes}" if is_setting else f"the fault {fault}"
+                return f"{cause}, which is none of {nodes} hosts"
+    return ""
 
 
 def _sizes_of_overlays(tables: Document) -> list[int]:

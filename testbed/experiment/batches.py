@@ -1,17 +1,19 @@
 """Runs in batches. The runs of a batch start together and share one timeline of faults.
 
-Several multicasts of a cell spread at the same time, and a killed agent is dead for all of them. So
-the faults are drawn once for a batch, while each multicast draws its own source and targets.
-`testbed.experiment.faults.sampling` says when the runs are still independent. If no fault happens
-after the start, the runs of a batch may also take place one after another.
+In virtual time, each run draws its own random faults. In real time, several multicasts of a cell
+spread at once, and a killed agent is dead for all of them. So the faults are drawn once for a
+batch, while each multicast draws its own source and targets. If no fault happens after the start,
+the runs of a batch may also take place one after another.
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, replace
+from itertools import pairwise
 from typing import Any
 
+from testbed.experiment import _dead_hosts
 from testbed.experiment.cells import Cell
 from testbed.experiment.faults.sampling import FaultSampler
 from testbed.experiment.faults.timeline import Timeline
@@ -25,6 +27,9 @@ class Batch:
     timeline: Timeline
     """The faults of the batch: what happens to which nodes, and when."""
     replicates: list[Replicate]
+    draw: int | None = None
+    """The number of the draw of random faults within the cell; None if no fault is random. The
+    parts of a divided batch have the same number."""
 
     @property
     def runs(self) -> list[int]:
@@ -57,6 +62,7 @@ class Batch:
         return {
             **({"sides": partition_sides} if partition_sides else {}),
             "cell": self.replicates[0].cell.index,
+            **({} if self.draw is None else {"draw": self.draw}),
             "runs": self.runs,
             "steps": [
                 {
@@ -78,42 +84,67 @@ def of_saturation(cell: Cell, mine: list[Replicate]) -> Batch:
 
 
 SETTLED = 2
-"""The number of batches into which a cell is divided if all its faults begin before the runs start.
-Each batch draws a new set of failed nodes. The number is small because each batch lasts as long as
-its slowest run. With `concurrent = 1`, each run draws its own."""
+"""The number of batches of a cell whose faults all begin before the runs, if their draw does not
+matter. The number is small because each batch lasts as long as its slowest run."""
+
+_SETTLED_DRAWS = 10
+"""The same in real time if the draw matters. Each draw is one sample, and with fewer of them the
+standard deviation is too uncertain."""
 
 
 def batches(
-    seed: int, numbers: Iterator[int], boot: int, cell: Cell, round_s: float
+    seed: int,
+    numbers: Iterator[int],
+    boot: int,
+    cell: Cell,
+    round_s: float,
+    *,
+    simulated: bool = False,
 ) -> Iterator[Batch]:
     """Divides the runs of a cell into batches, and draws the faults of each. `numbers` supplies the
-    run numbers, and `boot` is the serial number of the network."""
+    run numbers, and `boot` is the serial number of the network. The `simulated` batches are those
+    of hosts with `clock = "skip"`."""
     horizon_rounds = cell.run.sending_s() / round_s + cell.run.horizon_rounds
-    sampler = FaultSampler(cell.faults, cell.graph(), round_s, horizon_rounds)
-    batch_size = concurrency(cell, round_s)
-    needs_own_faults = any(
-        fault.follows_source or (fault.is_random and cell.run.concurrent == 1)
-        for fault in cell.faults
-    )
-    if cell.run.kind != "stream" and not needs_own_faults and sampler.draw(0).settled:
-        batch_size = max(batch_size, -(-cell.run.repeats // (SETTLED if cell.faults else 1)))
-    for index, first_repeat in enumerate(range(0, cell.run.repeats, batch_size)):
-        batch_seed = derive_seed(seed, "faults", cell.index, cell.first_repeat + index)
+    dead_hosts = _dead_hosts.find(cell.faults) if cell.dead_ratio else None
+    sampler = FaultSampler(cell.faults, cell.graph(), round_s, horizon_rounds, dead_hosts)
+    is_random = any(fault.is_random for fault in cell.faults)
+    follows_source = any(fault.follows_source for fault in cell.faults)
+    starts = _divide_repeats(cell, sampler, in_real_time=not simulated and cell.run.clock != "skip")
+    for draw, (first_repeat, end) in enumerate(
+        pairwise([*starts, cell.run.repeats]), cell.first_repeat
+    ):
+        batch_seed = derive_seed(seed, "faults", cell.index, draw)
         timeline = sampler.draw(batch_seed)
-        run_count = min(batch_size, cell.run.repeats - first_repeat)
         batch_runs = list(
             replicates(
                 seed,
                 numbers,
                 boot,
                 cell,
-                run_count,
+                end - first_repeat,
                 round_s,
                 first=first_repeat,
                 among=timeline.sources,
             )
         )
         sources = batch_runs[0].order.sources
-        if isinstance(sources, list):  # now it is known which node "source" means
+        if follows_source and isinstance(sources, list):  # now it is known what "source" means
             timeline = sampler.draw(batch_seed, sources[0])
-        yield Batch(timeline, batch_runs)
+        yield Batch(timeline, batch_runs, draw if is_random else None)
+
+
+def _divide_repeats(cell: Cell, sampler: FaultSampler, *, in_real_time: bool) -> Collection[int]:
+    """Returns the first repeat of each batch."""
+    run, at_once = cell.run, concurrency(cell, sampler.round_s)
+    is_random = any(fault.is_random for fault in cell.faults)
+    needs_draws = is_random and not cell.may_share_faults
+    if (needs_draws and not in_real_time) or (is_random and run.concurrent == 1):
+        return range(run.repeats)
+    follows_source = any(fault.follows_source for fault in cell.faults)
+    if run.kind == "stream" or follows_source or not sampler.draw(0).settled:
+        return range(0, run.repeats, at_once)
+    if not needs_draws:
+        batch_count = SETTLED if cell.faults else 1
+        return range(0, run.repeats, max(at_once, -(-run.repeats // batch_count)))
+    draws = min(_SETTLED_DRAWS, -(-run.repeats // (run.concurrent or 1)))
+    return [run.repeats * draw // draws for draw in range(draws)]

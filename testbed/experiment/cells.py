@@ -61,12 +61,15 @@ class Cell:
     """The settings of `run` that were given as "auto", and have the values of a stored result which
     this cell repeats or extends."""
     dead_ratio: float | None = None
-    """The setting `dead_ratio`, if it was given. It only names the share of one of `faults`."""
+    """The setting `dead_ratio`, if it was given. Unless it is 0, one of `faults` has this share."""
     timers: tuple[Timer, ...] = ()
     """The protocol's recurring timers, with the slowest first."""
     max_run_rounds: int | None = None
     """The user's own `rounds`, if the cell is saturated and has timers. A timer that needs more
     does not lengthen the runs."""
+    may_share_faults: bool = False
+    """Whether many runs may share one draw of random faults to save time, even in virtual time.
+    `testbed.experiment.faults.sampling` says when that is harmless."""
 
     def graph(self) -> Graph:
         """Returns the network of this cell. Cells with the same network share one object."""
@@ -120,7 +123,7 @@ class Experiment:
         """Returns every parameter, with defaults filled in, as plain values for the manifest."""
         values = asdict(replace(self, sources=Sources(), origin={}))
         for cell in values["cells"]:
-            del cell["first_repeat"]
+            del cell["first_repeat"], cell["may_share_faults"]
             if cell["dead_ratio"] is None:  # such cells must equal those of older manifests
                 del cell["dead_ratio"]
             if not cell["timers"]:

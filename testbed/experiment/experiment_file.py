@@ -171,7 +171,7 @@ class Document:
         key = self._key_of_topo(key, value)
         table, _, rest = self._full(key).partition(".")
         option = self._split_owner(table, rest)[1]
-        self.chosen.add(option)
+        self.chosen.add(key if (table, option) == ("faults", "nodes") else option)  # not the sizes
         self._typed_parameters |= {option} if table == "topology" else set()
         if re.fullmatch(r"faults\.\d+\.profile", key):
             paths = [str(self._path("profile", str(each)).absolute()) for each in as_list(value)]

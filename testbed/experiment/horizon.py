@@ -2,8 +2,8 @@
 
 If the multicast still spreads at the horizon, the horizon doubles, up to `max_horizon_rounds`. It
 still spreads if a further node was reached in the second half of the time so far, if nodes gossip
-forever and only loss delays them, if a protocol that stops by itself has not stopped yet, or if
-simulated TCP is still transferring.
+forever and only loss or randomly killed hosts delay them, if a protocol that stops by itself has
+not stopped yet, or if simulated TCP is still transferring.
 """
 
 from __future__ import annotations
@@ -70,10 +70,15 @@ class Horizon:
             return False
         if faults and cell.run.kind == "stream" and (faults.cuts or faults.down or faults.severed):
             return False  # a stream waits for nodes that are cut off
-        if faults and 0 < done <= len(faults.dead):
+        dead = len(faults.dead) if faults else 0
+        kills = [fault for fault in cell.faults if "kill" in fault.record.steps]
+        # A message to a dead host is like a lost one.
+        has_dead_targets = dead > 0 and any(fault.is_random for fault in kills)
+        is_source_safe = has_dead_targets and all(fault.policy == "excluded" for fault in kills)
+        if 0 < done <= dead and not is_source_safe:
             return False  # all nodes that had the multicast may be dead
         losses = cell.losses()
-        return bool(losses) and max(losses) < 1
+        return (has_dead_targets or bool(losses)) and max(losses, default=0) < 1
 
     def _rounds_to_ns(self, rounds: float) -> int:
         return int((self._cell.run.sending_s() + rounds * self._round_s) * 1e9)

@@ -348,7 +348,7 @@ def _make_cells(document: Document, check_network: bool) -> Iterator[Cell]:
         for options, given_parameters, fault_set in itertools.product(*choices):
             parameters = _defaults.parameters(document, topology, given_parameters)
             for nodes in _defaults.sizes(
-                document, protocol, options, topology, parameters, check_network
+                document, protocol, options, topology, parameters, fault_sets, check_network
             ):
                 grid = make_settings(
                     Grid, {**dict(zip(axis_names, grid_point, strict=True)), "nodes": nodes}
@@ -478,6 +478,9 @@ def _make_cell(
     check_network: bool,
 ) -> Cell:
     """Fills in the defaults of one cell, and checks that its settings fit together."""
+    dead_ratio = None
+    if _dead_hosts.KEY in document.grid:
+        dead_ratio, faults = _dead_hosts.resolve(faults)
     plugin = programs.load(grid.protocol)
     program = programs.find(grid.protocol)
     for info in describe(plugin.protocol.Options):
@@ -536,7 +539,7 @@ def _make_cell(
         overlay=_read_overlay(document._path("overlay", settings.overlay), grid.nodes)
         if settings.overlay
         else "",
-        dead_ratio=_dead_hosts.share(faults) if _dead_hosts.KEY in document.grid else None,
+        dead_ratio=dead_ratio,
     )
     cell.run.check(cell.nodes)
     _defaults.warn_of_misfits(plugin.name, plugin.protocol, options, cell.run.planned_round_s)
@@ -581,6 +584,7 @@ def _make_cell(
                 + cell.run.horizon_rounds,
                 concurrent=cell.run.concurrent,
                 length_key="duration_s" if cell.run.duration_s else "horizon_rounds",
+                dead_hosts=_dead_hosts.find(faults) if dead_ratio else None,
             )
         _warnings.warn_of_moved_nodes(cell, graph)
     return cell

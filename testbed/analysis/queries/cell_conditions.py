@@ -81,7 +81,7 @@ class Conditions:
     protocol_source: str = ""
     """The name of a shipped protocol, or the path of a file; empty if that is not known."""
     dead_ratio: float | None = None
-    """The setting `dead_ratio`, if it was given. It only names the share of one of `faults`."""
+    """The setting `dead_ratio`, if it was given. Unless it is 0, one of `faults` has this share."""
     counting_returns: frozenset[str] | None = None
     """The routers whose returns to the core were subtracted from its load; None means all. Older
     results have none, and the switches of a live `Topo` cannot count them."""
@@ -129,7 +129,8 @@ class Conditions:
         values["network"] = self.network and _digest(self.network.replace(_CHOSEN_CORE_MARKER, ""))
         if self._has_outdated_links:
             values["impairment_rule"] = self.impairment_rule
-        values["faults"] = ", ".join(fault.kind for fault in self.faults)
+        other_faults = _dead_hosts.list_others(self.faults, self.dead_ratio)
+        values["faults"] = ", ".join(fault.kind for fault in other_faults)
         values |= fault_fields
         values |= {name: value for name, value in run.items() if name not in EFFORT}
         return {name: _normalise_value(value) for name, value in values.items()}
@@ -583,16 +584,16 @@ def _weather_has(fault: Fault, *effects: Effect) -> bool:
 
 def _fault_fields(cell: Conditions) -> Iterator[tuple[str, Any]]:
     """Yields the name and value of each field of the faults. Several faults of one kind are
-    numbered from 1."""
-    kinds = [fault.kind for fault in cell.faults]
-    dead_hosts = None if cell.dead_ratio is None else _dead_hosts.find(cell.faults)
-    for index, fault in enumerate(cell.faults):
+    numbered from 1. `dead_ratio` stands for all fields of its fault."""
+    if cell.dead_ratio is not None:
+        yield _dead_hosts.KEY, cell.dead_ratio
+    faults = _dead_hosts.list_others(cell.faults, cell.dead_ratio)
+    kinds = [fault.kind for fault in faults]
+    for index, fault in enumerate(faults):
         several = kinds.count(fault.kind) > 1
         number = f" {kinds[: index + 1].count(fault.kind)}" if several else ""
         for each in fields(fault):
-            if each.name == "nodes" and fault is dead_hosts:
-                yield _dead_hosts.KEY, fault.nodes
-            elif each.name != "kind" and (value := getattr(fault, each.name)) is not None:
+            if each.name != "kind" and (value := getattr(fault, each.name)) is not None:
                 yield f"{fault.kind}{number} {each.name}", value
 
 

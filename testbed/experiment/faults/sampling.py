@@ -1,13 +1,13 @@
 """Draws the faults of a run from its seed.
 
-The random numbers of a fault depend on the seed and on the fault's place in the file. So a run on
-hosts and a simulated run with the same seed lose the same nodes at the same times.
+The random numbers of a fault depend on the seed and on the fault's place in the file. So hosts and
+simulator lose the same nodes at the same times, if they draw with the same seed.
 
 Several multicasts that start together may share one timeline. Each draws its own source among
 `sources` and its own targets, so apart from the timeline they are independent. If targets are
 uniform, it does not matter which nodes are hit, but only how many, and when. So if the experiment
 fixes both, their times in rounds are independent. Their loads are not, because these depend on the
-subnets of the nodes. So a remark says if runs have shared random faults.
+subnets of the nodes. So only claims rely on this; elsewhere, runs that share a draw are one sample.
 """
 
 from __future__ import annotations
@@ -15,10 +15,10 @@ from __future__ import annotations
 import warnings
 from collections.abc import Iterator, Sequence
 from itertools import chain, islice, pairwise
-from math import inf, log1p
+from math import ceil, inf, log1p
 from random import Random
 
-from agents.seeds import derive
+from agents.seeds import derive, derive_seed
 from testbed.errors import Notice, UsageError, suggest_names
 from testbed.experiment.faults import Fault, Selector, after_source, weather
 from testbed.experiment.faults.kinds import Occurrence
@@ -30,15 +30,41 @@ class FaultSampler:
     """Draws the faults of one cell. Raises `UsageError` if a fault does not fit the network."""
 
     def __init__(
-        self, faults: Sequence[Fault], graph: Graph, round_s: float, horizon_rounds: float
+        self,
+        faults: Sequence[Fault],
+        graph: Graph,
+        round_s: float,
+        horizon_rounds: float,
+        dead_hosts: Fault | None = None,
     ) -> None:
+        """`dead_hosts` is the one of `faults` that `dead_ratio` stands for. The others draw among
+        the nodes that it leaves."""
+        self._dead_place = None if dead_hosts is None else faults.index(dead_hosts)
         self.faults = faults
         self.graph = graph
         self.round_s = round_s
         self.horizon_s = horizon_rounds * round_s
 
     def draw(self, seed: int, source: int | None = None) -> Timeline:
-        """The timeline of a seed; `source` is the node that the selector "source" names."""
+        """The timeline of a seed; `source` is the node that the selector "source" names.
+        If chance leaves no node to multicast, the faults are drawn again."""
+        for _ in range(_MAX_DRAWS if any(fault.is_random for fault in self.faults) else 1):
+            if (timeline := self._draw_once(seed, source)).sources:
+                return timeline
+            seed = derive_seed(seed, "again")
+        words = "; ".join(str(fault) for fault in self.faults)
+        raise UsageError(
+            f'faults {words}: no node is left to multicast; say source = "any", or hit fewer'
+        )
+
+    def _draw_dead_hosts(self, seed: int) -> frozenset[int]:
+        if (place := self._dead_place) is None:
+            return frozenset()
+        fault = self.faults[place]
+        return frozenset(self._nodes(fault, fault.nodes, derive(seed, "fault", place), None))
+
+    def _draw_once(self, seed: int, source: int | None) -> Timeline:
+        dead_hosts = self._draw_dead_hosts(seed)
         sources = set(range(self.graph.nodes))
         steps: list[Step] = []
         sides: dict[int, tuple[frozenset[int], ...]] = {}
@@ -46,11 +72,13 @@ class FaultSampler:
         links: dict[int, str] = {}
         for place, fault in enumerate(self.faults):
             rng = derive(seed, "fault", place)
+            may_hit_dead = place == self._dead_place or fault.kind == "restart"
+            dead = frozenset() if may_hit_dead else dead_hosts
             if fault.nodes == 0:  # it gets no step, because a step without nodes is for all
                 targets[place] = ()
                 continue
             if fault.sets is not None:
-                sides[place] = self._sides(fault, rng, source)
+                sides[place] = self._sides(fault, rng, source, dead)
                 hit = tuple(sorted(node for side in sides[place] for node in side))
             elif fault.link is not None:
                 link, hit = self._link(fault, fault.link), ()
@@ -64,7 +92,7 @@ class FaultSampler:
                     sides[place] = (frozenset(self._below(fault, fault.router)),)
                 hit = ()
             else:
-                hit = self._nodes(fault, fault.nodes, rng, source)
+                hit = self._nodes(fault, fault.nodes, rng, source, dead)
                 if fault.policy == "excluded":
                     sources -= set(hit)
                 elif fault.policy == "included" and not fault.follows_source:
@@ -79,11 +107,6 @@ class FaultSampler:
                     f"fault {fault}: more than {MAX_STEPS:,} steps before the horizon of "
                     f"{self.horizon_s:g} s; choose fewer nodes, a longer period_s or a lower rate"
                 )
-        if not sources:
-            words = "; ".join(str(fault) for fault in self.faults)
-            raise UsageError(
-                f'faults {words}: no node is left to multicast; say source = "any", or hit fewer'
-            )
         inside = [step for step in steps if step.at_s < self.horizon_s]
         # Sorted by time only: steps of the same time keep the order of the file.
         inside.sort(key=lambda step: (step.infected is not None, step.at_s))
@@ -152,11 +175,13 @@ class FaultSampler:
     def _seconds(self, seconds: float | None, rounds: float | None) -> float:
         return seconds if seconds is not None else (rounds or 0.0) * self.round_s
 
-    def _sides(self, fault: Fault, rng: Random, source: int | None) -> tuple[frozenset[int], ...]:
+    def _sides(
+        self, fault: Fault, rng: Random, source: int | None, dead: frozenset[int]
+    ) -> tuple[frozenset[int], ...]:
         sides: list[frozenset[int]] = []
         taken: set[int] = set()
         for selector in fault.sets or ():
-            side = self._nodes(fault, selector, rng, source, taken)
+            side = self._nodes(fault, selector, rng, source, dead, taken)
             if twice := sorted(taken & set(side)):
                 raise UsageError(
                     f"fault {fault}: node {twice[0]} is in two of the sets; take it out of one"
@@ -173,9 +198,11 @@ class FaultSampler:
         selector: Selector | None,
         rng: Random,
         source: int | None,
+        dead: frozenset[int] = frozenset(),
         taken: set[int] = frozenset(),  # type: ignore[assignment]
     ) -> tuple[int, ...]:
-        """The nodes of a selector, in order. Nodes in `taken` are not drawn."""
+        """The nodes of a selector, in order. Nodes in `taken` are not drawn, and a number or a
+        share refers to the nodes that are not `dead`."""
         if selector is None:
             return ALL if fault.within is None else tuple(self._below(fault, fault.within))
         if (places := after_source(selector)) is not None:
@@ -191,13 +218,27 @@ class FaultSampler:
                 )
             return tuple(sorted(selector))
         free = [node for node in pool if node not in taken]
-        count = int(selector * len(pool) + 1e-9) if isinstance(selector, float) else selector
+        count = _count_nodes(selector, len(pool))
         if not 0 < count <= len(free):
             raise UsageError(
                 f"fault {fault}: {selector} is {count} nodes, to be drawn from {len(free)}; "
                 f"choose a number or fraction that gives 1..{len(free)}"
             )
-        return tuple(sorted(rng.sample(free, count)))
+        living = [node for node in free if node not in dead]
+        if len(living) in (0, len(free)):
+            return tuple(sorted(rng.sample(free, count)))
+        if fault.sets is not None and isinstance(selector, float):
+            # A side keeps its size, so that sides which cover all nodes leave none over.
+            hit = rng.sample(living, ceil(count * len(living) / len(free)))
+            hit += rng.sample(sorted(dead.intersection(free)), count - len(hit))
+            return tuple(sorted(hit))
+        sources = 1 if fault.policy == "excluded" else 0
+        most = min(len(living), self.graph.nodes - len(dead) - sources)
+        if most == 0:  # only the source lives, and a step without nodes would be for all
+            return tuple(rng.sample(sorted(dead.intersection(free)), 1))
+        return tuple(
+            sorted(rng.sample(living, min(_count_nodes(selector, len(living)) or 1, most)))
+        )
 
     def _below(self, fault: Fault, name: str) -> list[int]:
         """The nodes of a subnet, or below a router. In a network with cycles, no router is below
@@ -222,6 +263,16 @@ MAX_STEPS = 1_000_000
 100,000 nodes has 500,000 steps."""
 
 
+_MAX_DRAWS = 100
+"""Faults are refused if so many draws in a row leave no source. If every fifth draw leaves one,
+that happens by chance to 2 in 10^10 runs."""
+
+
+def _count_nodes(selector: float, among: int) -> int:
+    """The number of nodes that a share or a number stands for."""
+    return int(selector * among + 1e-9) if isinstance(selector, float) else selector
+
+
 def _dealt(ratio: float, nodes: int) -> list[float]:
     """The rounds at which nodes fail if this share of the remaining nodes fails in each round.
     These are the quantiles of the exponential law. So the number of failures by any time is exactly
@@ -244,6 +295,7 @@ def check(
     horizon_rounds: float,
     concurrent: int | None,
     length_key: str = "horizon_rounds",
+    dead_hosts: Fault | None = None,
 ) -> None:
     """Raises `UsageError` for faults that do not fit the network or the run of a cell. Warns of
     a fault that never happens."""
@@ -280,11 +332,21 @@ def check(
             raise UsageError(f'fault {fault}: links of hosts need lan = "routed"')
     profiles = {place: fault.profile for place, fault in enumerate(faults, 1) if fault.profile}
     weather.check(graph, profiles)
-    drawing = FaultSampler(faults, graph, round_s, horizon_rounds)
-    steps = drawing.draw(0, source=0).steps
+    drawing = FaultSampler(faults, graph, round_s, horizon_rounds, dead_hosts)
+    timeline = drawing.draw(0, source=0)
+    steps = timeline.steps
+    dead = {*timeline.targets[faults.index(dead_hosts)]} if dead_hosts else set()
     happening = {step.fault for step in steps}
     rerouted = {step.fault for step in steps if step.do == "reroute"}
     for place, fault in enumerate(faults):
+        victims = len({*timeline.targets[place]} - dead)
+        if type(fault.nodes) is int and victims < fault.nodes and not fault.record.lifts:
+            warnings.warn(
+                f"warning: fault {fault}: dead_ratio leaves only {victims} of {graph.nodes} hosts "
+                "for it to hit; lower one of them, or add hosts",
+                Notice,
+                stacklevel=2,
+            )
         if fault.reroute_s is not None and place in happening:
             _check_detour(fault, graph, in_time=place in rerouted or fault.by_chance)
         between_routers = fault.record.of_links and (fault.link or fault.router)

@@ -59,9 +59,10 @@ and `program` stand for all others and for all programs. `repeats = 0` leaves a 
 
 A horizon that you give is kept. If you give none, or a table of horizons leaves a protocol out, it
 doubles from 40 up to 640 rounds while the multicast still spreads: if a further node got everything
-in the second half of the time so far, if nodes gossip forever under loss, or if a protocol that
-stops by itself has not stopped yet. `max_horizon_rounds` sets another limit. The horizon does not
-grow under faults that continue past it, such as churn. A run that is stopped at its horizon is
+in the second half of the time so far, if nodes gossip forever under loss or among randomly killed
+hosts, or if a protocol that stops by itself has not stopped yet. `max_horizon_rounds` sets another
+limit. The horizon does not grow under faults that continue past it, such as churn.
+A run that is stopped at its horizon is
 `censored`.
 
 {_settings(RunSettings)}

@@ -26,7 +26,11 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
 
 
 def _begins_with_deaths(cell: Conditions) -> bool:
-    if cell.run.kind != "stream" or cell.settings["faults"] != "kill":
+    if (
+        cell.run.kind != "stream"
+        or cell.settings["faults"] != "kill"
+        or cell.dead_ratio is not None
+    ):
         return False
     (kill,) = cell.faults
     return 0 in (kill.at_round, kill.at_s) and kill.for_s is None and isinstance(kill.nodes, float)

@@ -153,14 +153,14 @@ class EventSimulation(Workloads):
                     chunk = []
 
     def _batches(self, boot: int, cell: Cell) -> Iterator[list[tuple[Replicate, Batch | None]]]:
-        """The runs of a cell by batch. Streams and saturated runs share a batch if they would run
-        at the same time on hosts."""
+        """The runs of a cell by batch. Streams and saturated runs share a batch if they share
+        their faults."""
         known, round_s = (self.seed, self._runs, boot, cell), cell.run.planned_round_s
         if cell.run.kind == "saturated":
             batch = of_saturation(cell, [*replicates(*known, count_runs(cell), round_s)])
             yield [(run, batch) for run in batch.replicates]
         elif cell.run.kind == "stream":
-            for batch in batches(*known, round_s):
+            for batch in batches(*known, round_s, simulated=True):
                 yield [(run, batch) for run in batch.replicates]
         else:
             fitting = int(BATCH_EVENTS * cell.run.repeats / max(1, expected_events(cell)))
@@ -230,7 +230,8 @@ class EventSimulation(Workloads):
         """The runs of a cell, each with the runs that share its faults, if it has any."""
         known, round_s = (self.seed, self._runs, boot, cell), cell.run.planned_round_s
         if cell.faults:
-            return ((run, batch) for batch in batches(*known, round_s) for run in batch.replicates)
+            drawn = batches(*known, round_s, simulated=True)
+            return ((run, batch) for batch in drawn for run in batch.replicates)
         return ((run, None) for run in replicates(*known, cell.run.repeats, round_s))
 
     def _tables(self) -> dict[str, pd.DataFrame]:

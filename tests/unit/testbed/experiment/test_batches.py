@@ -1,7 +1,8 @@
-"""Faults whose victims depend on who multicasts: each run has its own."""
+"""Which runs draw their own faults, and which share a draw."""
 
 from __future__ import annotations
 
+from dataclasses import replace
 from itertools import count
 from pathlib import Path
 
@@ -66,3 +67,38 @@ def test_what_follows_the_source_needs_one_run_at_a_time(fault: str, tmp_path: P
 def test_a_set_with_the_source_is_the_only_one(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match=r"sets = \['source', 's1'\]: .*; give it alone"):
         cell(tmp_path, 'kind = "partition"\nsets = ["source", "s1"]')
+
+
+@pytest.mark.parametrize("name", ["half_the_nodes_die", "churn", "failure_detection"])
+@pytest.mark.parametrize("concurrent", ["auto", 4])
+def test_in_virtual_time_concurrent_changes_no_draw(name: str, concurrent: object) -> None:
+    def draw(*settings: str, simulated: bool = False) -> list[object]:
+        first = experiment.load(name, settings=["nodes=8", *settings], repeats=6).cells[0]
+        return [each.facts() for each in batches(1, count(1), 0, first, 0.5, simulated=simulated)]
+
+    alone = draw("concurrent=1")
+    assert len(alone) == 6
+    assert draw(f"concurrent={concurrent}", simulated=True) == alone
+    assert draw(f"concurrent={concurrent}", "clock=skip") == alone
+
+
+@pytest.mark.parametrize(
+    ("setting", "repeats", "sizes"),
+    [
+        ("concurrent=auto", 80, [8] * 10),
+        ("concurrent=auto", 25, [2, 3] * 5),
+        ("concurrent=auto", 4, [1] * 4),
+        ("concurrent=20", 80, [20] * 4),
+        ("faults.0.nodes=[1,2]", 800, [400] * 2),
+    ],
+)
+def test_real_time_takes_ten_draws_of_faults_before_the_start(setting, repeats, sizes) -> None:
+    (only,) = experiment.load(
+        "half_the_nodes_die", settings=["nodes=32", setting], repeats=repeats
+    ).cells
+    assert [len(batch.runs) for batch in drawn(only)] == sizes
+
+
+def test_a_cell_that_may_share_faults_does_so_in_virtual_time() -> None:
+    largest = experiment.load("half_the_nodes_die", settings=["clock=skip"]).cells[-1]
+    assert len(drawn(replace(largest, may_share_faults=True))) == 2

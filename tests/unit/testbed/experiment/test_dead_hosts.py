@@ -3,16 +3,20 @@
 from __future__ import annotations
 
 from dataclasses import asdict
+from itertools import count
 from pathlib import Path
 
 import pytest
 
 import testbed
 from testbed import experiment
-from testbed.analysis.queries.cell_conditions import from_cell
+from testbed.analysis.queries.cell_conditions import differences, from_cell
 from testbed.errors import Notice, UsageError
 from testbed.experiment import faults
+from testbed.experiment.batches import batches
 from testbed.experiment.faults.sampling import FaultSampler
+from testbed.experiment.faults.timeline import State, Timeline
+from testbed.experiment.horizon import Horizon
 
 OWN_TOPOLOGY = """
 from topologies.graph import Router, topology
@@ -41,7 +45,7 @@ def cells(name: str, *settings: str) -> tuple[experiment.Cell, ...]:
 def test_it_is_the_fault_of_half_the_nodes_die() -> None:
     short = cells("latency", "dead_ratio=0,0.25,0.5")
     long = cells("half_the_nodes_die", "faults.0.nodes=0,0.25,0.5")
-    assert [cell.faults for cell in short] == [cell.faults for cell in long]
+    assert [cell.faults for cell in short[1:]] == [cell.faults for cell in long[1:]]
     assert [cell.dead_ratio for cell in short] == [0, 0.25, 0.5]
 
 
@@ -53,6 +57,91 @@ def test_it_replaces_the_share_of_that_fault_and_is_added_to_others() -> None:
     assert from_cell(asdict(half)) == from_cell(asdict(shipped)) != from_cell(asdict(quarter))
     (both,) = cells("half_the_nodes_die", "faults.0.at_round=2", "round_s=1", "dead_ratio=0.25")
     assert faults.describe(both.faults) == "kill 0.5 at_round 2; kill 0.25 at_round 0"
+
+
+def draw(cell: experiment.Cell) -> list[Timeline]:
+    return [batch.timeline for batch in batches(1, count(1), 0, cell, 1.0, simulated=True)]
+
+
+def draw_with(folder: Path, dead_ratio: float, *later: str) -> list[Timeline]:
+    """The faults of 30 runs with 8 hosts. Those of `dead_ratio` have the last place."""
+    (folder / "mine.toml").write_text("".join(f"[[faults]]\nat_s = 1\n{each}\n" for each in later))
+    return draw(*cells(str(folder / "mine.toml"), f"dead_ratio={dead_ratio}", "repeats=30"))
+
+
+@pytest.mark.parametrize(
+    ("fault", "hit"),
+    [
+        ('kind = "kill"\nnodes = 1', 1),
+        ('kind = "pause"\nnodes = 3', 3),
+        ('kind = "kill"\nnodes = 0.5', 2),
+        ('kind = "link_down"\nnodes = 0.125', 1),
+        ('kind = "partition"\nsets = [1, 2]', 3),
+    ],
+)
+def test_a_random_fault_draws_among_the_living(tmp_path: Path, fault: str, hit: int) -> None:
+    for timeline in draw_with(tmp_path, 0.5, fault):
+        assert len({*timeline.targets[0]} - {*timeline.targets[1]}) == hit
+
+
+def test_two_halves_divide_the_living_and_leave_no_host_over(tmp_path: Path) -> None:
+    for timeline in draw_with(tmp_path, 0.375, 'kind = "partition"\nsets = [0.5, 0.5]'):
+        assert [len(side - {*timeline.targets[1]}) for side in timeline.sides[0]] == [3, 2]
+        assert len(timeline.targets[0]) == 8
+
+
+def test_a_restart_may_draw_dead_hosts(tmp_path: Path) -> None:
+    timelines = draw_with(tmp_path, 0.5, 'kind = "restart"\nnodes = 2')
+    assert any({*each.targets[0]} & {*each.targets[1]} for each in timelines)
+
+
+def test_a_fault_for_more_hosts_than_live_is_named_and_spares_a_source(tmp_path: Path) -> None:
+    with pytest.warns(Notice, match="kill 5 at_s 1: dead_ratio leaves only 3 of 8 hosts"):
+        timelines = draw_with(tmp_path, 0.5, 'kind = "kill"\nnodes = 5')
+    assert {len(each.sources) for each in timelines} == {1}
+
+
+def test_faults_that_leave_no_source_by_chance_are_drawn_again(tmp_path: Path) -> None:
+    timelines = draw_with(tmp_path, 0.5, 'kind = "kill"\nnodes = 2', 'kind = "pause"\nnodes = 3')
+    assert {len(each.sources) for each in timelines} == {1}
+
+
+@pytest.mark.parametrize(
+    ("name", "setting", "cause", "smallest"),
+    [
+        ("latency", "dead_ratio=0,0.1,0.2", "dead_ratio = 0.1, which is none of 8 hosts", 16),
+        ("half_the_nodes_die", "faults.0.nodes=0.02", "the fault kill 0.02", 64),
+    ],
+)
+def test_default_sizes_without_a_dead_host_are_left_out(name, setting, cause, smallest) -> None:
+    with pytest.warns(Notice, match=f"instead of .*, because of {cause}"):
+        loaded = experiment.load(name, settings=[setting], network=False)
+    assert min(cell.nodes for cell in loaded.cells) == smallest
+
+
+def test_0_is_no_fault() -> None:
+    (zero,), (plain,) = cells("core_load", "dead_ratio=0"), cells("core_load")
+    assert not zero.faults and from_cell(asdict(zero)) == from_cell(asdict(plain))
+    both = [from_cell(asdict(cell)) for cell in cells("churn", "dead_ratio=0,0.5")[:2]]
+    assert differences(both) == {"dead_ratio": [0, 0.5]}
+
+
+@pytest.mark.parametrize(
+    ("setting", "grows"),
+    [
+        ("fan_out=1", True),
+        ("protocol={}", True),
+        ("loss_ratio=1", False),
+        ("retention=rounds", False),
+    ],
+)
+def test_the_horizon_grows_while_the_source_tries_dead_hosts(tmp_path, setting, grows) -> None:
+    (tmp_path / "mine.py").write_text(OWN_PROTOCOL)
+    (cell,) = cells("latency", setting.format(tmp_path / "mine.py"), "grid.dead_ratio=0.5")
+    timeline, horizon = draw(cell)[0], Horizon(cell, 1.0)
+    state = State(cell.nodes, timeline)
+    state.apply(*timeline.steps)
+    assert [horizon.check(1, state) for _ in range(2)] == [True, grows]
 
 
 def test_a_manifest_without_it_has_no_such_key() -> None:
