@@ -14,7 +14,7 @@ import numpy as np
 import pandas as pd
 from numpy.typing import ArrayLike
 
-from testbed.analysis.queries import _load_trend, cell_conditions, outcomes
+from testbed.analysis.queries import _fault_draws, _load_trend, cell_conditions, outcomes
 from testbed.analysis.queries.by_run import of_run
 from testbed.analysis.stats.estimates import Floats
 from testbed.experiment import _timers
@@ -45,10 +45,28 @@ def samples(tables: RunTables, rows: ArrayLike, values: ArrayLike) -> Floats:
     measured: Floats = np.asarray(values, float)
     is_known = ~np.isnan(measured)
     measured = measured[is_known]
+    if _fault_draws.are_shared(tables):
+        first_runs = tables.batches["first_run"].to_numpy()[np.asarray(rows, int)[is_known]]
+        if _fault_draws.count_shared(tables, first_runs):
+            return merge_draws(tables, first_runs, measured)
     runs = numbers(tables).to_numpy()[np.asarray(rows, int)[is_known]]
     if len(np.unique(runs)) in (1, len(runs)) or np.isinf(measured).any():
         return measured
     return rates_by_run(measured, np.ones(len(runs)), runs)
+
+
+def merge_draws(tables: RunTables, runs: ArrayLike, values: ArrayLike) -> Floats:
+    """Returns the independent samples among the `values` of these run numbers: runs that shared
+    their random faults give one. The mean stays the same, and missing values are left out."""
+    measured: Floats = np.asarray(values, float)
+    is_known = ~np.isnan(measured)
+    measured, known_runs = measured[is_known], np.asarray(runs)[is_known]
+    if np.isinf(measured).any() or not (draws := _fault_draws.count_shared(tables, known_runs)):
+        return measured
+    if measured.min() == measured.max():  # rounding errors would look like scatter
+        return measured[:draws]
+    labels = _fault_draws.label_runs(tables, known_runs)
+    return rates_by_run(measured, np.ones(len(measured)), labels)
 
 
 def rates_by_run(counts: ArrayLike, lengths: ArrayLike, runs: ArrayLike) -> Floats:
@@ -70,10 +88,9 @@ def omissions(tables: RunTables, cell: int, batches: pd.DataFrame) -> list[str]:
     conditions = cell_conditions.of(tables)[cell]
     runs = numbers(tables).to_numpy()[batches.index]
     is_concurrent = (conditions.run.concurrent or 1) > 1 and not conditions.skips_idle_time
-    shares_faults = any(
-        timeline["cell"] == cell and len(timeline["runs"]) > 1
-        for timeline in tables.manifest.get("timelines", ())
-    )
+    valid_runs = tables.runs["run"][
+        (tables.runs["cell"] == cell) & ~tables.runs["voided"].astype(bool)
+    ]
     is_unsteady = conditions.run.kind == "saturated" and len(runs) and not conditions.is_steady
     # A timer that fires once in a run looks like a change of the load.
     is_biased = is_unsteady and find_biasing_timer(tables, cell, batches)
@@ -84,7 +101,7 @@ def omissions(tables: RunTables, cell: int, batches: pd.DataFrame) -> list[str]:
         and not is_biased
         and _load_trend.has_trend(tables, cell, batches, runs),
         "slow_timers": is_biased or (is_unsteady and _is_too_short(tables, cell, batches)),
-        "faults": shares_faults and any(fault.is_random for fault in conditions.faults),
+        "faults": _fault_draws.count_shared(tables, valid_runs),
         "field": conditions.topology == "random_geometric" and conditions.run.repeats != 1,
         "links": is_concurrent and conditions.counts("concurrent") and conditions.has_bursts,
     }

@@ -6,7 +6,8 @@ give 0.74 to 0.99. Any other interval is cut at the ends of the range.
 
 A share of deliveries near 0 or 1 is widened to the binomial interval in which each delivery is a
 trial. That assumes independent misses. A fault can make many hosts miss a multicast together, so
-runs with faults but without a miss count as one trial each.
+runs with faults but without a miss count as one trial each. Runs that shared their random faults
+count as one run.
 """
 
 from __future__ import annotations
@@ -18,6 +19,7 @@ from typing import Any
 import numpy as np
 
 from testbed.analysis.metrics._registry import traits
+from testbed.analysis.stats._clustered import estimate_share
 from testbed.analysis.stats.estimates import Floats, Proportion
 
 EXTRA_KEYS = ("student_half_width", "binomial_trials")
@@ -40,13 +42,15 @@ def fit_interval(
     floor, ceiling = _find_range(metric, row, samples)
     low, high, trials = max(student[0], floor), min(student[1], ceiling), 0
     if traits(metric).is_share and (floor, ceiling) == (0, 1):
-        deliveries = round(len(samples) * _count_due_deliveries(metric, row))
+        draws = entry.get("draws", 0)
+        deliveries = round((draws or len(samples)) * _count_due_deliveries(metric, row))
         is_rare = min(mean, 1 - mean) <= _RARE_SHARE or (low, high) != student
         is_binary = traits(metric).kind == "run_share" or np.isin(samples, (0, 1)).all()
         if is_binary:
             is_independent = deliveries and mean in (0, 1) and not _has_faults(row)
             trials = deliveries if is_independent else len(samples)
-            low, high = Proportion(round(mean * trials), trials).interval(level)
+            low, high = estimate_share(round(mean * trials), trials, draws).interval(level)
+            trials = draws or trials
         elif deliveries and is_rare:
             binomial = Proportion(round(mean * deliveries), deliveries).interval(level)
             if binomial.low < low or binomial.high > high:

@@ -20,6 +20,7 @@ from testbed.analysis.queries import (
     _between_groups,
     _core_counts,
     _costs,
+    _fault_draws,
     _independent_runs,
     _missed_hosts,
     _polling,
@@ -124,14 +125,20 @@ def _compute_rows(tables: RunTables) -> list[dict[str, Any]]:
             (batches, "batch"),
         ):
             metric_names = [name for name in metrics_by_level[level] if name in table]
+            run_numbers = np.asarray(table.get("run" if level == "run" else "first_run", ()))
             for name, column in zip(
                 metric_names, table[metric_names].to_numpy(float).T, strict=True
             ):
                 if len(values := column[~np.isnan(column)]):
-                    if level == "batch":
+                    draws = _fault_draws.count_shared(tables, run_numbers[~np.isnan(column)])
+                    if level == "batch" and not draws:
                         values = _independent_runs.samples(tables, table.index, column)
                     counts = {"n": len(values), "infinite": int(np.isinf(values).sum())}
-                    row[name] = describe(values) | counts
+                    if draws:
+                        merged = _independent_runs.merge_draws(tables, run_numbers, column)
+                        row[name] = describe(merged) | counts | {"draws": draws}
+                    else:
+                        row[name] = describe(values) | counts
                     samples[name] = values
         if "core_crossings_per_round" in row and _core_counts.confirms_crossings(
             tables, valid_runs, batches
@@ -210,7 +217,8 @@ def _widen_load_interval(tables: RunTables, row: Mapping[str, Any]) -> dict[str,
     )
     if not program_runs.programs(tables) or (load := row.get(name, {})).get("sd") is None:
         return {}
-    mean = estimates.Estimate(load["mean"], load["sd"] / math.sqrt(load["n"]), load["n"] - 1)
+    count = load.get("draws", load["n"])
+    mean = estimates.Estimate(load["mean"], load["sd"] / math.sqrt(count), count - 1)
     low, high = _between_groups.with_idle_error(mean, name, tables, cell).interval(LEVEL)
     return {name: load | {"low": max(0.0, float(low)), "high": float(high)}}
 

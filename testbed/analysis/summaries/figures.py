@@ -36,6 +36,13 @@ class Mean:
     """Half the width of Student's interval, if `low` and `high` are not its ends."""
     binomial_trials: int = 0
     """The number of trials, if the interval is a binomial one."""
+    draws: int = 0
+    """The number of draws of random faults, if runs shared them."""
+
+    @property
+    def samples(self) -> int:
+        """The number of independent values."""
+        return self.draws or self.runs
 
     @property
     def _half_width(self) -> float:
@@ -50,7 +57,7 @@ class Mean:
 
     @property
     def estimate(self) -> Estimate:
-        df = max(self.runs - 1, 1)
+        df = max(self.samples - 1, 1)
         widths = Estimate(0.0, 1.0, df).interval(LEVEL).high
         return Estimate(self.value, self._half_width / widths, df)
 
@@ -64,18 +71,19 @@ class Mean:
             return False
         if not (self.scatters or other.scatters):
             # Whole rounds often agree by chance. This is the p of the exact permutation test.
-            return 1 / math.comb(self.runs + other.runs, self.runs) <= alpha
+            return 1 / math.comb(self.samples + other.samples, self.samples) <= alpha
         return estimates.combine([1.0, -1.0], [other.estimate, self.estimate]).p_above(0) <= alpha
 
     def times(self, factor: float) -> Mean:
         scaled = factor * self.value, factor * self.low, factor * self.high
         half_width = self.student_half_width and factor * self.student_half_width
-        return Mean(*scaled, self.runs, half_width, self.binomial_trials)
+        return Mean(*scaled, self.runs, half_width, self.binomial_trials, self.draws)
 
     def less(self, other: Mean) -> Mean:
         """The difference of two independent means, with Welch's interval."""
         gap = estimates.combine([1.0, -1.0], [self.estimate, other.estimate])
-        return Mean(gap.value, *gap.interval(LEVEL), min(self.runs, other.runs))
+        fewer = min(self, other, key=lambda mean: mean.samples)
+        return Mean(gap.value, *gap.interval(LEVEL), fewer.runs, draws=fewer.draws)
 
 
 @dataclass(frozen=True)
@@ -98,7 +106,8 @@ class Figure:
             math.nan if summary.get(end) is None else summary[end] for end in ("low", "high")
         )
         runs, trials = summary.get("n", healthy(row)), summary.get("binomial_trials", 0)
-        mean = Mean(value, low, high, runs, summary.get("student_half_width"), trials)
+        half_width, draws = summary.get("student_half_width"), summary.get("draws", 0)
+        mean = Mean(value, low, high, runs, half_width, trials, draws)
         return mean.times(self.factor)
 
     @property

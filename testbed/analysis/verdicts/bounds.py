@@ -20,6 +20,7 @@ from testbed.analysis.metrics._registry import display
 from testbed.analysis.queries import (
     _between_groups,
     _costs,
+    _fault_draws,
     _host_clock,
     _independent_runs,
     _polling,
@@ -29,6 +30,7 @@ from testbed.analysis.queries import (
     program_runs,
 )
 from testbed.analysis.stats import estimates
+from testbed.analysis.stats._clustered import estimate_share
 from testbed.analysis.stats.estimates import Interval, Proportion
 from testbed.analysis.verdicts import _censoring, _load_samples
 from testbed.analysis.verdicts.selection import Arm, arm_rows, arms
@@ -104,7 +106,8 @@ def _finding(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
     # Stopped runs are the slow ones, so they can't be left out. A verdict must hold however they
     # would have ended, and the share shown is the one that speaks least for it.
     stopped = trials - kept.trials
-    fewest, most = (Proportion(kept.successes + more, trials) for more in (0, stopped))
+    draws = _fault_draws.count_shared(tables, valued["run"]) if trials else 0
+    fewest, most = (estimate_share(kept.successes + more, trials, draws) for more in (0, stopped))
     p_support, p_refute = fewest.p_above(bound.share), most.p_below(bound.share)
     measured: Proportion | None = most if p_refute <= ALPHA else fewest
     if stopped and min(p_support, p_refute) > ALPHA:
@@ -135,6 +138,9 @@ def _finding(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
         left_out += ("this is what hosts sent, and not what the core counted",)
     is_decided = blocks or min(p_support, p_refute) <= ALPHA
     doubts: tuple[str, ...] = () if is_decided else (_remedy(kept, bound.share),)
+    if doubts and draws:
+        shared = f"{draws} draws" if draws > 1 else "one draw"
+        doubts = (f"the {trials} runs had only {shared} of their faults; set concurrent = 1",)
     if bound.metric == _PEAK and conditions.run.kind == "saturated":
         # Later rounds may have a higher peak, but they cannot undo the one that was seen.
         batches = _load_samples.with_trend(tables, _select_batches(cell, tables), _PEAK)

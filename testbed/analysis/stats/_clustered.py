@@ -1,0 +1,47 @@
+"""A share of runs that come in clusters, such as runs with the same dead hosts.
+
+At worst, all runs of a cluster have the same result. So the exact interval and test take the share
+of all runs, but only as many trials as there are clusters. The successes may then be a fraction.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+import scipy
+
+from testbed.analysis.stats.estimates import Interval, Proportion
+
+
+@dataclass(frozen=True)
+class ClusteredProportion(Proportion):
+    """80 of 80 runs in 10 `clusters` give the 95% interval of 10 of 10: 0.69 to 1."""
+
+    clusters: int
+
+    @property
+    def _counts(self) -> tuple[float, float]:
+        """The successes and the failures, in clusters."""
+        return self.value * self.clusters, (1 - self.value) * self.clusters
+
+    def interval(self, level: float) -> Interval:
+        (successes, failures), tail = self._counts, (1 - level) / 2
+        return Interval(
+            float(scipy.special.betaincinv(successes, failures + 1, tail)) if successes else 0.0,
+            float(scipy.special.betainccinv(successes + 1, failures, tail)) if failures else 1.0,
+        )
+
+    def p_above(self, bound: float) -> float:
+        successes, failures = self._counts
+        return float(scipy.special.betainc(successes, failures + 1, bound)) if successes else 1.0
+
+    def p_below(self, bound: float) -> float:
+        successes, failures = self._counts
+        return float(scipy.special.betaincc(successes + 1, failures, bound)) if failures else 1.0
+
+
+def estimate_share(successes: int, trials: int, clusters: int) -> Proportion:
+    """0 `clusters` means that the trials are independent."""
+    if clusters:
+        return ClusteredProportion(successes, trials, clusters)
+    return Proportion(successes, trials)
