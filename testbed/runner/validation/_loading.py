@@ -17,7 +17,7 @@ from testbed.analysis.summaries._hierarchy_line import hierarchy_lines
 from testbed.analysis.verdicts import _three_levels
 from testbed.analysis.verdicts.claim import Claim
 from testbed.errors import Notice, PluginWarning, UsageError, suggest_names
-from testbed.experiment import Experiment, experiment_file
+from testbed.experiment import Cell, Experiment, experiment_file
 from testbed.experiment.experiment_file import Document
 from testbed.experiment.programs import catalog as programs
 from testbed.experiment.settings import Grid
@@ -128,7 +128,8 @@ class ExperimentLoader:
             for names in (needed, {*self.documents[name].names("protocol")} - needed)
         )
         cells = tuple(cell for cell in loaded.cells if cell.protocol not in spare - used)
-        return replace(loaded, cells=cells or loaded.cells)  # the user may have asked for others
+        cells = cells or loaded.cells  # the user may have asked for others
+        return replace(loaded, cells=tuple(map(_allow_shared_faults, cells)))
 
     def _load_with_enough_sizes(self, name: str) -> Experiment:
         document = self.documents[name]
@@ -184,3 +185,9 @@ def _choose_variants(
 def _key(setting: str) -> str:
     """`repeats` for `run.repeats=10`."""
     return setting.partition("=")[0].strip().removeprefix("run.").removeprefix("grid.")
+
+
+def _allow_shared_faults(cell: Cell) -> Cell:
+    """The shipped push has uniform targets, so its times do not depend on which hosts die."""
+    is_harmless = cell.protocol_source == "push" and not cell.overlay
+    return replace(cell, may_share_faults=True) if cell.faults and is_harmless else cell

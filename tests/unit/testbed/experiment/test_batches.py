@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from itertools import count
 from pathlib import Path
 
@@ -12,6 +11,7 @@ from testbed import experiment
 from testbed.errors import UsageError
 from testbed.experiment import Cell
 from testbed.experiment.batches import Batch, batches
+from testbed.runner.validation import _plans
 
 FILE = """
 [grid]
@@ -99,6 +99,10 @@ def test_real_time_takes_ten_draws_of_faults_before_the_start(setting, repeats, 
     assert [len(batch.runs) for batch in drawn(only)] == sizes
 
 
-def test_a_cell_that_may_share_faults_does_so_in_virtual_time() -> None:
-    largest = experiment.load("half_the_nodes_die", settings=["clock=skip"]).cells[-1]
-    assert len(drawn(replace(largest, may_share_faults=True))) == 2
+def test_a_validation_shares_faults_only_for_the_shipped_push() -> None:
+    def count_draws(**stand_ins: str) -> set[int]:
+        steps = _plans.make(["node_failure"], "quick", ["repeats=800"], stand_ins).steps
+        return {len(drawn(c)) for step in steps for c in step.experiment.cells if c.faults}
+
+    assert count_draws() == {2}
+    assert count_draws(push="topology_aware") == {800}
