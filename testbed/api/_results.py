@@ -419,6 +419,12 @@ class Sweep(_Stored):
         return _effects_frame(self._answer)
 
     @property
+    def verdicts(self) -> list[Verdict]:
+        """The verdict on each claimed law of growth, for each series of sizes."""
+        with _spelling.in_python():
+            return [*self._answer.laws]
+
+    @property
     def cells(self) -> pd.DataFrame:
         """`Result.cells` of all trials, with the number of the trial and the varied settings."""
         from testbed.reports import frames

@@ -172,9 +172,9 @@ def _require_experiment(ctx: click.Context, argument: click.Parameter, name: str
 def experiment_options(command: Callable[..., Any]) -> Callable[..., Any]:
     """The options of every command that runs an experiment.
 
-    EXPERIMENT is the parameter `name`. It and `variant`, `protocols`, `settings`, `repeats` and
-    `metrics` are the arguments of `testbed.experiment.load`. `results` and `as_json` are for the
-    command itself.
+    EXPERIMENT is the parameter `name`. It and `variant`, `protocols`, `settings`, `repeats`,
+    `metrics` and `expect` are the arguments of `testbed.experiment.load`. `results` and `as_json`
+    are for the command itself.
     """
     for option in reversed(
         (
@@ -198,6 +198,13 @@ def experiment_options(command: Callable[..., Any]) -> Callable[..., Any]:
             click.option("--repeats", type=int, metavar="N", help="Number of runs per cell."),
             metric_option(
                 "Show this metric in the table and the overview, in place of the usual ones"
+            ),
+            click.option(
+                "--expect",
+                multiple=True,
+                metavar="CLAIM",
+                help='Judge a claim, such as "rounds_to_all = O(log N)" or "seconds_to_all <= 5"; '
+                "repeatable.",
             ),
             variant_option("quick", "Use the experiment's [quick] settings."),
             variant_option("full", "Use the experiment's [full] settings: more sizes and runs."),

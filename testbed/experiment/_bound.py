@@ -14,6 +14,8 @@ OF_MEAN = (
     *("between_groups_mbit_per_second", "between_groups_bytes_per_second"),
 )
 """Metrics whose bounds are for the mean of all runs, because routers cannot tell runs apart."""
+WITH_HOSTS = ("seconds_to_reach", "rounds_to_reach")
+"""Metrics whose bounds name a share of the hosts."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,11 +31,14 @@ class Bound:
     """The share of the runs that must keep the bounds, 0..1; by default 0.95."""
     hosts: float | None = None
     """For `seconds_to_reach` and `rounds_to_reach`: the share of the hosts to be reached, 0..1."""
+    grows: str = ""
+    """A law that bounds the growth of the mean with the number of hosts: "O(1)", "O(log N)",
+    "O(sqrt N)", "O(N)", "O(N log N)" or "O(N^2)"."""
 
     @property
     def of_mean(self) -> bool:
         """Whether it bounds the mean of the runs, and has no `share`."""
-        return self.metric in OF_MEAN
+        return self.metric in OF_MEAN or bool(self.grows)
 
     def keeps(self, value: float) -> bool:
         """Whether a run with this value keeps the bounds. NaN keeps none."""
@@ -42,6 +47,8 @@ class Bound:
 
     def __str__(self) -> str:
         subject = self.metric + (f" {100 * self.hosts:.10g}%" if self.hosts else "")
+        if self.grows:
+            return f"{subject} = {self.grows}"
         if self.least == self.most:
             return f"{subject} = {self.most:g}"
         bounds = {"at least": self.least, "at most": self.most}

@@ -129,6 +129,9 @@ class Experiment:
             if not cell["timers"]:
                 del cell["timers"], cell["max_run_rounds"]
             cell["run"] |= dict.fromkeys(cell.pop("fixed_autos"))
+        for bound in values["expect"]:
+            if not bound["grows"]:  # such bounds must equal those of older manifests
+                del bound["grows"]
         left_out = ("by_size", "sources", "origin", "metrics")
         return {key: values[key] for key in values if key not in left_out}
 

@@ -29,6 +29,7 @@ from testbed.experiment import (
     _saturation,
     _setting_hints,
     _topology_axes,
+    _typed_bounds,
     _warnings,
     experiment_file,
     faults,
@@ -67,6 +68,7 @@ def load(
     network: bool = True,
     reread: bool = True,
     metrics: Sequence[str] = (),
+    expect: Sequence[str] = (),
 ) -> Experiment:
     """Loads an experiment by its name, or from the path of a TOML file. Raises `UsageError`.
 
@@ -74,6 +76,7 @@ def load(
     protocols, and may be paths of files. If all of them are external programs, the file's first
     protocol stays for comparison. `stand_ins` maps a protocol to one that runs in its place, and
     takes over the options that both have. `metrics` replace the file's columns of the table.
+    `expect` are claims such as `rounds_to_all = O(log N)`, which add to the file's bounds.
 
     With `network=False`, no network is built or checked; the engines `rounds` and `counts` need
     none. With `reread=False`, the user's protocols, programs and topologies come from the cache of
@@ -85,6 +88,7 @@ def load(
         document = experiment_file.read(name, variant, protocols, settings)
     except (OptionError, GraphError) as error:
         raise UsageError(f"{name}: {error}") from error
+    document.expect = _typed_bounds.add(document.expect, expect)
     shipped_settings = dict(document.run) if document.folder == experiment_file.FOLDER else {}
     try:
         grid_protocols = (

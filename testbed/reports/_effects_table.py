@@ -19,7 +19,7 @@ from testbed.analysis.summaries._effects import CellComparison, Table
 from testbed.analysis.summaries._measures import COVERAGE, UNTESTED, Measure
 from testbed.analysis.summaries.differences import Comparison
 from testbed.analysis.verdicts.verdict import REFUTED, SUPPORTED, VERIFIED
-from testbed.reports import _marks, _table_layout, text_tables
+from testbed.reports import _law_verdicts, _marks, _table_layout, text_tables
 from testbed.reports._table_layout import Heading, Texts
 from testbed.reports.terminal import Terminal
 from testbed.reports.text_tables import Column
@@ -89,6 +89,7 @@ def for_template(answer: Answer) -> dict[str, Any]:
     """The values that the macro `answer` of a page needs."""
     return {
         "answer": answer,
+        "laws": _law_verdicts.make_blocks(answer.laws),
         "effects": [tabulate(table, answer.closing) for table in answer.tables],
         "all_effects": [_list_comparisons(table) for table in answer.tables if table.lines],
     }

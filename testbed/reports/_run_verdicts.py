@@ -5,6 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 from testbed.analysis import claims
+from testbed.analysis.summaries import _claimed_laws, cell_summary
+from testbed.analysis.verdicts import bounds
 from testbed.analysis.verdicts.verdict import Verdict
 from testbed.records import run_directory, schema_checks
 from testbed.records.tables import RunTables, select_runs
@@ -34,5 +36,7 @@ def read_verdicts(run_dir: Path) -> list[Verdict]:
     runs without judging them. Those of another version are open if they rest on a doubted load."""
     unjudged = run_directory.is_complete_run(run_dir) and not (run_dir / FILE).exists()
     if unjudged and "script" in schema_checks.document(run_dir / run_directory.MANIFEST):
-        return judge_claims(run_directory.load(run_dir))
+        tables = run_directory.load(run_dir)
+        laws = _claimed_laws.judge(cell_summary.rows(tables))
+        return [*judge_claims(tables), *laws, *bounds.judge(tables)]
     return reopen_doubted(run_dir, [*map(Verdict.of_row, run_directory.verdicts(run_dir))])

@@ -23,8 +23,15 @@ from testbed.analysis.summaries import (
     _settings,
     wording,
 )
+from testbed.analysis.summaries._claimed_laws import is_law
 from testbed.analysis.verdicts.verdict import BOUND, NOT_RUN, REFUTED, Verdict
-from testbed.reports import _effects_table, _validation_screen, _verdict_lines, text_tables
+from testbed.reports import (
+    _effects_table,
+    _law_verdicts,
+    _validation_screen,
+    _verdict_lines,
+    text_tables,
+)
 from testbed.reports.terminal import Terminal
 
 STYLE = {"holds": "green", "kept": "green", "refuted": "red", "broken": "red", "open": "yellow"}
@@ -123,6 +130,7 @@ class Outcome:
         """Prints the answer with its table. For an experiment, this can be done before
         claims are judged."""
         console = Terminal()
+        _law_verdicts.show(console, self._answer.laws, self.run_dir)
         _effects_table.show(console, self._answer)
         if not self.brief:
             if line := _settings.fixed_line(self.summary):
@@ -172,12 +180,13 @@ class Outcome:
         """Prints the warnings on an experiment's figures, and then a few lines with labels."""
         for reason in self._describe_health():
             console.say(f"not healthy: {reason}", style="yellow", indent=2)
-        warnings = _group_reasons(self.bounds, self.bounds, _list_warnings)
+        bounds = [row for row in self.bounds if not is_law(row)]
+        warnings = _group_reasons(bounds, bounds, _list_warnings)
         for text in (*text_tables.health_remarks(self.health), *warnings):
             console.say(text, indent=_effects_table.INDENT)
         console.line()
         claim_lines = _verdict_lines.of_claims(self._shown_verdicts)
-        for line in (*_verdict_lines.of_bounds(self.bounds), *claim_lines):
+        for line in (*_verdict_lines.of_bounds(bounds), *claim_lines):
             console.say(line.text, style=line.style, indent=line.indent)
         for note in _long_note.shorten(self.notes):
             console.say(note, indent=_verdict_lines.INDENT)

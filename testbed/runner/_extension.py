@@ -21,7 +21,7 @@ from testbed import _spelling
 from testbed.analysis.queries.cell_conditions import from_cell
 from testbed.analysis.queries.networks import UNIMPAIRED
 from testbed.errors import UsageError
-from testbed.experiment import Cell, Experiment, _saturation, load
+from testbed.experiment import Cell, Experiment, _saturation, _typed_bounds, load
 from testbed.experiment._sources import PLACEHOLDER, file_digest
 from testbed.experiment.programs import catalog as programs
 from testbed.records import provenance, run_directory, schema_checks, unfinished
@@ -144,6 +144,7 @@ class Extension:
                 "--repeats, --set rounds= or --set nodes=", "repeats, rounds or nodes"
             )
             self._refuse("it has all these runs already", f"ask for more with {more}")
+        _typed_bounds.check_sizes(whole)
         numbers = _message_types.numbers(whole)
         if any(numbers[name] != own for name, own in _message_types.numbers(added).items()):
             self._refuse("its protocols share message types", "ask for more runs of all of them")
@@ -275,9 +276,10 @@ def _changes(old: Cell, new: Cell, by_size: Collection[str]) -> list[str]:
 
 def _combined(steps: Sequence[Arguments]) -> dict[str, Any]:
     """The arguments of several commands as those of one. Later values replace earlier ones."""
-    arguments: dict[str, Any] = {"settings": [], "protocols": []}
+    arguments: dict[str, Any] = {"settings": [], "protocols": [], "expect": []}
     for step in steps:
         arguments["settings"] = [*arguments["settings"], *step["settings"]]
+        arguments["expect"] += step.get("expect", ())
         if step["repeats"] is not None:  # as a setting, so that a later setting can replace it
             arguments["settings"].append(f"run.repeats={step['repeats']}")
         arguments |= {key: step[key] for key in ("name", "protocols", "metrics") if step.get(key)}

@@ -18,7 +18,7 @@ from testbed.records import atomic_files, unfinished
 from testbed.records._repeat_command import repeat_command
 
 Arguments = Mapping[str, Any]
-"""`name`, `variant`, `protocols`, `settings`, `repeats` and perhaps `metrics`, as
+"""`name`, `variant`, `protocols`, `settings`, `repeats` and perhaps `metrics` and `expect`, as
 `testbed.experiment.load` takes them."""
 
 MODULE_PATH = f"PYTHONPATH={PLACEHOLDER}"
@@ -41,6 +41,8 @@ def with_arguments(
         "settings": [*map(sources.relocate_setting, arguments.get("settings", ()))],
         "repeats": arguments.get("repeats"),
     }
+    if arguments.get("expect"):
+        relocated["expect"] = [*arguments["expect"]]
     if arguments.get("metrics"):
         relocated["metrics"] = [*experiment.metrics]
     return replace(experiment, origin={"arguments": [*earlier, relocated], **more})
@@ -164,6 +166,7 @@ def _format_arguments(arguments: Arguments) -> list[str]:
         ("--protocol", "protocols"),
         ("--set", "settings"),
         ("--metric", "metrics"),
+        ("--expect", "expect"),
     ):
         words += [word for value in arguments.get(key, ()) for word in (option, value)]
     if arguments["repeats"] is not None:

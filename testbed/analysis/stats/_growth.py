@@ -88,7 +88,7 @@ class Growth:
         """The predicate of a sentence, such as "grows like N" or "is constant"."""
         if self.law == CONSTANT:
             return "is constant"
-        if self.law == LOG and (self._may_level_off() or not self._fits(np.log)):
+        if self.law == LOG and (self.may_level_off() or not self._fits(np.log)):
             return "grows no faster than log N"
         if self.law in (LOG, LINEAR):
             return f"grows like {self.law}"
@@ -202,7 +202,7 @@ class Growth:
         """The growth without the smallest third of the sizes."""
         return Growth({n: self.means[n] for n in sorted(self.means)[len(self.means) // 3 :]})
 
-    def _may_level_off(self) -> bool:
+    def may_level_off(self) -> bool:
         """Whether a - b / sqrt N, which has a limit, fits better than log N. It bends down from
         log N as sqrt N bends up. The test of fit alone would accept 2 - 2/N over 4..32 hosts,
         because `TOLERANCE` is large beside so small a rise."""

@@ -78,15 +78,24 @@ def available(rows: Sequence[Row]) -> list[str]:
     return [name for name in names(rows) if any(name in row for row in rows)]
 
 
+def list_claimed(rows: Sequence[Row]) -> list[str]:
+    """The metrics with a claimed law that some row has."""
+    claimed = (law["metric"] for row in rows for law in row.get("laws", ()) if law["metric"] in row)
+    return [*dict.fromkeys(claimed)]
+
+
 def measures(rows: Sequence[Row], shown: Figures, usual: list[Measure]) -> list[Measure]:
     """The columns of a table: the chosen metrics and the coverage, or else the `usual` ones.
+    The metrics of claimed laws join them.
 
     A usual measure keeps its error rate, so the choice changes none of its tests. The other
     metrics share the rest.
     """
-    if not (chosen := available(rows)):
-        return usual
     known = {each.figure.metric: each for each in usual if each.kind != COVERAGE}
+    chosen, claimed = available(rows), list_claimed(rows)
+    if not chosen and known.keys() >= {*claimed}:
+        return usual
+    chosen = [*dict.fromkeys([*(chosen or known), *claimed])]
     further = [name for name in chosen if name not in known]
     rest = _SHARE_OF_REST * (_ALPHA - sum(known[name].alpha for name in chosen if name in known))
     for name in further:

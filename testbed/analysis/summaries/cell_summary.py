@@ -39,7 +39,7 @@ from testbed.analysis.queries.networks import path_loss
 from testbed.analysis.queries.spread import of_correct
 from testbed.analysis.stats import estimates
 from testbed.analysis.summaries import _intervals, _settings
-from testbed.analysis.verdicts import bounds
+from testbed.analysis.verdicts import _law_evidence, bounds
 from testbed.experiment._bound import OF_MEAN
 from testbed.records import _computed
 from testbed.records.tables import CELL, RunTables, cached_frame
@@ -177,6 +177,8 @@ def _compute_rows(tables: RunTables) -> list[dict[str, Any]]:
         row["duration_s"] = conditions.run.duration_s
         row |= _summarise_endings(tables, valid_runs, conditions)
         row["bounds"] = bound_verdicts.get(row["cell"], [])
+        if laws := [*_law_evidence.list_laws(tables, row["cell"])]:
+            row["laws"] = laws
         row["missed_pattern"] = missed_patterns.get(row["cell"])
         if in_ms(row) and "receive_p99_s" in tables.runs:
             receive_lag_s = tables.runs["receive_p99_s"][

@@ -4,6 +4,7 @@ A run keeps a bound or not. The verdict is about the share of the runs that do, 
 interval of a proportion, for each protocol, size and set of conditions. A run without a value is
 left out, and a note counts it. Each bound is a question of its own, with the error
 rate `ALPHA`. A bound on the load of a router or link is about the mean.
+`summaries/_claimed_laws.py` judges the laws of growth.
 """
 
 from __future__ import annotations
@@ -59,7 +60,7 @@ def judge(tables: RunTables) -> list[Verdict]:
     `details` of a verdict have a row for each of its cells.
     """
     experiment = tables.manifest.get("experiment", {})
-    bounds = [Bound(**fields) for fields in experiment.get("expect", ())]
+    bounds = [Bound(**fields) for fields in experiment.get("expect", ()) if not fields.get("grows")]
     if not bounds:
         return []
     runs = arm_rows(metrics.per_run(tables), tables, 0)

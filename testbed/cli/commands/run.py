@@ -47,8 +47,8 @@ def run(
 
     EXPERIMENT is a shipped name or the path of a TOML file.
 
-    If it has bounds in [expect], the command exits with 3 if one is broken, and with 4 if the runs
-    are too few to tell.
+    With --expect or [expect], the command exits with 3 if a claim is refuted or a bound is broken,
+    and with 4 if one is open.
     """
     from testbed.runner import tasks
 

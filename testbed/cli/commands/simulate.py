@@ -60,8 +60,8 @@ def simulate(
 
     EXPERIMENT is a shipped name or the path of a TOML file.
 
-    If it has bounds in [expect], the command exits with 3 if one is broken, and with 4 if the runs
-    are too few to tell.
+    With --expect or [expect], the command exits with 3 if a claim is refuted or a bound is broken,
+    and with 4 if one is open.
 
     The engine `event` runs the same protocol code as on hosts. `rounds` stores the state of every
     node. `counts` stores only the number of infected nodes, for up to 2^32 nodes. Both refuse

@@ -67,6 +67,9 @@ def sweep(
     EXPERIMENT is a shipped name or the path of a TOML file.
 
     The same command continues a sweep that was interrupted; finished trials are not run again.
+
+    With --expect or a law in [expect], it exits with 3 if a claim is refuted or a bound is broken,
+    and with 4 if one is open.
     """
     from testbed.emulator import lab
     from testbed.runner import tasks
@@ -84,7 +87,12 @@ def sweep(
             print_json(outcome.document())
         else:
             text_table.show(outcome, outcome.keys, details=details)
-        return status_of(outcome.rows)
+        verdicts = {each.verdict for each in outcome.verdicts}
+        # Without a claim, a sweep searches for the cells that keep its file's bounds.
+        if verdicts or asked.get("expect"):
+            verdicts |= {bound["verdict"] for row in outcome.rows for bound in row["bounds"]}
+        status = 3 if "refuted" in verdicts else 4 if "inconclusive" in verdicts else 0
+        return status_of(outcome.rows) or status
 
     with tasks.sweep(
         over=over,

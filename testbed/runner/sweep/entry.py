@@ -25,8 +25,9 @@ import pandas as pd
 
 from testbed import _spelling, experiment
 from testbed.analysis.summaries import _answer, _chosen, cell_summary, headline, network_line
+from testbed.analysis.verdicts.verdict import Verdict
 from testbed.errors import TestbedError, UsageError
-from testbed.experiment import Cell, _skipping, experiment_file
+from testbed.experiment import Cell, _skipping, _typed_bounds, experiment_file
 from testbed.experiment.files import spreadsheet
 from testbed.experiment.loader import forget_files
 from testbed.experiment.replicates import derive_seed
@@ -85,6 +86,11 @@ class Sweep:
         """Sentences on the runs, which stand below the table."""
         return [*self._answer.remarks]
 
+    @property
+    def verdicts(self) -> list[Verdict]:
+        """The verdicts on the claimed laws of growth."""
+        return [*self._answer.laws]
+
     def document(self) -> dict[str, Any]:
         """The document that --json prints."""
         return {
@@ -101,6 +107,7 @@ class Sweep:
             "resumed": self.resumed,
             "notes": self.notes,
             "networks": self.networks,
+            "verdicts": [verdict.row() for verdict in self.verdicts],
             "rows": self.rows,
             "plots": {name: str(path) for name, path in self.plots.items()},
         }
@@ -118,6 +125,7 @@ def prepare(
     protocols: Sequence[str] = (),
     repeats: int | None = None,
     metrics: Sequence[str] = (),
+    expect: Sequence[str] = (),
 ) -> Plan:
     """Loads all trials, so that errors are found before the first one starts. Raises `UsageError`.
 
@@ -146,10 +154,17 @@ def prepare(
                     repeats=repeats,
                     reread=False,
                     metrics=metrics,
+                    expect=expect,
                 ),
             )
             for point in points
         ]
+    sizes = [{cell.nodes for cell in each.cells} for _, each in loaded]
+    if any(len(own) == 1 and own != sizes[0] for own in sizes):
+        cells = tuple(cell for _, each in loaded for cell in each.cells)
+        _typed_bounds.check_sizes(replace(loaded[0][1], cells=cells), sweeps_sizes=True)
+    for _, each in loaded:
+        _typed_bounds.check_sizes(each)
     if not simulated:
         _skipping.check(cell for _, each in loaded for cell in each.cells)
     evidence = SIMULATED if simulated else EMULATED

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from testbed.analysis.summaries import _long_note, _settings
-from testbed.reports import _effects_table, _verdict_lines
+from testbed.reports import _effects_table, _law_verdicts, _verdict_lines
 from testbed.reports.terminal import Terminal
 from testbed.runner.sweep.entry import TABLE, Sweep
 
@@ -14,6 +14,7 @@ MOST = _effects_table.MAX_CELLS
 def show(sweep: Sweep, keys: list[str], *, details: bool = False) -> None:
     """Prints the answer, and the path of the whole table."""
     console = Terminal()
+    _law_verdicts.show(console, sweep.verdicts)
     _effects_table.show(console, sweep._answer)
     if line := _settings.fixed_line(sweep.rows, keys):
         console.say(line, indent=2)

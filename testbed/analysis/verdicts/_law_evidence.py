@@ -1,0 +1,62 @@
+"""Lists the claimed laws of each cell, with what its runs leave in doubt.
+
+These are the `laws` of a summary row. `summaries/_claimed_laws.py` judges the series of such rows.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator
+from typing import Any
+
+from testbed.analysis import metrics
+from testbed.analysis.metrics._registry import traits
+from testbed.analysis.queries import _host_clock, _independent_runs, cell_conditions
+from testbed.analysis.verdicts import _load_samples
+from testbed.analysis.verdicts.selection import Arm, arm_rows
+from testbed.analysis.verdicts.user_protocols import unchecked
+from testbed.experiment._bound import Bound
+from testbed.records.tables import RunTables
+
+
+def list_laws(tables: RunTables, cell: int) -> Iterator[dict[str, Any]]:
+    """Yields an entry for each claimed law. The baseline has none, unless nothing else ran."""
+    experiment, conditions = tables.manifest.get("experiment", {}), cell_conditions.of(tables)[cell]
+    laws = [Bound(**fields) for fields in experiment.get("expect", ()) if fields.get("grows")]
+    protocol, kind = conditions.protocol, conditions.run.kind
+    is_baseline = protocol == experiment.get("baseline")
+    if not laws or (is_baseline and tables.runs["protocol"].nunique() > 1):
+        return
+    runs = arm_rows(tables.runs[tables.runs["cell"] == cell], tables, 0)
+    blocks = [*unchecked([tables], protocol), *Arm(protocol, {}, runs).blocks(least=1)]
+    if is_baseline:
+        blocks = [f"only {protocol} ran, for comparison; `testbed run` judges your program"]
+    periods = [timer.period_rounds(runs["round_s"].min()) for timer in conditions.timers]
+    for bound in laws:
+        is_known = bound.metric in metrics.names()
+        is_counted = is_known and metrics.load(bound.metric).OF == "batch"
+        metric_kind = traits(bound.metric).kind if is_known else ""
+        is_load = is_counted or metric_kind in ("rate", "peak")
+        entry: dict[str, Any] = {
+            "bound": str(bound),
+            "metric": bound.metric,
+            "law": bound.grows,
+            "hosts": bound.hosts,
+            "evidence": tables.evidence,
+            "clock": _host_clock.of_cells([conditions]),
+            "during_spread": is_load and kind == "dissemination",
+            "unfired_timer": "",
+            "timer_rounds": math.ceil(max(periods, default=0)),
+            "blocks": [*blocks],
+            "doubts": [],
+        }
+        if kind == "saturated" and len(tables.batches):
+            batches = _load_samples.batches(tables)
+            batches = batches[(batches["cell"] == cell) & ~batches["voided"].astype(bool)]
+            if bound.metric in batches or metric_kind == "peak":
+                batches = _load_samples.with_trend(tables, batches, bound.metric)
+            entry["blocks"] += _load_samples.blocks(batches)
+            entry["doubts"] += _load_samples.doubts(batches)
+        elif is_load:
+            entry["unfired_timer"] = _independent_runs.find_unfired_timer(tables, cell)
+        yield entry

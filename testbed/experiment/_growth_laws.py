@@ -1,0 +1,56 @@
+"""The laws of growth that a user can claim: their spellings, and the sizes that a verdict needs."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection
+
+CONSTANT, LOG, LINEAR = "O(1)", "O(log N)", "O(N)"
+LAWS = (CONSTANT, LOG, "O(sqrt N)", LINEAR, "O(N log N)", "O(N^2)")
+"""From the slowest."""
+
+MIN_SIZES, MIN_SPAN = 5, 16
+"""The fewest sizes, and the least ratio of the largest to the smallest. With less, a step of a
+staircase looks like a faster law."""
+NEEDED_SIZES = f"{MIN_SIZES} sizes, the largest {MIN_SPAN} times the smallest"
+MIN_LOG_HOSTS = 256
+"""Up to 128 hosts, gossip on a grid, which takes sqrt N rounds, often passes for O(log N)."""
+
+_N = r"(n|\(n\))"
+_LOG = rf"(log(_?2|_?10|₂)?|ln|lg){_N}"
+_SPELLINGS = (
+    "1|const(ant)?",
+    f"{_LOG}|logarithmic",
+    rf"(sqrt|√){_N}|n\^(0?\.5|\(0?\.5\)|\(1/2\))",
+    "n|linear",
+    f"n[*·×]?{_LOG}",
+    r"n(\^2|\^\(2\)|²|[*·×]n)|quadratic",
+)
+
+
+def parse(text: str) -> str:
+    """Returns the law of `LAWS` that a text spells, such as `ln n`; "" if it spells none."""
+    plain = re.sub(r"[\s\\]", "", text.lower()).replace("**", "^")
+    plain = re.sub(r"^o\((.*)\)$", r"\1", plain.replace("{", "(").replace("}", ")"))
+    spelt = (law for law, form in zip(LAWS, _SPELLINGS, strict=True) if re.fullmatch(form, plain))
+    is_little_o = text.lstrip().startswith("o")  # o(N) excludes N, so it is another claim
+    return "" if is_little_o else next(spelt, "")
+
+
+def lacks_sizes(sizes: Collection[int]) -> bool:
+    return len(sizes) < MIN_SIZES or max(sizes) < MIN_SPAN * min(sizes)
+
+
+def complete_sizes(sizes: Collection[int], law: str) -> list[int]:
+    """Returns these sizes with further ones that allow a verdict on the law. Small
+    groups are cheap, so it prefers them."""
+    found = {*sizes}
+    while law == LOG and max(found) < MIN_LOG_HOSTS:
+        found.add(2 * max(found))
+    while lacks_sizes(found):
+        gaps = [2 * n for n in found if 4 * n <= min((m for m in found if m > n), default=0)]
+        if gaps and len(found) < MIN_SIZES:
+            found.add(min(gaps))
+        else:
+            found.add(min(found) // 2 if min(found) >= 16 else 2 * max(found))
+    return sorted(found)
