@@ -67,6 +67,7 @@ _NO_SETTINGS = {
 
 _LATER_KEYWORDS: dict[str, Callable[[Any], Any]] = {
     "metrics": lambda value: _metric_names.check(texts("metrics", value)),
+    "expect": lambda value: texts("expect", value),
 }
 """Keywords that the first version lacked, so a user's option may have their name. Each has the
 function that converts its value for `loader.load`."""

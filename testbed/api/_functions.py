@@ -30,6 +30,7 @@ def run(
     protocols: _Protocol | Iterable[_Protocol] = (),
     repeats: int | None = None,
     metrics: str | Iterable[str] = (),
+    expect: str | Iterable[str] = (),
     variant: str = "default",
     seed: int | None = None,
     results: str | Path = "results",
@@ -47,7 +48,8 @@ def run(
     `key=value`. `protocols` are names, paths or classes, and replace those of the experiment.
     `topology` is a name, a path, a Mininet `Topo` or a networkx graph. A `Path` always means a
     file; a string is a name unless it looks like a path. `metrics` choose the columns of the table,
-    and the panels of the overview.
+    and the panels of the overview. `expect` takes claims such as `"rounds_to_all = O(log N)"` or
+    `"seconds_to_all <= 5"`; the result's `verdicts` has them under the claim "expect".
 
     `variant` is "quick", "default" or "full". An interrupt keeps the finished cells, and the same
     call with `resume=True` continues. `extend` names a stored run, whose missing repeats or sizes
@@ -63,7 +65,7 @@ def run(
         given = Arguments(results, whole("seed", seed), resume=resume, extend=extend)
         shown = flag("progress", progress)
         asked = given.experiment(experiment, variant, settings, protocols, repeats, keywords)
-        asked = given.with_keywords(asked, metrics=metrics)
+        asked = given.with_keywords(asked, metrics=metrics, expect=expect)
         task = tasks.run(
             results=given.results,
             seed=given.seed,
@@ -83,6 +85,7 @@ def simulate(
     protocols: _Protocol | Iterable[_Protocol] = (),
     repeats: int | None = None,
     metrics: str | Iterable[str] = (),
+    expect: str | Iterable[str] = (),
     variant: str = "default",
     seed: int | None = None,
     results: str | Path = "results",
@@ -106,7 +109,7 @@ def simulate(
         given = Arguments(results, whole("seed", seed), resume=resume, extend=extend)
         shown = flag("progress", progress)
         asked = given.experiment(experiment, variant, settings, protocols, repeats, keywords)
-        asked = given.with_keywords(asked, metrics=metrics)
+        asked = given.with_keywords(asked, metrics=metrics, expect=expect)
         task = tasks.simulate(
             results=given.results,
             seed=given.seed,
@@ -207,6 +210,7 @@ def sweep(
     protocols: _Protocol | Iterable[_Protocol] = (),
     repeats: int | None = None,
     metrics: str | Iterable[str] = (),
+    expect: str | Iterable[str] = (),
     variant: str = "default",
     seed: int = 1,
     results: str | Path = "results",
@@ -235,7 +239,7 @@ def sweep(
             raise wrong("seed", seed, "give a whole number; the same call must find its sweep")
         asked = given.experiment(experiment, variant, settings, protocols, repeats, keywords)
         axes = given.axes(over)
-        asked = given.with_keywords(asked, axes, metrics=metrics)
+        asked = given.with_keywords(asked, axes, metrics=metrics, expect=expect)
         with tasks.sweep(
             **asked,
             over=axes,
