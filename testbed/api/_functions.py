@@ -143,8 +143,8 @@ def validate(
     `replace={"push": Mine}` judges your protocol by the claims about push. `simulate=True` judges
     by simulations, and `False` on hosts; the default is hosts if this machine can emulate them.
     `cluster` is the address of a Dask scheduler, and `remote` names machines that were added with
-    `testbed remote add`. The other arguments are those of `run`. All claims take some 20 minutes,
-    or 2 with `variant="quick"`.
+    `testbed remote add`. The other arguments are those of `run`. For the durations, see
+    docs/reference/performance.md.
     """
     machine.refuse_windows()
     from testbed.api import _arguments
