@@ -40,7 +40,7 @@ MANIFEST = "manifest.json"
 file."""
 HEADLINE = "headline.txt"
 """The file with the short summary of the result."""
-_HEADLINE_VERSION_FILE, _HEADLINE_VERSION = ".headline-version", "7"
+_HEADLINE_VERSION_FILE, _HEADLINE_VERSION = ".headline-version", "8"
 """The file that says which version of the code wrote a stored headline, and the current version.
 Raise it when stored headlines become wrong, so that they are computed again."""
 SWEEP = "sweep.json"

@@ -1,4 +1,4 @@
-"""Reopens the stored verdicts that rest on a load which this version doubts.
+"""Reopens the stored verdicts that rest on a load which this version doubts, or on shared faults.
 
 Tables and remarks are computed from the runs, but verdicts are stored. A page must not doubt a load
 and call its bound kept. All other verdicts stay as they were stored, and no file changes.
@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from testbed.analysis import claims
+from testbed.analysis.queries import _fault_draws
 from testbed.analysis.verdicts import _load_samples, bounds
 from testbed.analysis.verdicts.verdict import BOUND, REFUTED, Verdict
 from testbed.records import provenance, run_directory, schema_checks
@@ -27,6 +28,8 @@ def reopen_doubted(run_dir: Path, stored: list[Verdict]) -> list[Verdict]:
     manifest = schema_checks.document(run_dir / run_directory.MANIFEST)
     if manifest.get("testbed_code") == provenance.code_hash():
         return stored
+    if manifest.get("timelines") and any(row.claim == BOUND for row in stored):
+        stored = _count_draws_in_bounds(run_directory.load(run_dir), stored)
     tables = [*_load_saturated(run_dir)]
     has_bounds = any(row.claim == BOUND for row in stored)  # each tests its own load
     if not any(has_bounds or _load_samples.has_doubted_load(each) for each in tables):
@@ -34,6 +37,13 @@ def reopen_doubted(run_dir: Path, stored: list[Verdict]) -> list[Verdict]:
     judged = _judge_again({row.claim for row in stored}, tables, manifest)
     doubted = [row for row in judged if _load_samples.REASONS & {*row.reasons}]
     return [next((new for new in doubted if _replaces(new, row)), row) for row in stored]
+
+
+def _count_draws_in_bounds(tables: RunTables, stored: list[Verdict]) -> list[Verdict]:
+    """Judges bounds again if runs shared their random faults, because older versions counted each
+    of these runs."""
+    judged = bounds.judge(tables) if _fault_draws.are_shared(tables) else []
+    return [next((new for new in judged if _has_same_runs(new, row)), row) for row in stored]
 
 
 def _load_saturated(run_dir: Path) -> Iterator[RunTables]:
@@ -58,11 +68,14 @@ def _judge_again(
 
 
 def _replaces(new: Verdict, old: Verdict) -> bool:
-    """Returns whether both judge the same runs, and the doubt applies to the old verdict. Versions
-    may name different conditions, and a validation may have judged further sizes."""
+    """Returns whether both judge the same runs, and the doubt applies to the old verdict."""
+    return _has_same_runs(new, old) and (new.blocked or old.verdict != REFUTED)
+
+
+def _has_same_runs(new: Verdict, old: Verdict) -> bool:
+    """Versions may name different conditions, and a validation may have judged further sizes."""
     if (new.claim, new.part, new.evidence) != (old.claim, old.part, old.evidence):
         return False
     ours, theirs = new.row()["conditions"], old.row()["conditions"]
     shared = (ours.keys() & theirs.keys()) - {"sizes"}
-    is_same = all(ours[name] == theirs[name] for name in shared)
-    return is_same and (new.blocked or old.verdict != REFUTED)
+    return all(ours[name] == theirs[name] for name in shared)

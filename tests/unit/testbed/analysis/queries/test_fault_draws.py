@@ -1,5 +1,6 @@
 """Runs that share a draw of random faults are one sample for intervals, tests and bounds."""
 
+import json
 from dataclasses import replace
 from pathlib import Path
 
@@ -7,14 +8,17 @@ import pytest
 import scipy.stats
 
 import testbed
+from testbed import experiment
 from testbed.analysis import metrics
 from testbed.analysis.queries import _fault_draws
 from testbed.analysis.stats._clustered import ClusteredProportion
 from testbed.analysis.stats.estimates import Proportion
 from testbed.analysis.summaries import cell_summary, differences, figures
 from testbed.analysis.verdicts import bounds
+from testbed.errors import Notice
 from testbed.experiment.batches import batches
 from testbed.records.tables import RunTables
+from testbed.runner._stored_result import StoredResult
 from testbed.runner.simulation import _events
 
 LOAD = "core_packets_per_round"
@@ -128,3 +132,18 @@ def test_a_protocol_with_leaders_fails_as_often_as_one_of_them_is_dead(tmp_path:
     assert row["reached_all"]["mean"] == pytest.approx(6 * 5 / (8 * 7), abs=0.15)  # 3 sigma
     assert "interval_omits" not in row
     assert bounds.judge(result.tables)[0].verdict == "refuted"
+
+
+@pytest.mark.long
+def test_an_older_result_keeps_no_bound_by_shared_faults_and_has_no_repeat(tmp_path: Path) -> None:
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(_fault_draws, "are_shared", lambda _: False)
+        old = simulate_with_batches_of_real_time(tmp_path, 24)
+    assert "inconclusive" not in {each.verdict for each in old.verdicts}
+    manifest = json.loads((old.run_dir / "manifest.json").read_text()) | {"testbed_code": "older"}
+    del manifest["timelines"][0]["draw"]
+    (old.run_dir / "manifest.json").write_text(json.dumps(manifest))
+    assert {each.verdict for each in testbed.load(old.run_dir).verdicts} == {"inconclusive"}
+    loaded = experiment.load(str(tmp_path / "case.toml"), settings=["concurrent=24"])
+    with pytest.warns(Notice, match="fewer runs now share a draw"):
+        StoredResult(old.run_dir, manifest).as_repeat(loaded, "simulated")
