@@ -81,7 +81,8 @@ LIST
 
 has() { command -v "$1" >/dev/null 2>&1; }
 
-# As requires-python in pyproject.toml. On a Mac, a Python for Intel processors would get no libraries.
+# The versions that requirements.lock has libraries for.
+# On a Mac, a Python for Intel processors would get no libraries.
 supported="Python 3.11 to 3.14"
 is_supported='import os, sys
 if sys.platform == "darwin" and os.uname()[4] != "arm64": sys.exit(1)

@@ -464,11 +464,12 @@ def test_an_intel_mac_is_told_its_two_ways(mac: Clone) -> None:
 
 
 def test_the_set_up_takes_the_versions_of_python_that_the_project_names() -> None:
-    wanted = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["requires-python"]
-    oldest, beyond = re.fullmatch(r">=3\.(\d+),<3\.(\d+)", wanted).groups()
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
+    oldest, *_, newest = re.findall(r"Python :: 3\.(\d+)", str(project["classifiers"]))
+    assert project["requires-python"] == f">=3.{oldest}"  # only the lock file has an upper limit
     script = (ROOT / "setup.sh").read_text()
-    assert f'supported="Python 3.{oldest} to 3.{int(beyond) - 1}"' in script
-    assert f"(3, {oldest}) <= sys.version_info < (3, {beyond})" in script
+    assert f'supported="Python 3.{oldest} to 3.{newest}"' in script
+    assert f"(3, {oldest}) <= sys.version_info < (3, {int(newest) + 1})" in script
     assert (3, int(oldest)) == OLDEST_PYTHON
 
 
