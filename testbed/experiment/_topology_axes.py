@@ -50,6 +50,18 @@ def warn_of_listed_branches(topology: str, axes: Mapping[str, list[Any]]) -> Non
         warnings.warn(f"warning: {message}", Notice, stacklevel=1)
 
 
+def warn_of_divided_lists(topology: str, axes: Mapping[str, list[Any]]) -> None:
+    """Warns of `fans=4,3`, which is two networks, if the parameter would also take one list."""
+    for parameter in catalog.parameters(topology):
+        values = axes.get(parameter.name, [])
+        is_flat = not any(isinstance(each, list | tuple) for each in values)
+        if parameter.kind is tuple and len(values) > 1 and is_flat:
+            listed = ",".join(map(repr, values))
+            message = f"{parameter.name} = {listed} makes {len(values)} networks"
+            remedy = f"for one network with this list, write [[{listed}]]"
+            warnings.warn(f"warning: {message}; {remedy}", Notice, stacklevel=1)
+
+
 def with_joined_fields(
     topology: str, axes: Mapping[str, list[Any]], max_values: int
 ) -> dict[str, list[Any]]:

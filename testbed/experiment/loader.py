@@ -428,6 +428,7 @@ def _collect_axes(document: Document, kind: str, name: str) -> dict[str, list[An
     if kind == "protocol":
         return axes
     _topology_axes.warn_of_listed_branches(name, axes)
+    _topology_axes.warn_of_divided_lists(name, axes)
     return _topology_axes.with_joined_fields(name, axes, MOST_CELLS)
 
 

@@ -71,11 +71,12 @@ def write_topology(folder, declaration):
     ],
 )
 def test_a_flat_list_gives_several_cells_if_the_default_is_one_number(
-    tmp_path, declaration, typed, values
+    tmp_path, declaration, typed, values, recwarn
 ):
     settings = [*write_topology(tmp_path, declaration), f"topology.levels={typed}"]
     cells = experiment.load("latency", settings=settings).cells
     assert [cell.parameters["levels"] for cell in cells] == values
+    assert any("write [[10,100]]" in str(each.message) for each in recwarn) == (len(values) > 1)
 
 
 def test_each_list_of_a_sweep_is_one_value(tmp_path):
