@@ -26,7 +26,7 @@ from typing import TYPE_CHECKING, Any
 from testbed import _spelling
 from testbed.errors import TestbedError, UsageError, suggest_names
 from testbed.experiment.files import text
-from testbed.records import atomic_files, lab_boundary, schema_checks, unfinished
+from testbed.records import _inner_runs, atomic_files, lab_boundary, schema_checks, unfinished
 from testbed.records.atomic_files import PARTIAL, ResultsError
 from testbed.records.schema_checks import RunError
 from testbed.records.tables import FORMAT as FORMAT
@@ -82,12 +82,17 @@ class RunDirectory:
 
     def finish(self) -> Path:
         """Completes the directory: fsyncs all files, renames it, and points `latest` at it if
-        possible."""
+        possible. An experiment of a validation leaves `latest` with a user's own result."""
         link_name = f".{LATEST}"
+        with atomic_files.catch_write_errors(self.partial):
+            is_inner = _inner_runs.mark_if_inner(self.partial)
+        latest = self.final.with_name(LATEST)
+        leaves_latest = is_inner and is_complete_run(latest) and not _inner_runs.is_inner(latest)
         with suppress(OSError):  # vfat and some shares have no symbolic links
             # The link is inside the run until the run is whole. So a SIGKILL leaves no stray link
             # beside it.
-            (self.partial / link_name).symlink_to(self.final.name)
+            if not leaves_latest:
+                (self.partial / link_name).symlink_to(self.final.name)
         with atomic_files.catch_write_errors(self.partial):
             for path in self.partial.rglob("*"):
                 if not path.is_symlink():
@@ -272,18 +277,17 @@ def trials(folder: Path) -> tuple[int, list[tuple[dict[str, Any], Path]]]:
 
 def _find_newest_run(experiment_folder: Path) -> Path | None:
     """Returns the run that the link `latest` points to. If that link is missing, broken or a copy,
-    returns the newest run by name."""
+    returns the user's newest run by name, or else that of a validation."""
     if not os.path.isdir(experiment_folder):
         return None
     latest = experiment_folder / LATEST
     if latest.is_symlink() and (latest / MANIFEST).is_file():
         return latest
     manifests = _sort_oldest_first(experiment_folder.glob(f"*/{MANIFEST}"))
-    return (
-        manifests[-1].parent
-        if manifests
-        else next(iter(unfinished.newest_first(experiment_folder)), None)
-    )
+    if not (runs := [manifest.parent for manifest in reversed(manifests)]):
+        return next(iter(unfinished.newest_first(experiment_folder)), None)
+    own = (run for run in runs if run.name != LATEST and not _inner_runs.is_inner(run))
+    return next(own, runs[0])
 
 
 def complete_runs(results: Path) -> list[Path]:

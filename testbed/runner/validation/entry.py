@@ -19,7 +19,7 @@ from testbed.analysis.summaries import _settings, cell_summary
 from testbed.analysis.verdicts import _three_levels, user_protocols
 from testbed.experiment import _skipping, replicates
 from testbed.progress import Progress
-from testbed.records import provenance, run_directory
+from testbed.records import _inner_runs, provenance, run_directory
 from testbed.records.atomic_files import ResultsError
 from testbed.records.fidelity import health
 from testbed.records.tables import RunTables
@@ -97,6 +97,7 @@ def validate(
         else:
             ledger = _resumption.begin(folder, plan.request, seed)
         stack.enter_context(ledger)
+        stack.enter_context(_inner_runs.validating())
         is_random = any(has_random_network(step.experiment) for step in plan.steps)
         if is_random and ledger.seed != likely_seed:
             plan = replace(make_plan(ledger.seed), request=plan.request)

@@ -1,0 +1,37 @@
+"""A validation never takes `latest` from a user's own result."""
+
+from pathlib import Path
+
+import pytest
+
+import testbed
+from testbed.records import _inner_runs, run_directory
+
+
+def store(results: Path, name: str = "latency", **manifest) -> Path:
+    with run_directory.new_run(results, name, 1) as directory:
+        directory.write_json(run_directory.MANIFEST, manifest)
+        return directory.finish()
+
+
+def test_latest_follows_validations_until_the_user_has_a_result(tmp_path: Path) -> None:
+    latest = tmp_path / "latency/latest"
+    store(tmp_path, "validation", runs=[str(store(tmp_path))])  # as older versions did
+    with _inner_runs.validating():
+        for _ in range(2):
+            assert store(tmp_path) == latest.resolve()
+            assert store(tmp_path, "validation") == run_directory.find("validation", tmp_path)
+    own = store(tmp_path)
+    with _inner_runs.validating():
+        store(tmp_path)
+    assert latest.resolve() == own
+    latest.unlink()  # as on a drive without links
+    assert run_directory.find("latency", tmp_path) == own
+
+
+@pytest.mark.long
+def test_the_name_of_an_experiment_means_the_users_result(tmp_path: Path) -> None:
+    own = store(tmp_path)
+    testbed.validate("C1", variant="quick", simulate=True, nodes=8, repeats=2, results=tmp_path)
+    assert len([*tmp_path.glob("latency/[0-9]*")]) > 1
+    assert run_directory.find("latency", tmp_path) == own
