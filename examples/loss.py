@@ -8,7 +8,7 @@ with testbed.Network("hierarchy", nodes=32, depth=2) as net:
     gossip = net.start_gossip("push", fan_out=2, round_s=0.2)
     for loss in LOSSES:
         net.set_loss(loss)
-        for spread in gossip.measure_spread(REPEATS, "h1"):
+        for spread in gossip.measure_spread(REPEATS, source="random"):
             print(f"{loss:.0%} loss: {spread}")
         gossip.save("my_loss", claims=["C5"], plots=False)  # each run keeps the loss that it had
 gossip.save("my_loss").show()  # now with the plots

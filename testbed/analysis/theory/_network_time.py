@@ -1,6 +1,6 @@
 """A reference for the time that push takes to reach all hosts of any network.
 
-Model: that of `simulator.oracles.reference`, with nested groups of any size, a random source, and
+Model: that of `simulator.oracles.reference`, with nested groups of any size, any sources, and
 the loss and the mean delay of each path. It shares no code with the agents.
 
 Reference: lecture, "Topology-Aware Gossip", for the choice of targets in nested groups.
@@ -24,10 +24,16 @@ MOST_ROUNDS = 1000
 
 @lru_cache(maxsize=64)
 def rounds_to_all(
-    graph: Graph, law: str, fan_out: int, replacement: bool, round_s: float, runs: int
+    graph: Graph,
+    law: str,
+    fan_out: int,
+    replacement: bool,
+    round_s: float,
+    runs: int,
+    sources: tuple[int, ...] = (),
 ) -> Floats:
     """The times of so many epidemics, in rounds. The same arguments give the same times."""
-    return infection_times(graph, law, fan_out, replacement, round_s, runs)[:, -1]
+    return infection_times(graph, law, fan_out, replacement, round_s, runs, 0, sources)[:, -1]
 
 
 @lru_cache(maxsize=64)
@@ -39,15 +45,20 @@ def infection_times(
     round_s: float,
     runs: int,
     crashed: int = 0,
+    sources: tuple[int, ...] = (),
 ) -> Floats:
     """A row for each epidemic: the rounds at which 1, 2, ... living hosts had the multicast.
 
-    `crashed` random hosts are dead from the start, but not the source.
+    `crashed` random hosts are dead from the start, but not the source. The epidemics begin at the
+    `sources` in equal shares, or else at random hosts.
     """
     nodes, rng = graph.nodes, np.random.default_rng([graph.nodes, law == NESTED])
     targets, paths = _Targets(graph, law, rng), _HostPaths(graph)
     phase, infected_at = rng.random((runs, nodes)), np.full((runs, nodes), np.inf)
-    source = np.arange(runs), rng.integers(nodes, size=runs)
+    origins = rng.integers(nodes, size=runs)
+    if sources:
+        origins = np.take(sources, np.arange(runs) * len(sources) // runs)
+    source = np.arange(runs), origins
     infected_at[source] = 0
     if crashed:
         lots = rng.random((runs, nodes))

@@ -98,8 +98,8 @@ def interpolate_rounds(left: float, missing: Floats) -> float:
 def _draw_on_network(arm: Arm, nodes: int, crashed: int) -> Floats:
     round_s = _predicted_time.median_round_s(arm, nodes)
     choice = UNIFORM, int(arm.conditions["fan_out"]), bool(arm.conditions["replacement"])
-    runs = rules.reference_runs(nodes)
-    return infection_times(arm.cell(nodes).graph, *choice, round_s, runs, crashed)
+    runs, sources = rules.reference_runs(nodes), _predicted_time.list_sources(arm, nodes)
+    return infection_times(arm.cell(nodes).graph, *choice, round_s, runs, crashed, sources)
 
 
 def share_network(one: Arm, other: Arm) -> bool:
@@ -131,6 +131,8 @@ def skip_if_network_dominates(finding: Finding, arm: Arm) -> Finding:
         return finding
     measured = f", and the runs {finding.measured.value:.2f}" if finding.measured else ""
     factors = f"On this network theory gives the factor {predicted:.2f}{measured}"
+    if _predicted_time.has_fixed_source(arm):
+        factors += f", from one source; {_predicted_time.RANDOM_SOURCES_REMEDY}"
     for assumption in (assume.NEGLIGIBLE_DELAY, assume.UNIFORM_LOSS):
         for cell in arm.cells:
             if not assumption.holds(cell):

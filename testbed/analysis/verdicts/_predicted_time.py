@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections import Counter
 from functools import partial
 from typing import Any
 
@@ -35,6 +36,8 @@ MODELLED = (
 )
 """What `reference_time` assumes besides `SPREADS_TO_ALL`."""
 
+RANDOM_SOURCES_REMEDY = 'give measure_spread source="random"'
+
 
 def reference_time(arm: Arm, nodes: int, law: str) -> Estimate:
     """The mean rounds until all hosts have the multicast; nan if the reference does not finish."""
@@ -43,8 +46,28 @@ def reference_time(arm: Arm, nodes: int, law: str) -> Estimate:
     stated, cell = user_protocols.like_push(arm).conditions, arm.cell(nodes)
     runs = int(np.clip(100_000 // nodes, 50, 2000))  # the times of large groups scatter less
     choice = law, int(stated["fan_out"]), bool(stated["replacement"])
-    times = rounds_to_all(cell.graph, *choice, median_round_s(arm, nodes), runs)
+    times = rounds_to_all(
+        cell.graph, *choice, median_round_s(arm, nodes), runs, list_sources(arm, nodes)
+    )
     return estimates.mean(times) if np.isfinite(times).all() else Estimate(math.nan, math.nan)
+
+
+def list_sources(arm: Arm, nodes: int) -> tuple[int, ...]:
+    """Returns the sorted sources of a script's valid runs of one size; () for an experiment. Runs
+    of an experiment that are pooled with a script's get evenly spaced sources."""
+    if "chosen_source" not in arm.rows:
+        return ()
+    sources = arm.values("chosen_source", nodes)
+    if (is_drawn := np.isnan(sources)).all():
+        return ()
+    spaced = (np.arange(is_drawn.sum()) + 0.5) * nodes / max(1, is_drawn.sum())
+    return tuple(sorted(map(int, [*sources[~is_drawn], *spaced])))
+
+
+def has_fixed_source(arm: Arm) -> bool:
+    """Returns whether most runs of some size began at one host."""
+    by_size = filter(None, (list_sources(arm, nodes) for nodes in arm.sizes))
+    return any(2 * max(Counter(sources).values()) > len(sources) for sources in by_size)
 
 
 def median_round_s(arm: Arm, nodes: int) -> float:
@@ -92,6 +115,11 @@ def growth(arm: Arm, law: str) -> dict[str, Any]:
     usual = estimates.exponent(sizes, [_on_two_subnets(arm, n, law) for n in sizes]).value
     higher = max(0.0, round(expected - usual, 2))
     if law == NESTED and (cause := _find_starved_group(arm)):
+        if _begins_in_starved_group(arm):
+            assumed = "rumors begin at random hosts"
+            instead = f"here most began in the group that is hardest to reach ({cause})"
+            skipped = f"it assumes that {assumed}; {instead}; {RANDOM_SOURCES_REMEDY}"
+            return {"skipped": skipped, "assumption": assumed}
         return _growth_with_starved_group(arm, log_growth(), predicted, usual, cause)
     fields = log_growth(higher_by=higher).report(predicted)
     fields = {"margin": Interval(-math.inf, rules.EXPONENT_SUPPORTS + higher)} | fields
@@ -101,6 +129,8 @@ def growth(arm: Arm, law: str) -> dict[str, Any]:
             f"sizes {sizes}: on this network the reference itself has the exponent {expected:.2f}, "
             "which does not tell log N from sqrt N; begin with more hosts in each subnet"
         )
+        if has_fixed_source(arm):
+            steep += f", or {RANDOM_SOURCES_REMEDY}"
         return fields | {"blocks": (*fields["blocks"], steep)}
     return fields
 
@@ -124,6 +154,14 @@ def _find_starved_group(arm: Arm) -> str:
         f"a group of {hosts:,} among {largest:,} hosts gets so few datagrams from outside that it "
         f"waits {last:.3g} rounds for one, about N/{largest / last:.0f}"
     )
+
+
+def _begins_in_starved_group(arm: Arm) -> bool:
+    """Returns whether most of the largest runs were spared the longest wait."""
+    nodes = arm.sizes[-1]
+    graph, sources = arm.cell(nodes).graph, list_sources(arm, nodes)
+    _, hosts = longest_wait(map(graph.groups, range(nodes)), fan_out=1)
+    return 2 * sum(hosts in map(len, graph.groups(source)) for source in sources) > len(sources)
 
 
 def _growth_with_starved_group(

@@ -245,7 +245,10 @@ def dissemination(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
 @cached_frame
 def _runs(tables: RunTables) -> pd.DataFrame:
     """The `arm_rows` runs of a directory with their metrics and curves, for `dissemination`."""
-    return arm_rows(metrics.per_run(tables).merge(curves(tables), how="left", on="run"), tables, 0)
+    rows = metrics.per_run(tables).merge(curves(tables), how="left", on="run")
+    if "script" in tables.manifest:  # an experiment draws its sources
+        rows["chosen_source"] = rows["run"].map(tables.deliveries.groupby("run")["origin"].first())
+    return arm_rows(rows, tables, 0)
 
 
 def with_uniform_loss(tables: Sequence[RunTables], protocol: str) -> list[Arm]:

@@ -24,6 +24,7 @@ from testbed.errors import Notice
 from testbed.records.checkpoints import Checkpoints
 from tests.network.live.test_live import ROUND_S
 from tests.network.live.test_shell import piped
+from tests.unit.testbed.experiment import test_timers
 
 pytestmark = [
     pytest.mark.network,
@@ -364,3 +365,23 @@ def test_a_claim_is_stored_but_printed_only_if_a_save_names_it(start_network, ca
     result.show()
     assert "C11" in {row.claim for row in result.verdicts}
     assert ("C11" in capsys.readouterr().out) == bool(claims)
+
+
+@pytest.mark.long
+def test_rumors_begin_at_the_first_or_at_random_live_hosts(start_network) -> None:
+    gossip = start_network("two_subnets", nodes=4).start_gossip("push", round_s=ROUND_S, seed=1)
+    gossip.kill("h1")
+    assert {each.source for each in gossip.measure_spread(3)} == {"h2"}
+    assert {each.source for each in gossip.measure_spread(20, "random")} == {"h2", "h3", "h4"}
+
+
+@pytest.mark.long
+def test_a_count_has_whole_periods_of_a_timer_or_names_it(start_network, tmp_path) -> None:
+    test_timers.write(tmp_path, test_timers.every(4 * ROUND_S))
+    net = start_network("two_subnets", nodes=4)
+    gossip = net.start_gossip(tmp_path / "timed.py", round_s=ROUND_S, retention="forever")
+    gossip.measure_load(9, repeats=1)
+    assert save(gossip).tables.batches["rounds"].sum() == pytest.approx(12, abs=1)
+    with pytest.warns(Notice, match='timer "sync" fires every 4 rounds'):
+        gossip.measure_load(5, repeats=1)
+    assert save(gossip).summary[0]["slow_timer"]["name"] == "sync"
