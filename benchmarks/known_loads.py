@@ -2,9 +2,10 @@
 
     python benchmarks/known_loads.py FIRST END [--kind saturated] [--engine simulator]
 
-The seeds are FIRST to END - 1. tests/generated/known_loads.py draws and checks the cases. The exit
+The seeds are FIRST to END - 1. tests/generated/known_loads.py draws and checks the cases, and
+known_samples.py those of `--kind samples`: dead hosts, slow timers and shares. The exit
 status is 1 if under 90% of the cases have every value by hand in its interval, or if a bound that
-is broken by a tenth is kept. PYTHONPATH can name another clone, whose testbed is then measured.
+is clearly broken is kept. PYTHONPATH can name another clone, whose testbed is then measured.
 """
 
 from __future__ import annotations
@@ -16,31 +17,41 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parent.parent))
 
-from tests.generated.known_loads import ENGINES, KINDS, check, draw
+from tests.generated import known_samples
+from tests.generated.known_loads import ENGINES, KINDS, Report, check, draw
+
+
+def run_case(seed: int, kind: str, engine: str, folder: Path) -> tuple[object, str, Report]:
+    """Returns a seed's case, the group in which it is counted, and its report."""
+    if kind == "samples":
+        sample = known_samples.draw(seed)
+        return sample, sample.subject, known_samples.check(sample, folder, engine)
+    case = draw(seed, kind, engine)
+    return case, "random loads" if case.is_random else "exact loads", check(case, folder)
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("first", type=int)
     parser.add_argument("end", type=int)
-    parser.add_argument("--kind", choices=KINDS, default=KINDS[0])
+    parser.add_argument("--kind", choices=(*KINDS, "samples"), default=KINDS[0])
     parser.add_argument("--engine", choices=ENGINES, default=ENGINES[0])
     asked = parser.parse_args()
     seeds, kept = range(asked.first, asked.end), 0
-    covers: dict[str, list[bool]] = {"random": [], "exact": []}
+    covers: dict[str, list[bool]] = {}
     if not seeds:
         parser.error(f"no seed is from {asked.first} to {asked.end} - 1; raise END")
     for seed in seeds:
-        case = draw(seed, asked.kind, asked.engine)
         with tempfile.TemporaryDirectory() as folder:
-            report = check(case, Path(folder))
-        covers["random" if case.is_random else "exact"].append(not report.misses)
+            case, group, report = run_case(seed, asked.kind, asked.engine, Path(folder))
+        covers.setdefault(group, []).append(not report.misses)
         kept += len(report.kept)
         if findings := [*report.misses, *(f"kept: {bound}" for bound in report.kept)]:
             print(case, *findings, sep="\n    ", flush=True)
     for name, own in covers.items():
-        print(f"{sum(own)} of {len(own)} {name} loads have every value by hand in its interval")
-    print(f"{kept} of {2 * len(seeds)} bounds that are broken by a tenth were kept")
+        print(f"{sum(own)} of {len(own)} cases of {name} have every value by hand in its interval")
+    bounds = len(seeds) if asked.kind == "samples" else 2 * len(seeds)
+    print(f"{kept} of {bounds} clearly broken bounds were kept")
     return int(sum(map(sum, covers.values())) < 0.9 * len(seeds) or kept > 0)
 
 
