@@ -140,13 +140,14 @@ def extend_rounds(cells: tuple[Cell, ...]) -> tuple[Cell, ...]:
 def shortest_round_s(cell: Cell) -> float:
     """Returns how far hosts may shorten the planned round, so that the warm-up still covers the
     longest delay and the start of the timers."""
-    timers_s = [timer.warm_up_s for timer in cell.timers if not timer.round_s]
-    round_s = max([longest_delay_s(cell.graph()), *timers_s]) / max(1, cell.run.warmup_rounds)
+    if any(timer.warm_up_s and not timer.round_s for timer in cell.timers):
+        return cell.run.planned_round_s
+    round_s = longest_delay_s(cell.graph()) / max(1, cell.run.warmup_rounds)
     return min(round_s, cell.run.planned_round_s)
 
 
 def extend_warm_up(cells: tuple[Cell, ...]) -> tuple[Cell, ...]:
-    """Returns the cells, each saturated one with its `default_warm_up` or that of its timers."""
+    """Returns the cells, each saturated one with its `default_warm_up` plus that of its timers."""
     cells = tuple(
         replace(cell, run=replace(cell.run, warmup_rounds=default_warm_up(cell.graph(), cell.run)))
         if cell.run.kind == "saturated"
@@ -162,5 +163,6 @@ def extend_warm_up(cells: tuple[Cell, ...]) -> tuple[Cell, ...]:
 def _wait_for_timers(cell: Cell) -> Cell:
     if cell.run.kind != "saturated":
         return cell
-    rounds = max(cell.run.warmup_rounds, plan_timer_warm_up(cell))
+    # With the larger of the two, a timer would fire just as the count ends.
+    rounds = cell.run.warmup_rounds + plan_timer_warm_up(cell)
     return replace(cell, run=replace(cell.run, warmup_rounds=rounds))

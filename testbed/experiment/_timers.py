@@ -67,7 +67,7 @@ def find_bias(
         if timer.compute_bias(rounds, round_s) > _MAX_BIAS:
             needs = {"rounds": fit_periods(max(rounds, LONG_RUN_ROUNDS), timers, round_s)}
         elif timer.warm_up_rounds(round_s) - warm_up_rounds > _MAX_BIAS * rounds:
-            needs = {"warmup_rounds": timer.warm_up_rounds(round_s)}
+            needs = {"warmup_rounds": timer.warm_up_rounds(round_s) + 1}
         else:
             continue
         return {"name": timer.name, "period_rounds": timer.period_rounds(round_s), "needs": needs}

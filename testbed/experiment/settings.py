@@ -136,7 +136,8 @@ class RunSettings:
         unit="multicasts x periods",
         low=1,
         help="saturated: rounds measured, of all runs together; unless the load is known to be "
-        "steady, each run has at least 100 of them, or all",
+        "steady, each run has at least 100 of them and two whole periods of the slowest recurring "
+        "timer, or all if you set fewer. A schedule that counts over 100 rounds is not seen",
         honoured_by=_AGENTS,
     )
     horizon_rounds: int = option(

@@ -174,7 +174,7 @@ class Conditions:
             return False
         rounds = 1 if self._has_plain_links else _steady_state.default_warm_up(self.graph, self.run)
         of_timers = (timer.warm_up_rounds(self.run.planned_round_s) for timer in self.timers)
-        return self.run.warmup_rounds in (rounds, *(max(rounds, each) for each in of_timers))
+        return self.run.warmup_rounds - rounds in (0, *of_timers)
 
     @cached_property
     def is_steady(self) -> bool:

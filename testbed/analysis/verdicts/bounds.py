@@ -38,6 +38,7 @@ from testbed.analysis.verdicts.selection import Arm, arm_rows, arms
 from testbed.analysis.verdicts.user_protocols import unchecked
 from testbed.analysis.verdicts.verdict import ALPHA, BOUND, Finding, Verdict, decide
 from testbed.experiment._bound import Bound
+from testbed.experiment._timers import fit_periods
 from testbed.records.tables import RunTables
 
 MOST_RUNS = 100_000
@@ -234,11 +235,14 @@ def _of_mean(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
     if len(cut_short) and (mean.value < least if bound.most is None else mean.value <= bound.most):
         # The cost could still have grown into the bound, or out of it.
         blocks += (_ended_too_early(cut_short, len(cut_short), len(cell.healthy), tables),)
-    run = cell_conditions.of(tables)[cell.rows["cell"].iloc[0]].run
+    conditions = cell_conditions.of(tables)[cell.rows["cell"].iloc[0]]
+    run = conditions.run
+    # Advice with fewer rounds would cut the periods of a timer.
+    rounds = fit_periods(run.rounds, conditions.timers, cell.rows["round_s"].min())
     return replace(
         missing,
         measured=mean,
-        length={"rounds": run.rounds, "repeats": cell.runs} if run.kind == "saturated" else {},
+        length={"rounds": rounds, "repeats": cell.runs} if run.kind == "saturated" else {},
         p_support=p_support,
         p_refute=p_refute,
         blocks=blocks,

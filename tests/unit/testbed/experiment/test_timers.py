@@ -148,7 +148,7 @@ def test_several_timers_get_a_common_multiple_if_it_is_allowed() -> None:
 
 @pytest.mark.parametrize("first_s", [30, "30 + 30 * self.rng.random()", 100])
 def test_the_load_is_that_of_the_long_run(tmp_path: Path, first_s) -> None:
-    result = simulate(tmp_path, {"start": after(first_s)})
+    result = simulate(tmp_path, {"start": after(first_s)}, core_delay_ms=20)
     (row,) = result.summary
     assert row[LOAD]["mean"] == pytest.approx(3) and "interval_omits" not in row
     assert [each.verdict for each in result.verdicts] == ["refuted"]
@@ -159,7 +159,7 @@ def test_the_load_is_that_of_the_long_run(tmp_path: Path, first_s) -> None:
     [
         ({}, {"rounds": 100}, "60", "with rounds = 120"),
         (every(86400), {}, "172,800", "with rounds = 345600"),
-        ({"start": after(70)}, {"warmup_rounds": 1}, "60", "with warmup_rounds = "),
+        ({"start": after(70)}, {"warmup_rounds": 1}, "60", "with warmup_rounds = 81"),
     ],
 )
 def test_a_biased_load_keeps_no_bound(tmp_path: Path, code, settings, period, remedy) -> None:
@@ -177,3 +177,14 @@ def test_a_biased_load_keeps_no_bound(tmp_path: Path, code, settings, period, re
 def test_a_spread_may_end_before_a_timer_fires(tmp_path: Path, linger, text) -> None:
     result = simulate(tmp_path, every(10), kind="dissemination", linger_rounds=linger)
     assert find_unfired_timer(result.tables, 0) == text
+
+
+@pytest.mark.long
+def test_an_extension_has_whole_periods_too(tmp_path: Path) -> None:
+    stored = simulate(tmp_path, {})
+    more = {"repeats": 3, "nodes": [4, 8], "results": tmp_path, "plots": False}
+    result = testbed.simulate(tmp_path / "case.toml", extend=stored.run_dir, **more)
+    assert [(row["runs"], row["measured_rounds"]) for row in result.summary] == [
+        (3, [120, 120])
+    ] * 2
+    assert all(cell["timers"] for cell in result.tables.manifest["experiment"]["cells"])
