@@ -3,17 +3,17 @@ for each protocol and loss. The pages show one answer for all; programs use this
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from typing import Any
+from collections.abc import Sequence
 
 from testbed.analysis.summaries import headline
+from testbed.analysis.summaries._row import Row
 from testbed.analysis.summaries.cell_summary import names
 
 
-def of(rows: Sequence[Mapping[str, Any]]) -> list[str]:
+def of(rows: Sequence[Row]) -> list[str]:
     """A sentence for each protocol under each set of conditions, about the largest size. Those
     without loss come first."""
-    groups: dict[tuple[float, str], list[Mapping[str, Any]]] = {}
+    groups: dict[tuple[float, str], list[Row]] = {}
     for name, row in zip(names(rows), rows, strict=True):
         groups.setdefault((float(row["loss_ratio"]), name), []).append(row)
     ordered = sorted(groups.items(), key=lambda each: each[0][0])

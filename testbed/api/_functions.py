@@ -362,4 +362,6 @@ def _result(outcome: Outcome) -> Result:
     from testbed.records import run_directory
 
     tables = run_directory.load(outcome.run_dir)
-    return Result(outcome.run_dir, tables, outcome.verdicts, outcome.summary, outcome.notes)
+    return Result(
+        outcome.run_dir, tables, outcome.verdicts, [*map(dict, outcome.summary)], outcome.notes
+    )

@@ -6,6 +6,11 @@ groups runs that share faults, and `orders` starts them. `expectations` are the 
 `[expect]`. `faults/` has the kinds of faults, `programs/` the descriptions of programs as nodes,
 `files/` readers for users' files, and `shipped/` the experiments that come with the testbed.
 `plugin_index` lists all plug-ins without running them.
+
+`horizon` decides when hosts and simulator stop a run. `_saturation` has the one rule for the length
+of a saturated run, and `_timer_search` finds the recurring timers, which each cell keeps.
+`_sources` copies the files that a user's script or protocol has opened; the audit hook
+`agents._opened_files` records them in every process.
 """
 
 from typing import TYPE_CHECKING

@@ -17,6 +17,7 @@ from testbed.analysis.summaries._answer import Answer, sentences
 from testbed.analysis.summaries._axes import TableCell, group
 from testbed.analysis.summaries._effects import CellComparison, Table
 from testbed.analysis.summaries._measures import COVERAGE, UNTESTED, Measure
+from testbed.analysis.summaries._row import Row
 from testbed.analysis.summaries.differences import Comparison
 from testbed.analysis.verdicts.verdict import REFUTED, SUPPORTED, VERIFIED
 from testbed.reports import _law_verdicts, _marks, _table_layout, text_tables
@@ -315,12 +316,12 @@ def _percent(share: float) -> str:
     return f"{100 * share:.10g}%"
 
 
-def _explain_gap(measure: Measure, row: figures.Row) -> str:
+def _explain_gap(measure: Measure, row: Row) -> str:
     """Why a row has no mean; "" if it has one."""
     return measure.obstacle(row) if figures.has_result(row) else "no result"
 
 
-def _format_means(measure: Measure, rows: Sequence[figures.Row]) -> Column:
+def _format_means(measure: Measure, rows: Sequence[Row]) -> Column:
     gaps = [_explain_gap(measure, row) for row in rows]
     known = [row for row, gap in zip(rows, gaps, strict=True) if not gap]
     if measure.kind == COVERAGE:

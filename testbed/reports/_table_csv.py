@@ -24,12 +24,14 @@ from testbed.analysis.summaries import (
     _measures,
     _remarks,
     _results,
+    _row,
     _settings,
     cell_summary,
     figures,
 )
 from testbed.analysis.summaries._measures import Measure
-from testbed.analysis.summaries.figures import Figures, Mean, Row
+from testbed.analysis.summaries._row import Row
+from testbed.analysis.summaries.figures import Figures, Mean
 from testbed.errors import Notice
 from testbed.experiment.files import spreadsheet
 from testbed.records import atomic_files, run_directory
@@ -60,7 +62,7 @@ def of_stored(folder: Path, chosen: Sequence[str] = ()) -> str:
     for text in _chosen.describe_missing(rows, ()):
         warnings.warn(f"warning: {text}", Notice, stacklevel=1)
     if points:
-        rows = [{**p, **row} for p, own in zip(points, summaries, strict=True) for row in own]
+        rows = [_row.merge(p, row) for p, own in zip(points, summaries, strict=True) for row in own]
         return _format([*_list_records(rows, [*points[0]])])
     if redraw.judged(folder) == [folder]:
         return _format([*_list_records(rows)])

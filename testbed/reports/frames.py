@@ -5,11 +5,12 @@ from __future__ import annotations
 import json
 import math
 from collections.abc import Mapping, Sequence
-from typing import Any
+from typing import Any, cast
 
 import pandas as pd
 
 from testbed.analysis.summaries import _intervals, _optional_parameters, _settings
+from testbed.analysis.summaries._row import Row
 from testbed.analysis.verdicts.verdict import Verdict
 
 _OF_METRIC = {"mean", "sd", "low", "high"}
@@ -29,7 +30,7 @@ def cells(rows: Sequence[Mapping[str, Any]]) -> pd.DataFrame:
     varied = {*_settings.differing(parameters)}
     options = {name for row in rows for name in row["options"]}
     cells = [_cell(row, varied, options) for row in rows]
-    settings = _settings.all_differences(rows)
+    settings = _settings.all_differences(cast("Sequence[Row]", rows))
     for name in _settings.differing(settings):
         column = name.replace(" ", ".") if name.partition(" ")[0] in levels else name
         if " " not in column and not any(column in cell for cell in cells):  # such as `check_ms`

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from pathlib import Path
 
-from testbed.analysis.summaries.figures import Row
+from testbed.analysis.summaries._row import Row
 from testbed.errors import warn_plugin_failed
 from testbed.records import atomic_files
 from testbed.records.tables import RunTables

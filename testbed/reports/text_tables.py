@@ -30,15 +30,17 @@ from testbed.analysis.summaries import (
     _chosen,
     _equal_terms,
     _loads,
+    _row,
     _settings,
     cell_summary,
     differences,
     figures,
     wording,
 )
+from testbed.analysis.summaries._row import Row
 from testbed.analysis.summaries.cell_summary import in_ms, names, names_in_trials
 from testbed.analysis.summaries.differences import Comparison, Group
-from testbed.analysis.summaries.figures import Figure, Row
+from testbed.analysis.summaries.figures import Figure
 from testbed.analysis.verdicts.verdict import Verdict
 from testbed.errors import UsageError
 from testbed.records.fidelity._balance import NOT_CHECKED
@@ -94,7 +96,7 @@ class Column:
         return self.word if self.folds else self.least
 
 
-def answering(rows: Sequence[Mapping[str, Any]]) -> Sequence[Mapping[str, Any]]:
+def answering(rows: Sequence[Row]) -> Sequence[Row]:
     """Returns the rows to print: all of them, or if there are too many, the rows that the headline
     compares."""
     if len(rows) <= MOST_ROWS:
@@ -133,7 +135,7 @@ def of_settings(rows: Sequence[Row], excluded: Collection[str] = ()) -> list[Col
 def _make_paired_columns(rows: Sequence[Row], excluded: Collection[str] = ()) -> list[Column]:
     """Returns a column for each setting that has one value per group size, except the
     `excluded` settings."""
-    settings = _settings.of(rows)
+    settings = _settings.find_varied(rows)
     for row, row_settings in zip(rows, settings, strict=True):
         if row.get("given_round_s"):  # shown even if it changes no figure in rounds
             row_settings.setdefault("round_s", row["given_round_s"])
@@ -295,7 +297,7 @@ def of_verdicts(title: str, rows: Sequence[Verdict]) -> list[Column]:
     ]
 
 
-def loss(row: Mapping[str, Any]) -> str:
+def loss(row: Row) -> str:
     """Formats the packet loss of the links between two hosts, as a range if it differs between
     pairs of hosts."""
     loss_range = row.get("path_loss") or [row["loss_ratio"]]
@@ -311,7 +313,10 @@ def of_trials(rows: Sequence[Row], keys: Sequence[str], among: Sequence[Row] = (
         {**row, "protocol": name} for row, name in zip(rows, names_in_trials(rows), strict=True)
     ]
     unswept = [name for name in ("protocol", "nodes", "loss_ratio") if name not in keys]
-    headings = [*keys, *(name for name in unswept if len({row[name] for row in rows}) > 1)]
+    headings = [
+        *keys,
+        *(name for name in unswept if len({_row.get_field(row, name) for row in rows}) > 1),
+    ]
     key_columns = [
         Column(
             _format_heading(name), [str(row.get(name, "")) for row in rows], folds=True, key=True
@@ -330,7 +335,7 @@ def _format_heading(key: str) -> str:
 def measured(rows: Sequence[Row], among: Sequence[Row] = ()) -> list[Column]:
     """Returns the columns with results: the number of runs, and each metric."""
     columns = [Column("runs", [runs(row) for row in rows])]
-    if any(figures.stopped(row, rows) and "delivery_ratio" in row for row in rows):
+    if any(figures.stopped(row, rows) and _row.is_stream(row) for row in rows):
         # The times of a stream are those of the hosts that it reached, so they look complete.
         columns.append(Column("runs stopped", [str(figures.stopped(row, rows)) for row in rows]))
     shown = {figure.metric: figure for figure in _choose_figures(among or rows)}
@@ -387,7 +392,7 @@ def _annotate_column(column: Column, figure: Figure, rows: Sequence[Row]) -> Col
     if not (words := _equal_terms.partial_words(figure.metric, rows)):
         return column
     if words == _costs.UNTIL_LAST and any(
-        cell_summary.at_once(row) and row.get("cost_until") for row in rows
+        cell_summary.at_once(row) and _row.has_partial_costs(row) for row in rows
     ):
         words += " (linger_rounds adds the copies still under way)"
     elif any(row.get("runs_cut_short", 0) > row.get("stopped_runs", 0) for row in rows):
@@ -406,7 +411,7 @@ def _annotate_column(column: Column, figure: Figure, rows: Sequence[Row]) -> Col
 def _choose_table_kind(rows: Sequence[Row]) -> str:
     """Returns the kind of table for these rows, such as "rounds" or "stream". A metric gets a
     column if its `shown_in` names that kind."""
-    has_streams = any("delivery_ratio" in row for row in rows)
+    has_streams = any(map(_row.is_stream, rows))
     results = [row for row in rows if figures.has_result(row)]
     if figures.has_detection_only(rows):
         return "detectors"
@@ -477,7 +482,7 @@ def _format_entry(figure: Figure, row: Row, decimals: int = 0) -> str:
     if is_spread_time and row.get("stopped_runs"):
         period = row["round_s"] * figure.factor if _equal_terms.in_seconds(figure.metric) else 1
         word = f"{_marks.MORE_THAN}{figures.horizon(row, period)}"
-    unfinished_runs = row[figure.metric].get("infinite", estimate.runs)
+    unfinished_runs = _row.get_entry(row, figure.metric).get("infinite", estimate.runs)
     if figure.metric == "rounds_to_agreement" and figures.figure("died_out").mean(row).value == 1:
         word = "never"
     is_stopped_and_died_out = (
@@ -490,7 +495,7 @@ def _format_entry(figure: Figure, row: Row, decimals: int = 0) -> str:
     )
 
 
-def runs(row: Mapping[str, Any]) -> str:
+def runs(row: Row) -> str:
     """Formats the number of valid runs, as in "58 of 60" if some are void."""
     healthy = row["runs"] - row["voided"]
     return f"{healthy} of {row['runs']}" if row["voided"] else str(healthy)

@@ -11,4 +11,7 @@ and `remote/` sends experiments to other machines.
 processor and `_process_pool` many tasks on all, each in a forked process. The workers of
 `_work_queue` take task after task, and report while they work.
 `fast_imports` loads the large libraries, and `_plugin_exit` makes an error of `sys.exit`.
+
+`_stored_result` compares a repeat or an extension with the manifest. It also chooses between a
+user's original files and a working copy, which `_stored_files` provides.
 """

@@ -117,7 +117,7 @@ FAULTS = {
     "a measure is left out": Fault(
         PUSH.replace("= 3", "= 12").replace("= 8", "= [6, 24]"),
         "analysis.summaries._measures._choose_for_loads",
-        "_loads.of(rows)",
+        "_loads.choose_loads(rows)",
         "()",
         "headline: it lacks the load",
     ),

@@ -9,16 +9,16 @@ from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.records.tables import RunTables
 
 
-def of_cells(cells: Iterable[Conditions]) -> str:
+def name_for_cells(cells: Iterable[Conditions]) -> str:
     """Returns "real", "skip" or "real and skip"; "" if no cell ran on hosts."""
     return " and ".join(sorted({cell.run.clock for cell in cells if cell.evidence == "emulated"}))
 
 
 def of_runs(tables: Iterable[RunTables]) -> str:
-    return of_cells(cell for each in tables for cell in cell_conditions.of(each).values())
+    return name_for_cells(cell for each in tables for cell in cell_conditions.of(each).values())
 
 
 def column(cells: Iterable[Conditions]) -> dict[str, str]:
     """The field `clock` for a row of a table; empty if no cell ran on hosts."""
-    clock = of_cells(cells)
+    clock = name_for_cells(cells)
     return {"clock": clock} if clock else {}

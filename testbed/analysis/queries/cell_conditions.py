@@ -563,7 +563,11 @@ def _other_losses(cells: Sequence[Conditions], *, name_faults: bool = True) -> l
     """Returns a phrase for each cause of loss other than the links' loss ratio."""
     kinds = dict.fromkeys(fault.kind for cell in cells for fault in cell.lossy_faults)
     limited = any(cell.may_overflow and not cell.skips_idle_time for cell in cells)
-    faults = f"the fault{'s' * (len(kinds) > 1)} {' and '.join(kinds)}" if name_faults else "faults"
+    faults = (
+        f"the fault{'s' if len(kinds) > 1 else ''} {' and '.join(kinds)}"
+        if name_faults
+        else "faults"
+    )
     return [
         *dict.fromkeys(words for cell in cells for words in cell._further_link_losses),
         *(["any full queue"] if limited else []),

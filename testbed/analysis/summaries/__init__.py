@@ -1,8 +1,25 @@
 """Runs and verdicts condensed for a reader, as data and sentences. `testbed.reports` shows them.
 
-`cell_summary` has a row for each cell. `_answer` has the table of `_effects` and its sentences,
-with the numbers and units of `figures`; `headline` is the same as one text. `_settings` says in
-what the rows differ.
-`wording` puts verdicts into words. `differences` compares two groups of runs, `protocol_costs`
-compares protocols on one stream, and `variant_names` names the variants of a protocol.
+The answer of a result is made in five steps:
+
+1. `cell_summary` makes a `_row` of each cell, with its means and their `_intervals`. `_kinds`
+   divides rows that measure different things.
+2. `_settings` finds the settings that were varied, and names the cells by them in tables, answers
+   and legends. `_long_values` and `_optional_parameters` prepare the values.
+3. `figures` and `_loads` choose the metrics that describe the rows. `_measures` makes columns and
+   their tests of these, and `_chosen` of the metrics that a user has named.
+4. `_axes` and `_baseline` find the cells to compare, and `_effects` tests them. `_comparability`
+   decides whether cells may be compared, with the rules of `_equal_terms` and `_polled_times`.
+5. `_answer` adds the sentences: `_results` on single cells, `_cheapest` on bounds, and the caveats
+   of `_remarks`. `headline` is the answer as one text.
+
+The rows have further readers. `differences` compares two `_groups` of runs, `_pareto` finds the
+cells that no rival beats, and `varied` finds the main cells for a page. `_claimed_laws` judges a
+user's laws of growth, and `_law_remedies` says what would decide an open one.
+
+Below a table stand the `_fault_line`, the `network_line` with its `_hierarchy_line`, and any
+`_long_note`. `wording` and `_claim_lines` put verdicts into words.
+
+Plots that join several directories find their lines with `variant_names` or their own layout.
+`protocol_costs` compares protocols on one stream.
 """

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from typing import Any, TypeVar
 
 from testbed.analysis.summaries import _settings
-from testbed.analysis.summaries.figures import Row
+from testbed.analysis.summaries._row import Row
 
 _T = TypeVar("_T")
 
@@ -55,7 +55,7 @@ class Grid:
     """The cells of a result. Rows of a sweep also have the `swept` settings."""
 
     def __init__(self, rows: Sequence[Row], swept: Sequence[str] = ()) -> None:
-        settings = _settings.of(rows, swept)
+        settings = _settings.find_varied(rows, swept)
         self._rows, self.cells = rows, [*map(TableCell, rows, settings)]
         self.swept = [key.rpartition(".")[2] for key in swept]
         self._names: dict[frozenset[str], dict[TableCell, str]] = {}

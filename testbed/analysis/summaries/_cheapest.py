@@ -10,9 +10,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from testbed.analysis import metrics
-from testbed.analysis.summaries import _equal_terms, _loads, figures
+from testbed.analysis.summaries import _equal_terms, _loads, _row, figures
 from testbed.analysis.summaries._measures import CLEAR, COST, Measure, make_load_measure
-from testbed.analysis.summaries.figures import Figure, Figures, Row
+from testbed.analysis.summaries._row import Row
+from testbed.analysis.summaries.figures import Figure, Figures
 from testbed.analysis.verdicts.verdict import REFUTED, SUPPORTED, VERIFIED
 
 MBIT, PEAK_MBIT = "core_mbit_per_second", "core_peak_mbit_per_second"
@@ -88,7 +89,7 @@ def _choose_cost(rows: Sequence[Row], shown: Figures) -> Measure | None:
     candidates = []
     if shown.cost and shown.topic is not figures.MEMBERS:
         candidates.append(Measure(COST, shown.cost, "the cost", shown))
-    elif shown.topic is figures.MEMBERS or any(row.get("only_detects") for row in rows):
+    elif shown.topic is figures.MEMBERS or any(map(_row.is_detector, rows)):
         candidates.append(Measure(COST, figures.figure("sent_bytes_per_second"), "the cost", shown))
     never_stop = all(_equal_terms.counted_until("traffic", row) for row in rows)
     core = _loads.core(rows)

@@ -14,9 +14,10 @@ from dataclasses import dataclass, replace
 from testbed._spelling import join_words
 from testbed.analysis import metrics
 from testbed.analysis.metrics._registry import display, traits
-from testbed.analysis.summaries import _cheapest, _equal_terms, _results, figures
+from testbed.analysis.summaries import _cheapest, _equal_terms, _results, _row, figures
 from testbed.analysis.summaries._measures import COST, COVERAGE, LOAD, TIME, Measure
-from testbed.analysis.summaries.figures import Figure, Figures, Row
+from testbed.analysis.summaries._row import Row
+from testbed.analysis.summaries.figures import Figure, Figures
 from testbed.records.tables import RunTables
 
 OTHER = "other"
@@ -65,7 +66,7 @@ def with_choice(tables: RunTables, names: Sequence[str]) -> RunTables:
 
 
 def without_choice(rows: Sequence[Row]) -> list[Row]:
-    return [{key: row[key] for key in row if key != "chosen_metrics"} for row in rows]
+    return [_row.merge(row, {"chosen_metrics": []}) for row in rows]
 
 
 def names(rows: Sequence[Row]) -> list[str]:

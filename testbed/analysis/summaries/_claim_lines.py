@@ -22,7 +22,7 @@ def sentence(standing: Standing, *, brief: bool = False) -> str:
     if standing.holds or standing.failed:
         text = "; ".join(_standing.findings_against(standing)) or title(standing)
     else:
-        why = [ONE_SIZE] * standing.one_size if brief else why_not_judged(standing)
+        why = ([ONE_SIZE] if standing.one_size else []) if brief else why_not_judged(standing)
         text = "; ".join([*shown_in_part(standing), *why])
     return f"{_standing.subject(standing)}: {text}" if text else _standing.subject(standing)
 
@@ -39,13 +39,13 @@ def title(standing: Standing) -> str:
         return standing.claim.title
     reach = reach_limit(standing)
     if not growth:
-        return standing.claim.title + f" ({reach})" * bool(reach)
+        return standing.claim.title + (f" ({reach})" if reach else "")
     main = wording.on_hosts(growth) or growth
     simulated = [row for row in growth if row not in main]
-    further = f"; simulated: {_size_ranges(simulated)}" * bool(simulated)
-    return (
-        f"{standing.claim.title} ({_size_ranges(main)} hosts{further}{f'; {reach}' * bool(reach)})"
-    )
+    further = f"; simulated: {_size_ranges(simulated)}" if simulated else ""
+    if reach:
+        further += f"; {reach}"
+    return f"{standing.claim.title} ({_size_ranges(main)} hosts{further})"
 
 
 def reach_limit(standing: Standing) -> str:
@@ -115,7 +115,7 @@ def details(standing: Standing) -> list[str]:
         return other_constants(standing)
     said = _standing.findings_against(standing)
     rows = [row for row in standing.rows if not row.from_model and row.shown not in said]
-    one_size = [ONE_SIZE] * standing.one_size
+    one_size = [ONE_SIZE] if standing.one_size else []
     unsaid = [reason for reason in reasons(standing) if reason not in said]
     return [*findings(standing, rows), *unsaid, *other_constants(standing), *one_size]
 
@@ -183,7 +183,7 @@ def document(standing: Standing) -> dict[str, Any]:
 
 
 def _figure(row: Verdict) -> str:
-    return f"{row.unit}{', in a model' * row.from_model}: {wording.measured(row)}"
+    return f"{row.unit}{', in a model' if row.from_model else ''}: {wording.measured(row)}"
 
 
 def _with_conditions(standing: Standing, row: Verdict, text: str) -> str:

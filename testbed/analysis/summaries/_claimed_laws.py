@@ -22,7 +22,7 @@ from testbed.analysis.summaries import _chosen, _kinds, _law_remedies, _settings
 from testbed.analysis.summaries._axes import Grid, TableCell, group
 from testbed.analysis.summaries._comparability import ALIKE, Mismatch, find_mismatches
 from testbed.analysis.summaries._law_remedies import Change
-from testbed.analysis.summaries.figures import Row
+from testbed.analysis.summaries._row import Row
 from testbed.analysis.verdicts import _curves
 from testbed.analysis.verdicts.verdict import BOUND, INCONCLUSIVE, Curve, Finding, Verdict, decide
 from testbed.experiment import _growth_laws

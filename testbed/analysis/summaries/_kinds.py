@@ -5,15 +5,15 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from testbed.analysis.summaries import figures
-from testbed.analysis.summaries.figures import Row
+from testbed.analysis.summaries import _row, figures
+from testbed.analysis.summaries._row import Row
 
 SPREADING, SATURATED, IDLE = "while a rumor spreads", "while all hosts gossip", "without a rumor"
 
 
 def classify(row: Row) -> str:
     return (
-        IDLE if row.get("only_detects") else SATURATED if figures.is_saturated([row]) else SPREADING
+        IDLE if _row.is_detector(row) else SATURATED if figures.is_saturated([row]) else SPREADING
     )
 
 

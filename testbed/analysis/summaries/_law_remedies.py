@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from testbed import _spelling
-from testbed.analysis.summaries.figures import Row
+from testbed.analysis.summaries._row import Row
 from testbed.experiment._sources import FOLDER, PLACEHOLDER
 
 

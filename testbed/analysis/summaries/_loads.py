@@ -13,9 +13,10 @@ from testbed.analysis.metrics._registry import traits
 from testbed.analysis.queries import _added_load, _between_groups
 from testbed.analysis.queries._core_counts import SPARES_CORE
 from testbed.analysis.queries._costs import UNTIL_LAST
-from testbed.analysis.summaries import _equal_terms, figures, wording
+from testbed.analysis.summaries import _equal_terms, _row, figures, wording
+from testbed.analysis.summaries._row import Row
 from testbed.analysis.summaries.cell_summary import in_ms
-from testbed.analysis.summaries.figures import Figure, Row
+from testbed.analysis.summaries.figures import Figure
 
 CROSSINGS = "core_crossings_per_round"
 """From the senders' traces. It ends at the last delivery, also for a protocol that stops later."""
@@ -62,7 +63,7 @@ class Load(Figure):
     place: Place = CORE
 
 
-def of(rows: Sequence[Row]) -> list[Load]:
+def choose_loads(rows: Sequence[Row]) -> list[Load]:
     """The loads that describe some rows: the core's, or without a core the load between the
     top-level groups; and the busiest router's if a network has no core or a doubtful one."""
     loads = core(rows), between_groups(rows), busiest(rows) if needs_busiest(rows) else None
@@ -77,7 +78,7 @@ def needs_busiest(rows: Sequence[Row]) -> bool:
 
 def _is_core_idle(rows: Sequence[Row]) -> bool:
     """Whether no packet crossed the core while all hosts gossiped, as behind a failed link."""
-    is_idle = all(row.get(figures.LOAD, {}).get("mean") == 0 for row in rows)
+    is_idle = all(_row.get_entry(row, figures.LOAD).get("mean") == 0 for row in rows)
     return is_idle and figures.is_saturated(rows)
 
 
@@ -104,7 +105,7 @@ def between_groups(rows: Sequence[Row]) -> Load | None:
 def busiest(rows: Sequence[Row]) -> Load | None:
     """The load of each cell's busiest router, under its name if all cells have the same one. None
     if no router forwarded a packet, as on a single switched LAN."""
-    if not any(row.get(metric, {}).get("mean") for row in rows for metric in _OF_BUSIEST):
+    if not any(_row.get_entry(row, metric).get("mean") for row in rows for metric in _OF_BUSIEST):
         return None
     names = {row["busiest_router"] for row in rows if "busiest_router" in row}
     place = Place(f"busiest {figures.device(rows)}")
@@ -116,7 +117,7 @@ def busiest(rows: Sequence[Row]) -> Load | None:
 def _choose(units: dict[str, str], rows: Sequence[Row], head: str, place: Place) -> Load | None:
     """The first of the metrics that most rows have. A rate per round says nothing about protocols
     that forward at once, or about programs, whose periods differ."""
-    has_streams = any("delivery_ratio" in row for row in rows)
+    has_streams = any(map(_row.is_stream, rows))
     has_rounds = not (has_streams or figures.has_programs(rows) or all(map(in_ms, rows)))
     has_rounds |= figures.is_saturated(rows) or figures.has_detection_only(rows)
     counts = {
@@ -144,7 +145,7 @@ def has_crossings(rows: Sequence[Row]) -> bool:
 
 def _has_all_crossings(row: Row) -> bool:
     runs = figures.healthy(row) - row.get("runs_without_multicast", 0)
-    return CROSSINGS in row and row[CROSSINGS].get("n", runs) >= runs
+    return CROSSINGS in row and _row.get_entry(row, CROSSINGS).get("n", runs) >= runs
 
 
 def describe_crossings(rows: Sequence[Row]) -> str:
@@ -162,7 +163,7 @@ def busier_router(row: Row) -> str:
 
 
 def notes(rows: Sequence[Row]) -> list[str]:
-    """Says why `of` has the busiest router, and names it if its heading does not."""
+    """Says why `choose_loads` has the busiest router, and names it if its heading does not."""
     if not (needs_busiest(rows) and busiest(rows)):
         return []
     device = figures.device(rows)

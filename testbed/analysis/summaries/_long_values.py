@@ -20,7 +20,7 @@ _MAX_CHARS = 40
 """A longer name would not fit below a tick, or above a panel."""
 
 
-def of_cells(cells: Sequence[Conditions]) -> list[dict[str, Any]]:
+def list_settings(cells: Sequence[Conditions]) -> list[dict[str, Any]]:
     """The settings of each cell, `without_digests`."""
     return without_digests([cell.settings for cell in cells], [cell.parameters for cell in cells])
 

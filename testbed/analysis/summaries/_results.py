@@ -6,9 +6,10 @@ import math
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from testbed.analysis.summaries import _loads, figures, wording
+from testbed.analysis.summaries import _loads, _row, figures, wording
 from testbed.analysis.summaries._measures import COST, LOAD, MISTAKES, Measure
-from testbed.analysis.summaries.figures import Figure, Figures, Row, healthy, part_of
+from testbed.analysis.summaries._row import Row
+from testbed.analysis.summaries.figures import Figure, Figures, healthy, part_of
 
 
 def choose_figures(rows: Sequence[Row]) -> Figures:
@@ -22,7 +23,7 @@ def choose_figures(rows: Sequence[Row]) -> Figures:
         shown = replace(
             shown, time=figures.of(timed).time if figures.of(timed).topic is shown.topic else None
         )
-    is_stream = all(figures.STREAM.metric in row for row in rows)
+    is_stream = all(map(_row.is_stream, rows))
     # In a stream about membership, a host that is away is not meant to get the multicasts.
     topics = (figures.FLIPS,) if is_stream else (figures.FLIPS, figures.MEMBERS)
     if shown.topic not in topics or figures.has_detection_only(rows):
@@ -36,16 +37,18 @@ def choose_figures(rows: Sequence[Row]) -> Figures:
 
 def has_figures(row: Row, shown: Figures) -> bool:
     """Whether the figures of a row can be understood without the table."""
-    if row.get("only_detects") or shown.topic is None:
-        return bool(row.get("only_detects"))
+    if _row.is_detector(row) or shown.topic is None:
+        return _row.is_detector(row)
     is_of_minority = 2 * figures.figure(shown.topic.metric).mean(row).runs <= healthy(row)
     if shown.topic is figures.MEMBERS:  # a detector is right to ignore short outages
         # Of a single multicast with hosts that were only cut off, the missed hosts say more.
-        away = figures.removed(row) if figures.STREAM.metric in row else figures.hosts("dead", row)
+        away = figures.removed(row) if _row.is_stream(row) else figures.hosts("dead", row)
         is_due = away and row.get("runs_with_reports_due")
         return shown.is_whole(row) or bool(is_due and not is_of_minority)
     if shown.topic.best is None:  # a protocol without load had nothing to send, or no path
-        return shown.share(row) > 0 or any(each.mean(row).value > 0 for each in _loads.of([row]))
+        return shown.share(row) > 0 or any(
+            each.mean(row).value > 0 for each in _loads.choose_loads([row])
+        )
     if shown.topic is not figures.SINGLE:
         if is_of_minority:
             return False
@@ -63,7 +66,7 @@ def describe(row: Row, shown: Figures, measures: Sequence[Measure], among: Seque
     """The predicate of a sentence: what a row achieved, its other `measures`, and the cause of any
     failure. The row is one of those `among`."""
     has_missed = has_failed(row, shown)
-    if row.get("only_detects"):
+    if _row.is_detector(row):
         parts = [
             *_describe_detections(row),
             *_describe_pauses(row),
@@ -83,7 +86,7 @@ def describe(row: Row, shown: Figures, measures: Sequence[Measure], among: Seque
 
 def states_size(row: Row, shown: Figures) -> bool:
     """Whether the text of `describe` has the number of hosts."""
-    if row.get("only_detects"):
+    if _row.is_detector(row):
         return False
     counts_hosts = shown.topic in (figures.STREAM, figures.REPLICAS) and shown.is_whole(row)
     return shown.topic is figures.SINGLE or counts_hosts
@@ -124,7 +127,7 @@ def cause_of_misses(row: Row, shown: Figures, among: Sequence[Row]) -> str:
         else:
             causes.append(f"{which} ended at {limit}, after {describe_horizons([row])}")
     # Only the share of a stream counts the hosts that were cut off as missed.
-    if figures.STREAM.metric in row and (cut_off := figures.hosts("cut_off", row)):
+    if _row.is_stream(row) and (cut_off := figures.hosts("cut_off", row)):
         hosts = part_of(cut_off, row["nodes"])
         causes.append(f"{hosts} {'host was' if hosts == '1' else 'hosts were'} cut off")
     return join_clauses(causes)
@@ -141,9 +144,9 @@ def describe_horizons(rows: Sequence[Row]) -> str:
     no rounds."""
     has_rounds = all(row.get("has_period", True) for row in rows)
     lengths = [
-        (row.get(key) or row["stopped_after_rounds"] or 0) * (1 if has_rounds else row["round_s"])
+        (rounds or row["stopped_after_rounds"] or 0) * (1 if has_rounds else row["round_s"])
         for row in rows
-        for key in ("stopped_after_rounds", "last_stopped_after_rounds")
+        for rounds in (row["stopped_after_rounds"], row.get("last_stopped_after_rounds"))
     ]
     tenths = dict.fromkeys(math.floor(10 * end + 1e-6) for end in (min(lengths), max(lengths)))
     span = " to ".join(f"{end / 10:.10g}" for end in tenths)
@@ -202,9 +205,9 @@ def describe_no_load(topic: figures.Topic, rows: Sequence[Row]) -> str:
 def waits_for_first_round(row: Row) -> bool:
     """Whether the sources sent only messages without a payload, and the timing gave the other hosts
     no round. A protocol in which these must ask, such as pull, then never spreads."""
-    if row.get("timing") not in ("restart", "immediate") or figures.has_programs([row]):
+    if row.get("timing") not in ("restart", "immediate") or _row.is_program(row):
         return False
-    if figures.STREAM.metric in row:
+    if _row.is_stream(row):
         return _mean("data_per_message", row) == 0 < _mean("control_per_message", row)
     return _mean("updates", row) == 0 < _mean("traffic", row)
 
@@ -225,7 +228,7 @@ def achievement(row: Row, shown: Figures) -> str:
         if is_whole:
             hosts += f" (all that were {_describe_remaining(row)})"
         elif figures.removed(row):  # or these hosts would seem to be missed
-            dead = figures.dead([row]).replace("dropping", "dropping packets")
+            dead = figures.dead([row], dropping="dropping packets")
             words = {"dead": dead, "cut_off": "cut off", "missed": "missed"}
             counts = {word: figures.hosts(state, row) for state, word in words.items()}
             parts = (f"{part_of(each, nodes)} {word}" for word, each in counts.items() if each)
@@ -240,7 +243,7 @@ def achievement(row: Row, shown: Figures) -> str:
         is_one = (figures.number(mean.value) if mean.is_rough else load) == "1"
         return topic.part.format(load, s="" if is_one else "s") + interval
     text = topic.part.format(percent(1 - share if topic is figures.FLIPS else share))
-    is_stream = figures.STREAM.metric in row  # its shares include hosts that are cut off
+    is_stream = _row.is_stream(row)  # its shares include hosts that are cut off
     left_out = figures.hosts("dead", row) if is_stream else figures.removed(row)
     if topic in (figures.STREAM, figures.REPLICAS) and left_out:
         text += f" that {'was' if topic is figures.STREAM else 'were'} "
@@ -314,7 +317,7 @@ def _describe_detections(row: Row) -> Iterator[str]:
         yield f"detected each failure on all hosts in a mean of {time}"
     elif noticed < 1:
         is_silent = not (noticed or _mean("false_convictions", row) > 0)
-        is_silent &= figures.has_programs([row])
+        is_silent &= _row.is_program(row)
         hint = " (does the pattern `failed` match its logs?)" if is_silent else ""
         yield f"gave {percent(noticed)} of the failure reports that were due{hint}"
 
@@ -343,9 +346,9 @@ def _describe_mistakes(row: Row) -> str:
         return f"began with {_describe_amount('false_convictions', row)}"
     if "false_convictions" in row:
         return "made no false conviction"
-    if "delivery_ratio" in row:
+    if _row.is_stream(row):
         return f"delivered {percent(_mean('delivery_ratio', row))} of the multicasts"
-    hint = " that name a host (see the pattern `failed`)" if figures.has_programs([row]) else ""
+    hint = " that name a host (see the pattern `failed`)" if _row.is_program(row) else ""
     return f"has no failure reports{hint}"
 
 

@@ -17,13 +17,13 @@ from typing import Any
 from testbed._spelling import join_words as join_words
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.queries.networks import UNIMPAIRED
-from testbed.analysis.summaries import _long_values, _optional_parameters
+from testbed.analysis.summaries import _long_values, _optional_parameters, _row
+from testbed.analysis.summaries._row import Row
 from testbed.analysis.verdicts.selection import Arm
 from testbed.experiment.settings import RunSettings
 from testbed.records.tables import CELL
 from topologies.parts._setting_names import level_number
 
-Row = Mapping[str, Any]
 Settings = Mapping[str, Any]
 """The settings of one row, by the names that users give them."""
 
@@ -44,7 +44,7 @@ _SELF_EXPLAINING = ("topology", "timing", "faults")
 _NUMERIC_FIELD = re.compile(r"(\w+)=(\d+(?:\.\d+)?)(?=[ ,;]|$)")
 
 
-def of(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[dict[str, Any]]:
+def find_varied(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[dict[str, Any]]:
     """For each row, its protocol, size and loss, and the other settings that were varied. Rows of a
     sweep also have the `swept` keys."""
     settings = _readable_differences(rows, swept)
@@ -187,8 +187,8 @@ def variants(arms: Sequence[Arm]) -> list[str]:
         first, *_ = along_sizes = [row["settings"] for row in series]
         for name in differing(along_sizes):
             first[name] = ",".join(dict.fromkeys(value_words(own.get(name)) for own in along_sizes))
-        rows.append({**series[0], "nodes": 0, "faults": arm.conditions.get("faults")})
-    settings = of(rows)
+        rows.append(_row.merge(series[0], {"nodes": 0, "faults": arm.conditions.get("faults")}))
+    settings = find_varied(rows)
     shown = {*differing(settings)} - {"protocol"}
     return [phrases({name: own[name] for name in own if name in shown}) for own in settings]
 
@@ -200,7 +200,7 @@ def as_row(cell: Conditions) -> Row:
         settings["round_s"] = cell.run.round_s or "auto"
     names = (*IN_COLUMNS, "topology", "options", "parameters", "fault_settings")
     row = {name: getattr(cell, name) for name in (*names, "has_default_warm_up")}
-    return {"settings": settings, **row}
+    return _row.merge({"settings": settings}, row)
 
 
 def label(protocol: str, variant: str) -> str:
@@ -298,7 +298,7 @@ def _all_settings(row: Row) -> dict[str, Any]:
         settings |= (row.get("options") or {}) | row.get("fault_settings", {})
         for name, value in row.get("parameters", {}).items():
             settings[name if settings.get(name) is None else f"topology.{name}"] = value
-    settings |= {name: row[name] for name in IN_COLUMNS}
+    settings |= {name: _row.get_field(row, name) for name in IN_COLUMNS}
     if not settings.get("timing"):  # a program has none
         settings.pop("timing", None)
     return {name: _hashable(value) for name, value in settings.items() if value is not None}
@@ -322,7 +322,7 @@ def _split_impairments(rows: Sequence[Row], settings: Sequence[dict[str, Any]]) 
     """If texts such as `r0-r1 rate_mbit=10` differ only in their numbers, each number becomes a
     setting of its own: `links r0-r1 rate_mbit`."""
     for name in differing(settings):
-        texts = [row.get("parameters", {}).get(name) for row in rows]
+        texts = [row.get("parameters", {}).get(name, "") for row in rows]
         if not all(isinstance(text, str) and _NUMERIC_FIELD.search(text) for text in texts):
             continue
         if len({_NUMERIC_FIELD.sub(r"\1", text) for text in texts}) > 1:

@@ -8,7 +8,7 @@ import math
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from copy import deepcopy
-from typing import Any
+from typing import Any, cast
 
 import numpy as np
 import pandas as pd
@@ -39,6 +39,7 @@ from testbed.analysis.queries.networks import path_loss
 from testbed.analysis.queries.spread import of_correct
 from testbed.analysis.stats import estimates
 from testbed.analysis.summaries import _intervals, _settings
+from testbed.analysis.summaries._row import Row
 from testbed.analysis.verdicts import _law_evidence, bounds
 from testbed.experiment._bound import OF_MEAN
 from testbed.records import _computed
@@ -53,7 +54,7 @@ STOPS = _settings.STOPS
 stops."""
 
 
-def rows(tables: RunTables) -> list[dict[str, Any]]:
+def rows(tables: RunTables) -> list[Row]:
     """Returns a summary row for each cell of a run directory, in the order of the cells.
 
     A row has an entry for each metric that applies to the cell. In the entry, `n` is the number of
@@ -64,7 +65,7 @@ def rows(tables: RunTables) -> list[dict[str, Any]]:
     return deepcopy(_computed.result(tables, "summary", lambda: _compute_rows(tables)))
 
 
-def _compute_rows(tables: RunTables) -> list[dict[str, Any]]:
+def _compute_rows(tables: RunTables) -> list[Row]:
     per_run = metrics.per_run(tables)
     per_batch = metrics.per_batch(tables)
     metrics_by_level: dict[str, list[str]] = {"run": [], "batch": []}
@@ -186,7 +187,7 @@ def _compute_rows(tables: RunTables) -> list[dict[str, Any]]:
             ].mean()
             if receive_lag_s > 0:
                 row["receive_p99_s"] = float(receive_lag_s)
-        summaries.append(row)
+        summaries.append(cast(Row, row))
     return summaries
 
 
@@ -402,21 +403,21 @@ def _to_json_value(value: Any) -> Any:
     return value
 
 
-def names(rows: Sequence[Mapping[str, Any]]) -> list[str]:
+def names(rows: Sequence[Row]) -> list[str]:
     """Returns a label for each row: its protocol, and the settings in which it differs from the
     other rows, as in `push (fan_out = 2)`.
 
     Size, loss and the settings that change only together with the size are left out, because tables
     show them in columns of their own.
     """
-    settings = _settings.of(rows)
+    settings = _settings.find_varied(rows)
     return _settings.names(settings, but=_settings.paired(settings))
 
 
-def names_in_trials(rows: Sequence[Mapping[str, Any]]) -> list[str]:
+def names_in_trials(rows: Sequence[Row]) -> list[str]:
     """Returns a label for each row of a sweep, as `names` does. Settings that change only from
     trial to trial are also left out, because tables show them in columns of their own."""
-    settings = _settings.of(rows)
+    settings = _settings.find_varied(rows)
     trials = [(row.get("trial", index), row["protocol"]) for index, row in enumerate(rows)]
     swept_settings = [
         name

@@ -7,10 +7,9 @@ metric, and a `Topic` the words for its population, so they cannot disagree in e
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from operator import le
-from typing import Any
 
 import numpy as np
 
@@ -18,10 +17,9 @@ from testbed.analysis.metrics._registry import display
 from testbed.analysis.queries._costs import UNTIL_LAST
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate
-from testbed.analysis.summaries import _equal_terms, wording
+from testbed.analysis.summaries import _equal_terms, _row, wording
+from testbed.analysis.summaries._row import Row as Row
 from testbed.analysis.summaries.cell_summary import LEVEL, has_large_messages, in_ms
-
-Row = Mapping[str, Any]
 
 
 @dataclass(frozen=True)
@@ -100,11 +98,10 @@ class Figure:
 
     def mean(self, row: Row) -> Mean:
         """It is infinite if it is in some run, and NaN if the row lacks the metric."""
-        summary = row.get(self.metric) or {"mean": math.nan}
+        summary = _row.get_entry(row, self.metric) or {"mean": math.nan}
         value = math.inf if summary["mean"] is None else summary["mean"]
-        low, high = (
-            math.nan if summary.get(end) is None else summary[end] for end in ("low", "high")
-        )
+        ends = summary.get("low"), summary.get("high")
+        low, high = (math.nan if end is None else end for end in ends)
         runs, trials = summary.get("n", healthy(row)), summary.get("binomial_trials", 0)
         half_width, draws = summary.get("student_half_width"), summary.get("draws", 0)
         mean = Mean(value, low, high, runs, half_width, trials, draws)
@@ -291,7 +288,7 @@ def of(rows: Sequence[Row]) -> Figures:
 
 
 def _bytes(rows: Sequence[Row]) -> Figure:
-    cost, is_stream = figure("sent_bytes"), any("delivery_ratio" in row for row in rows)
+    cost, is_stream = figure("sent_bytes"), any(map(_row.is_stream, rows))
     return replace(cost, unit="kB a host and multicast") if is_stream else cost
 
 
@@ -327,7 +324,7 @@ def columns(rows: Sequence[Row], shown: Sequence[str]) -> list[Figure]:
     lost = [each for each in HOSTS[1:] if any(each.mean(row).value > 0 for row in rows)]
     lost = [replace(f, head=f"hosts {dead(rows)}") if f is _DEAD else f for f in lost]
     # Of a stream, the share that arrived says more than the hosts that have all of it.
-    single = not any("delivery_ratio" in row for row in rows)
+    single = not any(map(_row.is_stream, rows))
     counts = [_REACHED, *lost] if lost and (single or lost != [_MISSED]) else []
     counts = [] if has_detection_only(rows) else counts
     return [
@@ -357,14 +354,14 @@ def has_receiver(row: Row) -> bool:
 
 def vary(states: Iterable[str], rows: Sequence[Row]) -> bool:
     """Whether the runs of a row differ in the number of hosts with one of these states."""
-    return any(row.get(f"hosts_{state}", {}).get("sd") for state in states for row in rows)
+    return any(_row.get_entry(row, f"hosts_{state}").get("sd") for state in states for row in rows)
 
 
-def dead(rows: Sequence[Row]) -> str:
+def dead(rows: Sequence[Row], *, dropping: str = "dropping") -> str:
     """What the hosts were that count as dead: "dead", "paused", "dead or dropping"."""
-    alive = ("paused", "dropping")
+    alive = {"paused": "paused", "dropping": dropping}
     killed = any(hosts("dead", r) - sum(hosts(state, r) for state in alive) > 1e-9 for r in rows)
-    states = [state for state in alive if any(hosts(state, row) for row in rows)]
+    states = [word for state, word in alive.items() if any(hosts(state, row) for row in rows)]
     return " or ".join(["dead", *states] if killed or not states else states)
 
 
@@ -372,7 +369,7 @@ def stopped(row: Row, among: Sequence[Row] = ()) -> int:
     """The runs that were stopped at their horizon. In streams about membership, a dead host
     is not meant to get the multicasts of that time. So they count only `among` rows that are about
     something else."""
-    of_members = all(MEMBERS.metric in each and STREAM.metric in each for each in (row, *among))
+    of_members = all(MEMBERS.metric in each and _row.is_stream(each) for each in (row, *among))
     of_members |= MEMBERS.metric in row and has_detection_only(among)
     return 0 if of_members else int(row.get("stopped_runs", 0))
 
@@ -396,11 +393,11 @@ def has_result(row: Row) -> bool:
 
 def has_detection_only(rows: Sequence[Row]) -> bool:
     """Whether some rows are about failure detection alone, so that nothing else can be compared."""
-    return any(row.get("only_detects") for row in rows)
+    return any(map(_row.is_detector, rows))
 
 
 def has_programs(rows: Sequence[Row]) -> bool:
-    return any(row.get("timing", "") is None for row in rows)
+    return any(map(_row.is_program, rows))
 
 
 def is_saturated(rows: Sequence[Row]) -> bool:
@@ -408,7 +405,7 @@ def is_saturated(rows: Sequence[Row]) -> bool:
     return (
         bool(rows)
         and not has_detection_only(rows)
-        and all(row.get("sources") == "all" and "delivery_ratio" not in row for row in rows)
+        and all(row.get("sources") == "all" and not _row.is_stream(row) for row in rows)
         # A stream whose hosts are all dead has no `delivery_ratio` either.
         and all(row.get("settings", {}).get("kind") != "stream" for row in rows)
     )

@@ -11,9 +11,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from testbed.analysis.summaries import _settings
+from testbed.analysis.summaries import _row, _settings
+from testbed.analysis.summaries._row import Row
 from testbed.analysis.summaries.cell_summary import names
-from testbed.analysis.summaries.figures import Row, has_result
+from testbed.analysis.summaries.figures import has_result
 
 _HELD = ("nodes", "loss_ratio")
 
@@ -47,15 +48,15 @@ def of(rows: Sequence[Row], swept: Sequence[str] = ()) -> Varied | None:
     if several and (losses := _shared(named, "loss_ratio")):
         named = [pair for pair in named if pair[1]["loss_ratio"] == losses[len(losses) // 2]]
     kept = [row for _, row in named]
-    differ = [key for key in _HELD if len({row[key] for row in kept}) > 1]
+    differ = [key for key in _HELD if len({_row.get_field(row, key) for row in kept}) > 1]
     loss = _settings.shared_loss(kept, rows)
-    settings = _settings.of(kept, swept)
+    settings = _settings.find_varied(kept, swept)
     keys = [key for key in _settings.differing(settings) if key not in _settings.paired(settings)]
     if len(keys) == 1 and all(type(each.get(keys[0])) in (int, float) for each in settings):
         (key,) = keys
         pairs = sorted(zip(settings, kept, strict=True), key=lambda pair: pair[0][key])
         if len({each[key] for each in settings}) == len(kept):
-            values = [words(key, {**row, **each}) for each, row in pairs]
+            values = [words(key, _row.merge(row, each)) for each, row in pairs]
             return Varied([row for _, row in pairs], names(kept[:1]) * len(kept), values, key, loss)
     if len({name for name, _ in named}) < len(kept) or (differ and len(kept) > 2):
         return None
@@ -65,7 +66,7 @@ def of(rows: Sequence[Row], swept: Sequence[str] = ()) -> Varied | None:
 
 def labels(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[str]:
     """The protocol of each row, with the settings, also swept ones, that tell it apart."""
-    settings = _settings.of(rows, swept)
+    settings = _settings.find_varied(rows, swept)
     return _settings.names(settings, but=_settings.paired(settings))
 
 
@@ -73,9 +74,9 @@ def words(key: str, *rows: Row) -> str:
     """The value that these rows share for a numeric setting."""
     row = rows[0]
     if key == "nodes":
-        return f"with {row[key]:,} hosts"
+        return f"with {row['nodes']:,} hosts"
     if key != "loss_ratio":
-        return f"with {_settings.words(key, row[key])}"
+        return f"with {_settings.words(key, _row.get_field(row, key))}"
     return _settings.loss_words(rows)
 
 
@@ -83,5 +84,7 @@ def _shared(named: Sequence[tuple[str, Row]], key: str, by: str = "") -> list[An
     """The sorted values of a setting that all names have, or all values of the setting `by`."""
     groups: dict[Any, set[Any]] = {}
     for name, row in named:
-        groups.setdefault(row[by] if by else name, set()).add(row[key])
+        groups.setdefault(_row.get_field(row, by) if by else name, set()).add(
+            _row.get_field(row, key)
+        )
     return sorted(set.intersection(*groups.values()))

@@ -4,4 +4,7 @@
 findings of them, and `verdict` decides the findings. `model_samples` draws samples of the
 simulators, `target_check` tests that nodes chose their targets as a claim assumes, and `bounds`
 judges the `[expect]` table of an experiment. The other files serve single claims.
+
+`_load_samples` decides whether a claim may take rounds instead of runs as the samples of a load. It
+also has the doubts about a load that claims and bounds share.
 """

@@ -43,7 +43,7 @@ def list_laws(tables: RunTables, cell: int) -> Iterator[dict[str, Any]]:
             "law": bound.grows,
             "hosts": bound.hosts,
             "evidence": tables.evidence,
-            "clock": _host_clock.of_cells([conditions]),
+            "clock": _host_clock.name_for_cells([conditions]),
             "during_spread": is_load and kind == "dissemination",
             "unfired_timer": "",
             "timer_rounds": math.ceil(max(periods, default=0)),

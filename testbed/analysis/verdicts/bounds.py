@@ -152,7 +152,7 @@ def _finding(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
         part=str(bound),
         statement=f"{stated}, in at least {bound.share:.4g} of the runs",
         source="the experiment",
-        clock=_host_clock.of_cells([conditions]),
+        clock=_host_clock.name_for_cells([conditions]),
         expected="supported",
         conditions={
             "protocol": arm.protocol,

@@ -337,7 +337,7 @@ def _stated(arm: Arm) -> dict[str, Any]:
         "evidence": arm.conditions["evidence"],
         "from_model": any(cell.engine for cell in arm.cells),
         "length": _length(arm),
-        "clock": _host_clock.of_cells(arm.cells),
+        "clock": _host_clock.name_for_cells(arm.cells),
     }
 
 

@@ -6,18 +6,18 @@ It has no styles or scripts, so it takes the notebook's look. All text is escape
 from __future__ import annotations
 
 import base64
-from collections.abc import Mapping, Sequence
-from typing import Any
+from collections.abc import Sequence
 
 from testbed.analysis.summaries import _answer, _settings, wording
 from testbed.analysis.summaries._answer import Answer
+from testbed.analysis.summaries._row import Row
 from testbed.analysis.summaries.differences import Comparison
 from testbed.analysis.verdicts.verdict import BOUND, NOT_RUN, Verdict
 from testbed.reports import _effects_table, text_tables
 from testbed.reports.html import rendering
 from testbed.reports.text_tables import Column
 
-Rows = Sequence[Mapping[str, Any]]
+Rows = Sequence[Row]
 
 
 def experiment(

@@ -35,7 +35,7 @@ def stands_for(line: Line2D, x: ArrayLike) -> None:
 
 def record_clock(axes: Axes, cells: Iterable[Conditions]) -> None:
     """Gives the clock of these cells to the lines that were drawn since the last call."""
-    clock = _host_clock.of_cells(cells)
+    clock = _host_clock.name_for_cells(cells)
     for line in axes.lines:
         _clocks.setdefault(line, clock)
 

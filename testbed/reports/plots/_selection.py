@@ -81,7 +81,7 @@ def left_out(tables: Sequence[RunTables], drawn: Iterable[Conditions]) -> str:
     shown = {*drawn}
     every = dict.fromkeys(cell for each in tables for cell in cell_conditions.of(each).values())
     cells = [*every, *shown]
-    settings = dict(zip(cells, _long_values.of_cells(cells), strict=True))
+    settings = dict(zip(cells, _long_values.list_settings(cells), strict=True))
     omitted = [settings[cell] for cell in every if cell not in shown]
     which = labels.describe_subset(omitted, [settings[cell] for cell in shown])
     return f" Not drawn: the runs with {which}." if which else _style.left_out(len(omitted))

@@ -7,8 +7,8 @@ where the line reaches 95%. Of several sizes, the largest is drawn.
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping, Sequence
-from typing import Any, NamedTuple
+from collections.abc import Sequence
+from typing import NamedTuple
 
 import numpy as np
 import pandas as pd
@@ -17,7 +17,8 @@ from numpy.typing import NDArray
 
 from testbed.analysis.queries import _arrivals, cell_conditions
 from testbed.analysis.queries.cell_conditions import Conditions
-from testbed.analysis.summaries import _long_values, cell_summary, figures
+from testbed.analysis.summaries import _long_values, _row, cell_summary, figures
+from testbed.analysis.summaries._row import Row
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _general, _partitions, _selection, _style
 from topologies.parts import _effects
@@ -38,14 +39,14 @@ class Curve(NamedTuple):
     """One cell: its summary, and for each run the share that has arrived at each time."""
 
     name: str
-    row: Mapping[str, Any]
+    row: Row
     ms: NDArray[np.float64]
     shares: NDArray[np.float64]
 
     @property
     def _marked_ms(self) -> float:
         """When the mean share of the correct hosts reaches 95%; infinite if it never does."""
-        return float(self.row["marked_ms"])
+        return float(_row.get_field(self.row, "marked_ms"))
 
 
 class _Run(NamedTuple):
@@ -129,7 +130,7 @@ def _styles(curves: Sequence[Curve]) -> _style.Looks:
 
 
 def _label(curve: Curve, unit: str, unit_ms: float) -> str:
-    name, p95 = curve.name, curve.row["seconds_to_p95"]
+    name, p95 = curve.name, _row.get_entry(curve.row, "seconds_to_p95")
     removed = figures.removed(curve.row)
     gone, whose = (f"{removed:.3g} dead or cut off, ", " of the others") if removed else ("", "")
     if math.isinf(curve._marked_ms):
@@ -160,7 +161,7 @@ def _named_curves(tables: Sequence[RunTables]) -> tuple[list[Curve], list[Condit
     curves = []
     for curve, cell in pairs:
         alike = [each for other, each in pairs if other.name == curve.name]
-        settings = _long_values.of_cells(alike)[alike.index(cell)]
+        settings = _long_values.list_settings(alike)[alike.index(cell)]
         more = [f"{key} = {settings.get(key)}" for key in cell_conditions.differences(alike)]
         curves.append(curve._replace(name=", ".join([curve.name, *more])))
     return curves, [cell for _, cell in pairs]
@@ -189,7 +190,7 @@ def _curves(tables: RunTables) -> list[Curve]:
     return [
         Curve(
             f"{name}, {_style.percent(row['loss_ratio'])} loss" if losses else name,
-            {**row, "marked_ms": _find_marked_time(runs[row["cell"]])},
+            _row.merge(row, {"marked_ms": _find_marked_time(runs[row["cell"]])}),
             at,
             np.array([run.compute_shares(at) * run.correct_share for run in runs[row["cell"]]]),
         )

@@ -13,7 +13,7 @@ from functools import cached_property
 import pandas as pd
 from matplotlib.figure import Figure
 
-from testbed.analysis.summaries import _loads, cell_summary, figures
+from testbed.analysis.summaries import _loads, _row, cell_summary, figures
 from testbed.records.tables import RunTables
 from testbed.reports import plots
 from testbed.reports.plots import _style
@@ -53,7 +53,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     stated = figures.of(rows)
     if stated.time is None or stated.cost is None:
         return None
-    costs = [*(load.metric for load in _loads.of(rows)), stated.cost.metric, COPIES]
+    costs = [*(load.metric for load in _loads.choose_loads(rows)), stated.cost.metric, COPIES]
     costs = [name for name in dict.fromkeys(costs) if all(name in row for row in rows)]
     plot = _ChoicePlot.of(rivals, costs, [stated.time.metric], View(panels=1))
     where = labels.describe_group(rivals[0], [*dict.fromkeys(["nodes", *conditions])], cells)
@@ -110,7 +110,7 @@ class _ChoicePlot(trade_off.TradeOffPlot):
         for number, panel in enumerate(self.grid.values(), 1):
             metrics = {"x": panel.x[0], "y": panel.metric}
             for name, cell in zip(names, self.cells, strict=True):
-                until = cell.row.get("cost_until")
+                until = _row.has_partial_costs(cell.row)
                 row = {"panel": number, "series": f"{name}, counted {until}" if until else name}
                 for axis, metric in metrics.items():
                     label, unit = self._describe_axis(metric)

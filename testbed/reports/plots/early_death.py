@@ -94,7 +94,7 @@ def _title(arm: Arm, arms: Sequence[Arm]) -> str:
     differs."""
     alike = [each.cells[0] for each in arms if _words(each) == _words(arm)]
     differing = cell_conditions.differences(alike)
-    values = _long_values.of_cells(alike)[alike.index(arm.cells[0])]
+    values = _long_values.list_settings(alike)[alike.index(arm.cells[0])]
     settings = [_style.wrap(f"{name} = {values.get(name)}", 30) for name in differing]
     return "\n".join([_words(arm), *settings])
 

@@ -13,7 +13,7 @@ from matplotlib.figure import Figure
 
 from testbed.analysis.queries import cell_conditions
 from testbed.analysis.queries.cell_conditions import Conditions
-from testbed.analysis.summaries import figures
+from testbed.analysis.summaries import _row, figures
 from testbed.analysis.summaries._settings import join_words
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _general, _selection
@@ -85,7 +85,10 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
     for place, cell in enumerate(cells):
         if "residue" not in cell.row:  # all its runs are void
             continue
-        residue, times = cell.row["residue"], cell.row["rounds_to_all"]
+        residue, times = (
+            _row.get_entry(cell.row, "residue"),
+            _row.get_entry(cell.row, "rounds_to_all"),
+        )
         missed, traffic = (
             points.make_point(cell, name, None).mean for name in ("residue", "traffic")
         )
@@ -95,7 +98,7 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
                 "variant": ", ".join(f"{name} = {each[place]}" for name, each in varied.items()),
                 **{name: cell.settings[name] for name in columns},
                 "runs": residue["n"],
-                "messages_per_node": cell.row["traffic"]["mean"],
+                "messages_per_node": _row.get_entry(cell.row, "traffic")["mean"],
                 "residue": residue["mean"],
                 "residue_low": missed.low,
                 "residue_high": missed.high,

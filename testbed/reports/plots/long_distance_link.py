@@ -14,6 +14,7 @@ from matplotlib.figure import Figure
 
 from testbed.analysis.claims.clearinghouse import CLAIM, LINK, PROTOCOL, comparing
 from testbed.analysis.stats.estimates import Estimate
+from testbed.analysis.summaries import _row
 from testbed.analysis.summaries.figures import LOAD
 from testbed.analysis.theory.near_partners import far_share
 from testbed.analysis.verdicts import assumptions as assume
@@ -49,7 +50,9 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
 def _with_load(cell: _general.Cell, load: Estimate) -> _general.Cell:
     """Other streams have no load per round, but these calls never stop."""
     low, high = load.interval(_style.LEVEL)
-    return replace(cell, row={**cell.row, LOAD: {"mean": load.value, "low": low, "high": high}})
+    return replace(
+        cell, row=_row.merge(cell.row, {LOAD: {"mean": load.value, "low": low, "high": high}})
+    )
 
 
 def _calls(cell: _general.Cell, metric: str) -> float:

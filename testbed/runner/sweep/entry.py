@@ -24,7 +24,8 @@ from typing import TYPE_CHECKING, Any
 import pandas as pd
 
 from testbed import _spelling, experiment
-from testbed.analysis.summaries import _answer, _chosen, cell_summary, headline, network_line
+from testbed.analysis.summaries import _answer, _chosen, _row, cell_summary, headline, network_line
+from testbed.analysis.summaries._row import Row
 from testbed.analysis.verdicts.verdict import Verdict
 from testbed.errors import TestbedError, UsageError
 from testbed.experiment import Cell, _skipping, _typed_bounds, experiment_file
@@ -66,7 +67,7 @@ class Sweep:
     trials: int
     resumed: int
     """The number of trials that were finished before this command."""
-    rows: list[dict[str, Any]]
+    rows: list[Row]
     notes: list[str] = field(default_factory=list)
     headline: str = ""
     """The answer as one text."""
@@ -380,7 +381,7 @@ def _emulated(trial: Trial, place: Path) -> Path:
     )
 
 
-def join(plan: Plan, place: Path, plot: SweepPlot | None = None) -> list[dict[str, Any]]:
+def join(plan: Plan, place: Path, plot: SweepPlot | None = None) -> list[Row]:
     """Writes the table of all finished trials, in the order of the grid. Returns its rows.
 
     Each trial is added to `plot`. Raises `TestbedError` if a trial of the plan is missing.
@@ -408,7 +409,7 @@ def join(plan: Plan, place: Path, plot: SweepPlot | None = None) -> list[dict[st
                 }
             )
     _write(place, pd.DataFrame([_flat(row) for row in rows]))
-    return rows
+    return [*map(_row.merge, rows)]
 
 
 def _flat(row: dict[str, Any]) -> dict[str, Any]:

@@ -5,10 +5,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from typing import Any
 
 from testbed._spelling import option
 from testbed.analysis.queries import _independent_runs, _router_groups, loads
-from testbed.analysis.summaries import _intervals, cell_summary, figures
+from testbed.analysis.summaries import _intervals, _row, cell_summary, figures
 from testbed.errors import UsageError
 from testbed.records.tables import RunTables
 from testbed.reports.plots._general.cells import Cell, cells_of
@@ -124,7 +125,7 @@ def _make_router_cells(
         for group_labels, router_group in _group_routers(
             cell, "router" in split_settings, only_core
         ):
-            row = dict(cell.row)
+            row: dict[str, Any] = dict(cell.row)
             cell_settings = {
                 **cell.settings,
                 **{name: group_labels[name] for name in split_settings},
@@ -139,7 +140,7 @@ def _make_router_cells(
                 values = _independent_runs.samples(tables, cell_loads[0].batches, values)
                 row[metric] = row[metric] | cell_summary.describe(values)
                 row[metric] = _intervals.fit_interval(metric, row, values, cell_summary.LEVEL)
-            yield replace(group_cell, row=row)
+            yield replace(group_cell, row=_row.merge(row))
 
 
 def is_whole_core(cell: Cell) -> bool:

@@ -13,7 +13,7 @@ from testbed.analysis import metrics
 from testbed.analysis.queries import cell_conditions
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.summaries import _long_values, _optional_parameters, cell_summary
-from testbed.analysis.summaries.figures import Row
+from testbed.analysis.summaries._row import Row
 from testbed.analysis.verdicts import user_protocols
 from testbed.records.tables import RunTables
 from testbed.reports.plots._general import censoring

@@ -15,7 +15,8 @@ import pandas as pd
 
 from testbed.analysis.metrics._registry import traits
 from testbed.analysis.queries import outcomes
-from testbed.analysis.summaries import _equal_terms, figures
+from testbed.analysis.summaries import _equal_terms, _row, figures
+from testbed.analysis.summaries._row import Row
 
 
 class LowerBound(NamedTuple):
@@ -29,12 +30,12 @@ class LowerBound(NamedTuple):
     """The number of unfinished runs that do not contribute to `value`."""
 
 
-def compute_lower_bounds(row: figures.Row, runs: pd.DataFrame) -> dict[str, LowerBound]:
+def compute_lower_bounds(row: Row, runs: pd.DataFrame) -> dict[str, LowerBound]:
     """Returns, by metric, a lower bound for each mean of a cell that unfinished runs leave unknown.
     `row` is the cell's summary, and `runs` are its runs that are not void."""
     flag_columns = runs.reindex(columns=["censored", "hosts_cut_off"]).to_numpy(float).T > 0
     is_stopped, has_cut_off_hosts = flag_columns[0] & bool(figures.stopped(row)), flag_columns[1]
-    is_single_multicast = "delivery_ratio" not in row
+    is_single_multicast = not _row.is_stream(row)
     time_dependent_metrics = (*outcomes.ARRIVAL_TIMES, "traffic_to_last")
     bounds = {}
     for name, summary in row.items():
@@ -48,18 +49,18 @@ def compute_lower_bounds(row: figures.Row, runs: pd.DataFrame) -> dict[str, Lowe
         is_unfinished = np.isinf(values) | (is_stopped & (name in time_dependent_metrics))
         is_spread_time = traits(name).is_infinite_if_missed and is_single_multicast
         is_unfinished |= has_cut_off_hosts & (is_spread_time or name in outcomes.ARRIVAL_TIMES)
-        if name == "seconds_to_last_notice" and row.get("only_detects"):
+        if name == "seconds_to_last_notice" and _row.is_detector(row):
             is_unfinished |= runs["noticed"].to_numpy(float) < 1
         is_unfinished &= ~np.isnan(values)
         if not is_unfinished.any():
             continue
-        if is_spread_time and row.get("stopped_after_rounds"):
+        if is_spread_time and (horizon := row.get("stopped_after_rounds")):
             round_length = row["round_s"] if _equal_terms.in_seconds(name) else 1
-            values[np.isinf(values) & is_stopped] = row["stopped_after_rounds"] * round_length
+            values[np.isinf(values) & is_stopped] = horizon * round_length
         finite_values = values[np.isfinite(values)]
         value = float(finite_values.mean()) if len(finite_values) else math.inf
         bounds[name] = LowerBound(value, int(is_unfinished.sum()), int(np.isinf(values).sum()))
-    if row.get("only_detects") and figures.figure("noticed").mean(row).value == 0:
+    if _row.is_detector(row) and figures.figure("noticed").mean(row).value == 0:
         infinite_bound = LowerBound(math.inf, len(runs), len(runs))
         bounds |= dict.fromkeys(
             ("seconds_to_first_notice", "seconds_to_last_notice"), infinite_bound

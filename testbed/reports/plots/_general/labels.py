@@ -11,7 +11,7 @@ from typing import Any
 from agents.options import describe
 from testbed.analysis import metrics
 from testbed.analysis.metrics._registry import display, traits
-from testbed.analysis.summaries import _equal_terms, _loads, _settings, figures
+from testbed.analysis.summaries import _equal_terms, _loads, _row, _settings, figures
 from testbed.analysis.summaries._settings import join_words
 from testbed.experiment.settings import Grid, RunSettings
 from testbed.reports.plots import _captions
@@ -124,7 +124,7 @@ def describe_period(name: str, cells: Sequence[Cell]) -> str:
     if not re.fullmatch(r"(core|between_groups|busiest|router)_\w+_per_round", name):
         return ""
     kinds = {cell.conditions.run.kind for cell in cells if name in cell.row}
-    covers_whole_run = name != _loads.CROSSINGS and not any(row.get("cost_until") for row in rows)
+    covers_whole_run = name != _loads.CROSSINGS and not any(map(_row.has_partial_costs, rows))
     if kinds == {"dissemination"} and covers_whole_run:
         return "until the protocol stopped"
     return (

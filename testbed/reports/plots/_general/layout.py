@@ -16,7 +16,8 @@ from typing import Literal
 from testbed._spelling import option
 from testbed.analysis import metrics
 from testbed.analysis.metrics._registry import shown_in
-from testbed.analysis.summaries import _chosen, _equal_terms, _loads, _results, figures
+from testbed.analysis.summaries import _chosen, _equal_terms, _loads, _results, _row, figures
+from testbed.analysis.summaries._row import Row
 from testbed.errors import UsageError
 from testbed.reports.plots._general.cells import (
     REPETITION,
@@ -264,7 +265,7 @@ def default_metrics(cells: Sequence[Cell]) -> tuple[list[str], str]:
     return [*dict.fromkeys([*names, *overview_metrics])], omitted_reach
 
 
-def _choose_headline_metrics(rows: Sequence[figures.Row]) -> tuple[list[str], str]:
+def _choose_headline_metrics(rows: Sequence[Row]) -> tuple[list[str], str]:
     """Chooses the main metrics of these rows, usually one each for time, reach and load. Returns
     them, and the value for `Layout.omitted_reach`."""
     if figures.has_detection_only(rows):
@@ -321,11 +322,12 @@ def _choose_headline_metrics(rows: Sequence[figures.Row]) -> tuple[list[str], st
     return names, ""
 
 
-def _covers_all_runs(row: figures.Row, metric: str) -> bool:
+def _covers_all_runs(row: Row, metric: str) -> bool:
     """Returns whether a row has a metric for all its valid runs, and not only for the
     finished runs."""
     return metric in row and (
-        metrics.load(metric).OF == "batch" or row[metric]["n"] == figures.healthy(row)
+        metrics.load(metric).OF == "batch"
+        or _row.get_entry(row, metric)["n"] == figures.healthy(row)
     )
 
 
@@ -410,7 +412,7 @@ def resolve_metric(cells: Sequence[Cell], name: str, role: str = "y") -> str:
         raise UsageError("all runs are void, so there is nothing to draw; run the experiment again")
     rows = [cell.row for cell in cells]
     has_core = any("core_routers" in row for row in rows)
-    if name.startswith("core_") and not has_core and (loads := _loads.of(rows)):
+    if name.startswith("core_") and not has_core and (loads := _loads.choose_loads(rows)):
         raise UsageError(
             f"{option(role, name)}: the network has no core; try {option(role, loads[0].metric)}"
         )

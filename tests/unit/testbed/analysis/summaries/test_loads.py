@@ -69,10 +69,10 @@ def test_a_router_that_carries_more_than_the_chosen_core_is_named(
     Path("cut.toml").write_text(CUT)
     Path("whole.toml").write_text(CUT.partition("[[faults]]")[0])
     whole, cut = (simulate(tmp_path, f"./{name}.toml") for name in ("whole", "cut"))
-    assert [load.head for load in _loads.of(whole.summary)] == ["core load"]
+    assert [load.head for load in _loads.choose_loads(whole.summary)] == ["core load"]
     assert not _loads.notes(whole.summary)
     busiest = cut.routers.loc[cut.routers["packets"].idxmax()]
-    _, load = _loads.of(cut.summary)
+    _, load = _loads.choose_loads(cut.summary)
     assert load.head == f"load of {busiest['label']}" != "load of hub0"
     assert load.mean(cut.summary[0]).value == pytest.approx(busiest["packets_per_round"])
     assert f"in doubt: {busiest['label']} carried more" in _loads.notes(cut.summary)[0]
@@ -113,14 +113,14 @@ def test_a_protocol_that_spares_the_core_does_not_put_it_in_doubt(tmp_path: Path
     rows = simulate(tmp_path, "core_load", topology=str(campus), rounds=20).summary
     (note,) = _loads.notes(rows)
     assert note.startswith("topology_aware spares the chosen core: b")
-    assert len(_loads.of(rows)) == 2
+    assert len(_loads.choose_loads(rows)) == 2
 
 
 def test_without_a_core_the_load_is_between_the_groups(tmp_path: Path) -> None:
     regions = tmp_path / "regions.csv"
     regions.write_text("rtt_ms,r1,r2,r3\nr1,2,20,40\nr2,20,2,30\nr3,40,30,4\n")
     rows = simulate(tmp_path, protocol="push", topology=str(regions), nodes=12, repeats=3).summary
-    assert [load.metric for load in _loads.of(rows)] == [
+    assert [load.metric for load in _loads.choose_loads(rows)] == [
         "between_groups_packets_per_round",
         "busiest_router_packets_per_round",
     ]

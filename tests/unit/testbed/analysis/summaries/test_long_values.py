@@ -26,7 +26,7 @@ LINKS = "r0-r1 loss_ratio={},delay_ms=5; r0-r2 loss_ratio={}"
 def test_the_name_and_the_axis_are_what_differs(other, name, axis):
     texts = [LINKS.format(0.1, 0.1), other]
     cells = [Conditions(parameters={"links": text}) for text in texts]
-    assert _long_values.of_cells(cells)[1]["links"] == name
+    assert _long_values.list_settings(cells)[1]["links"] == name
     assert _long_values.find_varied_number(texts) == (axis and (axis, [0.1, 0.3]))
 
 

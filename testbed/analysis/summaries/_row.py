@@ -1,0 +1,155 @@
+"""The summary of one cell, which all tables, sentences and general plots are made from.
+
+`cell_summary.rows` makes the rows. They are plain dictionaries, which users' programs read, too.
+Besides the fields of `Row`, a row has an `Entry` under the name of each metric that applies to its
+cell, and a sweep adds the swept settings.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, TypedDict, cast
+
+
+class Entry(TypedDict, total=False):
+    """One metric over the valid runs of a cell, in the metric's own unit."""
+
+    mean: float | None
+    """None if some value is infinite."""
+    sd: float | None
+    low: float | None
+    high: float | None
+    """The 95% interval; None without a mean, and for a single sample."""
+    n: int
+    infinite: int
+    draws: int
+    """The number of independent samples, if runs shared their random faults."""
+    student_half_width: float
+    binomial_trials: int
+    """These two are only there if `_intervals` has replaced Student's interval."""
+
+
+class Row(TypedDict, total=False):
+    """Rows that earlier versions have stored lack many fields."""
+
+    # What ran
+    cell: int
+    trial: int
+    protocol: str
+    topology: str
+    nodes: int
+    subnets: int
+    loss_ratio: float
+    timing: str | None
+    fan_out: int | None
+    replacement: bool | None
+    retention: str | None
+    sources: str
+    messages: int
+    interval_s: float
+    options: dict[str, Any]
+    parameters: dict[str, Any]
+    settings: dict[str, Any]
+    clock: str
+    round_s: float
+    given_round_s: float | None
+    """None if the testbed chose the round."""
+    has_period: bool
+    has_default_warm_up: bool
+    duration_s: float | None
+    only_detects: bool
+    live: bool
+    """Whether a script or the prompt made the runs."""
+
+    # Loss and faults
+    path_loss: tuple[float, float]
+    other_losses: tuple[str, ...]
+    loss_is_initial: bool
+    faults: str
+    fault_kinds: list[str]
+    fault_settings: dict[str, Any]
+    late_faults: dict[str, dict[str, int]]
+    """The number of runs, by the way in which a fault was late, and by its kind."""
+    has_endless_churn: bool
+
+    # How the runs ended
+    runs: int
+    voided: int
+    stopped_runs: int
+    stopped_after_rounds: int | None
+    last_stopped_after_rounds: int | None
+    stalled_rounds: int | None
+    runs_reaching_all: int
+    runs_cut_short: int
+    runs_without_multicast: int
+    runs_partly_sent: int
+    runs_before_fault: int
+    runs_within_fault: int
+    runs_with_reports_due: int
+    runs_with_failed_source: int
+    runs_with_restarted_receiver: int
+    runs_with_forgotten: int
+    runs_with_second_delivery: int
+    missed_pattern: dict[str, Any] | None
+
+    # Where the load was
+    core_routers: int
+    busiest_router: str
+    busiest_link: str
+    busiest_is_switch: bool
+    busier_than_core: str
+    crossings_are_core_load: bool
+
+    # What limits the figures
+    cost_until: str
+    """Until when the costs were counted; "" if they are totals."""
+    ends_at_last_delivery: bool
+    measured_rounds: list[int]
+    """The lengths of the shortest and the longest saturated run."""
+    interval_omits: list[str]
+    slow_timer: dict[str, Any]
+    load_not_measurable: str
+    late_by_polling: dict[str, float]
+    ask_s: float
+    receive_p99_s: float
+
+    # What the user asked
+    about_load: bool
+    chosen_metrics: list[str]
+    laws: list[dict[str, Any]]
+    bounds: list[dict[str, Any]]
+
+
+def get_entry(row: Row, metric: str) -> Entry:
+    """Returns an empty entry if the row lacks the metric."""
+    return cast(Entry, row.get(metric) or {})
+
+
+def get_field(row: Row, name: str, default: Any = None) -> Any:
+    """Returns a field whose name is only known at run time, such as a swept setting."""
+    return row.get(name, default)
+
+
+def merge(*parts: Mapping[str, Any]) -> Row:
+    """Returns a new row with the fields of all parts. Later parts overrule earlier ones."""
+    return cast(Row, {name: value for part in parts for name, value in part.items()})
+
+
+def is_program(row: Row) -> bool:
+    """Whether the nodes were an external program, whose rounds the testbed does not time."""
+    return row.get("timing", "") is None
+
+
+def is_stream(row: Row) -> bool:
+    """Whether the runs sent a stream of multicasts that had a receiver."""
+    return "delivery_ratio" in row
+
+
+def is_detector(row: Row) -> bool:
+    """Whether the runs are about failure detection alone."""
+    return bool(row.get("only_detects"))
+
+
+def has_partial_costs(row: Row) -> bool:
+    """Whether the count of the costs ended before the protocol had stopped sending."""
+    return bool(row.get("cost_until"))
