@@ -24,6 +24,7 @@ from topologies.parts._mesh import (
     MOST_ROUTERS,
     Mesh,
     Site,
+    check_items,
     populate,
     spanning_tree,
     subnets_by_router,
@@ -354,6 +355,8 @@ def _build_graph(
             network = _link_settings.with_links_of(with_levels, network)
         return Graph._checked(network)
     routers, edges = shape
+    for listed in shape:
+        check_items("routers", listed, "name", 'Router("r1", 1, "r0")')
     members = sizes(hosts, hosts_per_subnet, len(edges))
     subnets = [(edge.name, size) for edge, size in zip(edges, members, strict=True)]
     tree = with_core(Tree(name, *lay_out(routers, subnets, UNSET, UNSET, UNSET), lan), core_routers)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 from fractions import Fraction
 from itertools import accumulate, pairwise
@@ -53,7 +53,7 @@ class Mesh:
     """Their `level` and `parent` are ignored."""
     edges: Sequence[Edge]
     sites: Sequence[Site] | None = None
-    """None: one at each router."""
+    """None: one at each router. A router or its name stands for a `Site` there."""
     core: Sequence[str] = ()
     """The routers of the core, also as "c1,c2". A packet counts once, where it leaves the core.
     Empty: the testbed chooses the core, if the network has one."""
@@ -66,10 +66,31 @@ class Mesh:
     """The number of hosts unless another is asked for. None: 4 for each site."""
 
     def __post_init__(self) -> None:
+        check_items("routers", self.routers, "name", 'Router("a")')
+        check_items("edges", self.edges, "forward", 'Edge("a", "b")')
+        places: Sequence[Site | Router | str] = (
+            self.sites if isinstance(self.sites, Sequence) else ()
+        )
+        if any(isinstance(place, Router | str) for place in places):
+            object.__setattr__(self, "sites", [*map(_make_site, places)])
+        check_items("sites", self.sites, "router", 'Site("a")')
         names = {router.name for router in self.routers}
         # "AB" is also a sequence of the routers A and B.
         if isinstance(self.core, str) and (self.core in names or not names >= {*self.core}):
             object.__setattr__(self, "core", core_names(self.core))
+
+
+def _make_site(place: Site | Router | str) -> Site:
+    if isinstance(place, Router):
+        return Site(place.name)
+    return Site(place) if isinstance(place, str) else place
+
+
+def check_items(what: str, items: object, attribute: str, example: str) -> None:
+    """Raises GraphError if an item of a user's list lacks an attribute of the `example`."""
+    for item in items if isinstance(items, Collection) else ():
+        if not hasattr(item, attribute):
+            raise GraphError(f"{what}: {item!r} has the wrong type; write each like {example}")
 
 
 def spanning_tree(mesh: Mesh) -> list[Router]:
@@ -115,7 +136,12 @@ def _check(mesh: Mesh) -> None:
         "root": [mesh.root] if mesh.root else [],
     }
     for what, routers in used.items():
+        name: str | Router
         for name in routers:
+            if isinstance(name, Router):
+                raise GraphError(
+                    f"{what}: a Router is given in place of its name; write {name.name!r}"
+                )
             if name not in names:
                 raise GraphError(f"{what}: no router {name!r}; {suggest_names(name, names)}")
     joined = set()
