@@ -7,11 +7,14 @@ from collections.abc import Collection
 from difflib import get_close_matches
 
 from testbed.errors import suggest_names
+from topologies.parts.impairments import FIELDS
 
 _PAGES = "the settings are in docs/reference/experiment-file.md, protocols.md and topologies.md"
 _MISSPELT = 0.85
 """From this similarity, a key is a known one with a wrong letter or two, and not a guess."""
 _STOPPING = "to stop after k rounds, set retention = counter, and k_counter to k times fan_out"
+_PLACE = r"(^|_)((levels?|lvl|l|tier|layer)_?(?P<level>\d{1,9})|(?P<name>(access|core)(_up)?))(_|$)"
+"""The part of a guessed key that says which links it is for."""
 _TOPICS = (
     (
         r"(core|router|wan|backbone).*loss|loss.*(core|router|wan|backbone)",
@@ -34,11 +37,43 @@ _TOPICS = (
 
 def for_unknown_key(key: str, known: Collection[str]) -> str:
     """The remedy for a key that an experiment lacks. The `known` keys are too many to list."""
+    if hint := for_impairment(key, known):
+        return hint
     name = key.rpartition(".")[2].casefold()
     guess, _, _ = suggest_names(key, known).rpartition("there are")
     is_misspelt = bool(get_close_matches(key.casefold(), known, cutoff=_MISSPELT))
     topics = (f"{hint}; " for pattern, hint in _TOPICS if re.search(pattern, name))
     return (guess if is_misspelt else next(topics, guess)) + _PAGES
+
+
+def for_impairment(key: str, known: Collection[str]) -> str:
+    """The remedy for a key that means a level or a field of an impairment, such as `Level2_loss`
+    or `burst_packets`; otherwise "". Similar spellings would lead to keys for other links."""
+    names = {each.rpartition(".")[2] for each in known}
+    words = re.sub(r"[-. ]", "_", key.casefold().removeprefix("topology."))
+    place = re.search(_PLACE, words)
+    if words in names or "level1" not in names:
+        return ""
+    field = _guess_field(words.replace(place[0], "", 1) if place else words)
+    if not place:
+        if not field or field in names or get_close_matches(words, names, cutoff=_MISSPELT):
+            return ""
+        of_hosts = f"access.{field} sets it on the hosts' links, and " if "access" in names else ""
+        return f"{of_hosts}level1.{field} sets it on the core's links"
+    if place["level"]:
+        level = f"level{int(place['level'])}"
+        if field or place[0] == words:
+            return f"did you mean {level}{f'.{field}' if field else ''}?"
+        return f"write {level}.FIELD, with one of {', '.join(sorted(FIELDS))}"
+    if not field or "access" not in names or (place["name"], field) == ("core", "loss_ratio"):
+        return ""  # `_TOPICS` tells the core's links from all links between routers
+    return f"did you mean {place['name']}.{field}?"
+
+
+def _guess_field(words: str) -> str:
+    """The field of an impairment that is misspelt, or lacks its unit; "" if there is none."""
+    by_stem = [field for field in sorted(FIELDS) if field.rpartition("_")[0] == words]
+    return next(iter(by_stem or get_close_matches(words, sorted(FIELDS), cutoff=_MISSPELT)), "")
 
 
 def for_list_in_impairment(settings: Collection[str], error: Exception) -> str:

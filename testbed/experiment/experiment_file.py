@@ -32,6 +32,7 @@ from testbed.experiment.programs.description import MAELSTROM
 from testbed.experiment.settings import Grid, RunSettings, check_type
 from topologies import catalog as topologies
 from topologies.parts._core import only_names, split_core
+from topologies.parts._percent import read_percentages
 from topologies.parts._setting_names import sets_field, with_named
 from topologies.parts._topo_parameters import PREFIX
 from topologies.parts.impairments import FIELDS
@@ -122,6 +123,7 @@ class Document:
     def assign(self, key: str, value: Any) -> None:
         """Changes one value. Raises `UsageError` for an unknown key."""
         table, _, rest = self._full(key).partition(".")
+        value = self.read_percentages(f"{table}.{rest}", value)
         if table in ("grid", "run"):
             getattr(self, table)[rest] = value
             if rest in ("protocol", "topology"):
@@ -140,6 +142,11 @@ class Document:
             for options in owners.values():
                 options.pop(option, None)
         owners.setdefault(name or DEFAULT, {})[option] = value
+
+    def read_percentages(self, key: str, value: Any) -> Any:
+        """The value with 0.2 in place of "20%", if the key is that of a ratio."""
+        ratios = read_percentages(key, value)
+        return ratios if ratios != value and self.kind(key) is float else value
 
     def _drop_replaced_parameters(self, owner: str, option: str, value: Any) -> None:
         """A whole impairment replaces the file's single fields, and typed fields that it sets too.
@@ -426,6 +433,8 @@ def read(
     _find_files(document)
     _flatten_impairments(document, settings)
     _check_owners(document, protocols, settings)
+    for table in (document.grid, *document.faults):
+        table.update({key: read_percentages(key, value) for key, value in table.items()})
     document.pair_lists()
     for kind in VARIANTS:
         changed = kind == variant or (kind, variant) == ("default", "full")
@@ -535,7 +544,8 @@ def _known(
 ) -> dict[str, Any]:
     for key in content:
         if key not in known:
-            raise UsageError(f"{source}: [{table}] unknown key {key}; {suggest_names(key, known)}")
+            remedy = _setting_hints.for_impairment(key, [*known]) or suggest_names(key, known)
+            raise UsageError(f"{source}: [{table}] unknown key {key}; {remedy}")
     return dict(content)
 
 
@@ -609,6 +619,9 @@ def _check_owners(document: Document, protocols: Sequence[str], settings: Sequen
             if _source_of(kind, name, used) not in (DEFAULT, *used):
                 used += _chosen_by(settings, kind)
             if (owner := _source_of(kind, name, used)) not in (DEFAULT, *used):
+                dotted = f"{owner}.{min(content, default='')}"  # TOML makes a table of `Level1.x`
+                if hint := _setting_hints.for_impairment(dotted, document.options(kind)):
+                    raise UsageError(f"{document.source}: [{kind}] unknown key {dotted}; {hint}")
                 raise UsageError(
                     f"{document.source}: [{kind}.{owner}] is not in the grid;"
                     f" {suggest_names(owner, (DEFAULT, *used))}"

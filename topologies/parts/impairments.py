@@ -15,6 +15,7 @@ from dataclasses import dataclass, fields
 from typing import Any, Literal, get_args
 
 from topologies.parts._impairment_field import declare, declared
+from topologies.parts._percent import read_percentages
 from topologies.parts.errors import GraphError, suggest_names
 
 Distribution = Literal["uniform", "normal", "pareto"]
@@ -176,7 +177,7 @@ def _number(name: str, value: str) -> float | int | None:
     if may_lack and value == "none":
         return None
     try:
-        number = float(value)
+        number = float(read_percentages(name, value))
         # Programs write whole numbers as 10.0 in a column where some are missing.
         return int(number) if _DOMAINS[name].kind is int and number.is_integer() else number
     except ValueError as error:

@@ -29,6 +29,7 @@ from typing import (
 
 from agents.options import OptionInfo
 from topologies.parts._lists import count_list_levels, nested
+from topologies.parts._percent import read_percentages, replace_percentages
 from topologies.parts._setting_names import (
     NamedSetting,
     OfAnyLevel,
@@ -156,7 +157,8 @@ class Parameter(NamedSetting):
         return bool(numbers) and all(map(replace(self, kind=int).accepts, numbers))
 
     def check(self, value: Any) -> Any:
-        """Returns the value in the parameter's type; raises GraphError. Text is not converted."""
+        """Returns the value in the parameter's type; raises GraphError. Of the texts of
+        numbers, only a percentage is converted."""
         if value is None and self.default is None:
             return None
         if (self.name, self.kind) == ("core", str) and isinstance(value, list | tuple):
@@ -165,14 +167,27 @@ class Parameter(NamedSetting):
             value = with_fields(self.name, "", value)
         if self.replaces and self.kind is str and type(value) is int:  # 12, beside 3x4
             value = str(value)
+        value = self._respell(value)
         if not self.accepts(value):
             example = ", such as loss_ratio=0.2,delay_ms=5" if self.has_fields else ""
             raise GraphError(self.refusal(value) + example)
         return self.kind(value) if self.kind is float or isinstance(value, list) else value
 
+    def _respell(self, value: Any) -> Any:
+        """The usual spelling of a value, so that all spellings give the same cell and seeds."""
+        if not isinstance(value, str):
+            return value
+        if self.kind is float:
+            return read_percentages(self.name, value)
+        if self.has_fields or self.name in ("links", "host_classes"):
+            return replace_percentages(value)
+        if self.replaces and self.name == "branches":
+            return re.sub(r"(?<=\d) *[xX*\N{MULTIPLICATION SIGN}] *(?=\d)", "x", value)
+        return value
+
     def parse(self, text: str) -> Any:
         """Like `check`, for a string. The numbers of a list are joined by `,` or `+`."""
-        if self.kind is str:
+        if self.kind is str or text.endswith("%"):
             return self.check(text)
         parts = re.split("[,+]", text) if self.kind is tuple else [text]
         try:

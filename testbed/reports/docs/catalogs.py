@@ -38,6 +38,7 @@ and the experiment has a cell for each combination, up to {loader.MOST_CELLS:,}.
 `--set KEY=VALUE` changes one value. A key has dots, as in `run.repeats`, `protocol.push.fan_out` or
 `faults.0.share`. Its last word is enough if only one table has it: `--set nodes=16,64`.
 A key can also name [one field of an impairment](topologies.md#levels), as `access.delay_ms` does.
+A ratio of the grid, a network or a fault may be a percentage: `loss_ratio=20%`.
 
 ## `[experiment]`
 

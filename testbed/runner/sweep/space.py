@@ -104,7 +104,7 @@ def _axis(key: str, text: str, tables: Document) -> Axis:
     kind = tables.kind(key)
     match = _RANGE.fullmatch(text)
     if match is None:
-        return Axis(key, _listed(text))
+        return Axis(key, tuple(tables.read_percentages(key, [*_listed(text)])))
     log, low, high, steps = match.groups()
     axis = Axis(key, (), float(low), float(high), bool(log), int(steps or 0), kind is int)
     wrong = None
