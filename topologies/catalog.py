@@ -97,15 +97,16 @@ def parameters(name: str) -> tuple[Parameter, ...]:
     return tuple(each for each in arguments(name) if each.name not in COMMON)
 
 
-def fill(name: str, values: Mapping[str, Any]) -> dict[str, Any]:
-    """A topology's own parameters, checked, with defaults for those not given."""
+def fill(name: str, values: Mapping[str, Any], *, only_used: bool = False) -> dict[str, Any]:
+    """A topology's own parameters, checked, with defaults for those not given. `only_used` leaves
+    out the levels and alternatives without a value, as stored results do."""
     known = with_named(parameters(name), values)
     for key in values:
         if key not in known:
             raise GraphError(
                 f"topology {name} has no parameter {key!r}; {suggest_names(key, known)}"
             )
-    filled = signature.fill(builder(name), values)
+    filled = signature.fill(builder(name), values, only_used=only_used)
     return {key: value for key, value in filled.items() if key in known}
 
 
@@ -127,4 +128,4 @@ def parse(name: str, texts: Mapping[str, str]) -> dict[str, Any]:
 def build(name: str, /, **parameters: Any) -> Graph:
     """Builds a topology by name. GraphError for a name, parameter or value that is refused."""
     make = builder(name)
-    return make(**signature.fill(make, parameters))
+    return make(**signature.fill(make, parameters, only_used=True))

@@ -289,7 +289,7 @@ def topology(shape: Callable[..., Shape | RadioShape | Mesh]) -> Callable[..., G
     def build(*args: Any, **kwargs: Any) -> Graph:
         unlisted = with_named(describe(build), kwargs).keys() - signature.parameters.keys()
         further = {name: kwargs.pop(name) for name in [*kwargs] if name in unlisted}
-        values = fill(build, signature.bind(*args, **kwargs).arguments | further)
+        values = fill(build, signature.bind(*args, **kwargs).arguments | further, only_used=True)
         declared = (each for each in describe(build) if each.name in own)
         made = shape(**{p.name: as_declared(p, values.pop(p.name, None)) for p in declared})
         stem = shape.__module__.rpartition(".")[2]

@@ -110,7 +110,7 @@ def _parameters(path: Path) -> tuple[Parameter, ...]:
 def _grow(path: Path, values: Mapping[str, Any]) -> Graph:
     build = _builder(path)
     try:
-        return _script_draws.mark_if_drawn(build(**fill(build, values)))
+        return _script_draws.mark_if_drawn(build(**fill(build, values, only_used=True)))
     except GraphError:
         raise
     except (Exception, SystemExit) as error:

@@ -69,7 +69,8 @@ def pool_rounds(tables: Document) -> None:
 
 def _objection_of_network(topology: str, values: Mapping[str, Any], nodes: int) -> str:
     try:
-        build_graph(topology, nodes, 0.0, (*sorted(catalog.fill(topology, values).items()),))
+        filled = catalog.fill(topology, values, only_used=True)
+        build_graph(topology, nodes, 0.0, (*sorted(filled.items()),))
     except GraphError as error:
         return str(error)
     return ""

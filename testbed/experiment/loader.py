@@ -515,7 +515,8 @@ def _make_cell(
     if program is not None:
         program.check_group_size(grid.nodes)
         settings = _program_settings.for_program(program, settings, faults)
-    topology, filled_parameters = grid.topology, catalog.fill(grid.topology, parameters)
+    topology = grid.topology
+    filled_parameters = catalog.fill(topology, parameters, only_used=True)
     is_file, nodes_and_loss = catalog.is_file(topology), (grid.nodes, grid.loss_ratio)
     added_loss = grid.loss_ratio, filled_parameters.get("loss") == "per_link"
     faults = tuple(

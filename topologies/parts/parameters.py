@@ -302,32 +302,42 @@ def _list_parameter(name: str, hint: Any, default: Any, about: Domain) -> Parame
     )
 
 
-def fill(build: Callable[..., Any], values: Mapping[str, Any]) -> dict[str, Any]:
+def fill(
+    build: Callable[..., Any], values: Mapping[str, Any], *, only_used: bool = False
+) -> dict[str, Any]:
     """All parameters of a `build`, checked, defaults filled in; GraphError for an unknown one.
 
-    Levels and alternatives that are not given are left out, and so are the defaults that an
-    alternative replaces. A single field, such as `access.delay_ms`, joins its impairment.
+    A default that an alternative replaces becomes None. With `only_used`, it is left out, and so
+    are levels and alternatives that are not given. A single field, such as `access.delay_ms`, joins
+    its impairment.
     """
     known = with_named(describe(build), values)
     for name in values:
         if name not in known:
             raise GraphError(f"no parameter {name!r}; {suggest_names(name, known)}")
-    filled = {}
+    replaced = {
+        other
+        for name in values
+        for other in known[name].replaces
+        if values[name] and values.get(other) is None
+    }
+    filled: dict[str, Any] = {}
     for name, parameter in known.items():
-        if "." not in name:
+        if name in replaced:
+            filled[name] = None
+        elif "." not in name:
             with suggest_ratio_name(name, values.get(name), known):
                 value = parameter.check(values[name]) if name in values else parameter.default
             filled[name] = value
     for name in (name for name in values if "." in name):
         head, _, single = name.partition(".")
         filled[head] = with_fields(head, filled[head], {single: values[name]})
-    unused = {
+    if not only_used:
+        return filled
+    unused = replaced | {
         name
         for name in filled
         if (known[name].is_level or known[name].replaces) and not filled[name]
-    }
-    unused |= {other for name in filled.keys() - unused for other in known[name].replaces} - {
-        *values
     }
     return {name: value for name, value in filled.items() if name not in unused}
 
@@ -356,7 +366,7 @@ def checked(build: Callable[_P, _T]) -> Callable[_P, _T]:
     @functools.wraps(build)
     def wrapper(*args: _P.args, **kwargs: _P.kwargs) -> _T:
         given = inspect.signature(build).bind(*args, **kwargs).arguments
-        return build(**fill(build, given))  # type: ignore[call-arg]
+        return build(**fill(build, given, only_used=True))  # type: ignore[call-arg]
 
     return wrapper
 

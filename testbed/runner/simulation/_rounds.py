@@ -99,7 +99,7 @@ def _check_model(cell: Cell, engine: str) -> None:
     source, retention = cell.protocol_source, cell.options.get("retention", "forever")
     silent = ("rounds", "infect_and_die") if cell.protocol == "push" else ()
     own = cell.protocol == "topology_aware"
-    defaults = cell.parameters if cell.network else catalog.fill(cell.topology, {})
+    defaults = cell.parameters if cell.network else catalog.fill(cell.topology, {}, only_used=True)
     shaped = [
         f"{name}={value}"
         for name, value in cell.parameters.items()

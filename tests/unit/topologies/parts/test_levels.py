@@ -23,11 +23,11 @@ def test_branches_give_each_level_its_fan_out() -> None:
 
 
 def test_a_topology_has_the_new_parameters_only_if_they_are_given() -> None:
-    usual = catalog.fill("hierarchy", {"level1": ""})
-    given = catalog.fill("hierarchy", {"branches": 12, "level7.delay_ms": 5.0})
+    usual = catalog.fill("hierarchy", {"level1": ""}, only_used=True)
+    given = catalog.fill("hierarchy", {"branches": 12, "level7.delay_ms": 5.0}, only_used=True)
     assert usual.keys() ^ given.keys() == {"depth", "fan_out", "branches", "level7"}
     assert (given["branches"], given["level7"]) == ("12", "delay_ms=5")
-    assert catalog.fill("hierarchy", given) == given
+    assert catalog.fill("hierarchy", given, only_used=True) == given
 
 
 @pytest.mark.parametrize(

@@ -76,7 +76,7 @@ def test_every_parameter_says_what_it_is_for() -> None:
 
 
 def test_defaults_are_filled_in_and_lists_become_tuples() -> None:
-    assert fill(two_subnets.build, {"hosts_per_subnet": [3, 4]}) == {
+    assert fill(two_subnets.build, {"hosts_per_subnet": [3, 4]}, only_used=True) == {
         "hosts": None,
         "hosts_per_subnet": (3, 4),
         "loss_ratio": 0.0,

@@ -13,7 +13,7 @@ from topologies.formats import manifest_json
 
 
 def cell(**parameters: Any) -> dict[str, Any]:
-    own = catalog.fill("two_subnets", parameters)
+    own = catalog.fill("two_subnets", parameters, only_used=True)
     return {"topology": "two_subnets", "nodes": 8, "loss_ratio": 0.0, "parameters": own}
 
 
