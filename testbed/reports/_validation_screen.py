@@ -26,8 +26,10 @@ MARGIN = 7
 """The width of the column of numbers, such as `  C12  `."""
 LABEL = 54
 """The width of a line before its figures. Three figures fill the rest of 80 columns."""
-HEIGHT = 34
-"""Lines of 80 columns. With the headline, a note and the path of the page, they make 40."""
+HEIGHT = 37
+"""Lines of 80 columns, with the headline and the notes. With the path of the page, they make 40."""
+NOTICE_HEIGHT = 3
+"""Of the notice that no hosts can be emulated, which stands above a simulated validation."""
 REASONS = 2
 """The most reasons for one claim. The page and `--details` have all."""
 
@@ -48,9 +50,12 @@ _IN_PART = "Of these claims, the runs show only this much"
 _MODELLED = "Only a model of the protocol shows these: the figures are not from its code"
 
 
-def lines(verdicts: Sequence[Verdict], *, explain_not_run: bool) -> list[Line]:
-    """The lines between the headline and the notes. `explain_not_run` adds the reason for each
-    claim that was not run."""
+def lines(
+    verdicts: Sequence[Verdict], *, explain_not_run: bool, beside: Sequence[str] = ()
+) -> list[Line]:
+    """The lines between the headline and the notes, which are the texts `beside`. `explain_not_run`
+    adds the reason for each claim that was not run."""
+    room = HEIGHT - sum(_height(Line(text, indent=0)) for text in beside)
     standings = _registry.standings(verdicts)
     failed = [each for each in standings if each.failed]
     passed = [each for each in standings if each.held and not each.failed]
@@ -81,9 +86,17 @@ def lines(verdicts: Sequence[Verdict], *, explain_not_run: bool) -> list[Line]:
             *_failed(failed, named=only_named >= 3),
             *([BLANK, *last] if last else []),
         ]
-        if not failed or sum(map(_height, screen)) <= HEIGHT:
+        screen = _close_gaps(screen, room if on_hosts else room - NOTICE_HEIGHT)
+        if not failed or sum(map(_height, screen)) <= room:
             break
     return screen
+
+
+def _close_gaps(screen: list[Line], room: int) -> list[Line]:
+    """Removes blank lines, the last one first, until the screen has at most `room` lines."""
+    excess = max(0, sum(map(_height, screen)) - room)
+    gaps = [index for index, line in enumerate(screen) if line == BLANK][::-1][:excess]
+    return [line for index, line in enumerate(screen) if index not in gaps]
 
 
 def claim_lines(verdicts: Sequence[Verdict]) -> Iterator[Line]:

@@ -146,7 +146,10 @@ class Outcome:
             return
         is_compact = not self.details
         if is_compact:
-            for line in _validation_screen.lines(self.verdicts, explain_not_run=not self.notes):
+            beside = [self.headline, *self.notes]
+            for line in _validation_screen.lines(
+                self.verdicts, explain_not_run=not self.notes, beside=beside
+            ):
                 console.say(line.text, style=line.style, indent=line.indent)
         else:
             self._show_verdict_tables(console)

@@ -63,12 +63,20 @@ def test_all_claims_fit_with_a_line_each(screen) -> None:
     assert push.split()[-3:] == ["2.2", "4.5", "5.9"]
 
 
+def test_long_notes_take_the_room_of_blank_lines_and_of_no_claim(screen) -> None:
+    rows = everything()
+    plain = screen(rows).splitlines()
+    texts = [line for line in plain if line]
+    notes = ["A note."] * (40 - 3 - len(texts))
+    assert "" in plain and screen(rows, *notes).splitlines() == [*texts, *notes]
+
+
 def test_the_counts_of_the_first_sentence_are_those_of_the_groups(screen) -> None:
     in_model = {"evidence": "simulated", "from_model": True, "verdict": VERIFIED}
     changes = {"C4": in_model, "C16": in_model, "C17": in_model, "C8": {"evidence": "simulated"}}
     rows = [replace(row, **changes.get(row.claim, {})) for row in everything()]
     rows = [row for row in rows if row.claim != "C12" or row.part.startswith("time")]
-    headline, *groups = screen(rows).split("\n\n")
+    headline, *groups = re.split(r"\n+(?=\d+ (?:hold|were judged in part,))", screen(rows))
     assert "20 hold, none is refuted, and 3 were judged in part." in " ".join(headline.split())
     counts = [" ".join(group.split()[:2]) for group in groups]
     assert counts == ["18 hold", "1 holds", "1 holds", "3 were"]
