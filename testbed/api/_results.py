@@ -115,6 +115,7 @@ class _Stored:
         hue: str | None = None,
         col: str | None = None,
         size: str | None = None,
+        labels: Mapping[Any, str] | None = None,
     ) -> Figure:
         """Draws the metrics `y` against the setting or metric `x`, or one of `plots` by its name,
         and returns the matplotlib figure. Without arguments, it draws the first of `plots`.
@@ -124,6 +125,8 @@ class _Stored:
         for a paper. With `ax`, it draws into these axes in the caller's font sizes, without title
         and footnote; a plot of several panels needs as many axes. No file is written, and
         matplotlib's backend and `rcParams` stay as they are.
+
+        `labels` renames protocols and values: `{"topology_aware": "Ours", "fan_out=2": "b = 2"}`.
         """
         from testbed.api import _arguments
         from testbed.reports import figures, plots, redraw
@@ -142,8 +145,14 @@ class _Stored:
                 raise _arguments.wrong("y", y, "give the name of a metric, or a list of names")
             if size not in (None, "column", "page") or (size and ax is not None):
                 raise _arguments.wrong("size", size, 'give "column" or "page", and no ax')
+            labels = {} if labels is None else labels
+            if not (
+                isinstance(labels, Mapping) and all(isinstance(x, str) for x in labels.values())
+            ):
+                raise _arguments.wrong("labels", labels, 'give a dict such as {"push": "Baseline"}')
+            pairs = tuple((str(old), new) for old, new in labels.items())
             random = redraw.random_settings([each.run_dir for each in (self, *others)])
-            view = plots.View(x or "", metrics, hue or "", col or "", random)
+            view = plots.View(x or "", metrics, hue or "", col or "", random, labels=pairs)
             tables = [table for each in (self, *others) for table in each._tables()]
             names = view.plots([name] if name else [])
             if "overview" in names:

@@ -36,6 +36,14 @@ from testbed.cli.options import UserPathType, as_json, metric_option, names_of, 
     "--col", default="", metavar="SETTING", help="A panel for each value of this setting."
 )
 @click.option(
+    "--label",
+    "labels",
+    multiple=True,
+    metavar="OLD=NEW",
+    help="Rename a protocol or a value in the legend, as in topology_aware=Ours or "
+    "loss_ratio=0.2=lossy; repeatable.",
+)
+@click.option(
     "--format",
     "formats",
     multiple=True,
@@ -69,6 +77,7 @@ def plot(
     col: str = "",
     formats: tuple[str, ...] = (),
     size: str | None = None,
+    labels: tuple[str, ...] = (),
 ) -> int:
     """Draws any metric against any setting, or all plots of a result.
 
@@ -90,7 +99,9 @@ def plot(
         run_directory.sweep(each, results) or run_directory.find(each, results)
         for each in (run, *further)
     )
-    view = plots.View(x, tuple(name.strip() for each in y for name in each.split(",")), hue, col)
+    metrics = tuple(name.strip() for each in y for name in each.split(","))
+    pairs = tuple((old, new) for old, _, new in (each.partition("=") for each in labels))
+    view = plots.View(x, metrics, hue, col, labels=pairs)
     fast_imports.import_matplotlib()
     with progress_bar() as progress:
         progress.note("drawing plots")

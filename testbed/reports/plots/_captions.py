@@ -14,6 +14,7 @@ from testbed.analysis.summaries._equal_terms import round_words
 from testbed.analysis.verdicts.selection import Arm
 from testbed.experiment.faults import Fault
 from testbed.reports.plots import _frame, _style
+from testbed.reports.plots._renaming import rename
 from topologies.parts import _effects
 
 _STATED = {
@@ -51,14 +52,20 @@ def conditions(
     but: Collection[str] = (),
     *,
     in_seconds: bool = False,
+    in_bytes: bool = False,
     with_paired: bool = True,
 ) -> str:
     """Sentences with the settings that all cells share, except those `but`, and with their network
-    and faults. A plot `in_seconds` also gets the length of a round. `with_paired` adds the
-    settings that change with the size."""
+    and faults. A plot `in_seconds` also gets the length of a round, and one `in_bytes` the size of
+    a payload. `with_paired` adds the settings that change with the size."""
     cells = [cell for each in drawn for cell in (each.cells if isinstance(each, Arm) else [each])]
     evidence = _style.either((EVIDENCE[cell.evidence] for cell in cells), "and")
-    words = [evidence, *_shared_settings(cells, but), *_transport(cells), *_network(cells)]
+    words = [
+        evidence,
+        *_shared_settings(cells, but),
+        *_transport(cells),
+        *_network(cells, in_bytes),
+    ]
     sentences = [f"Conditions: {', '.join(words)}"]
     if fixed := find_fixed_settings(cells):
         sentences.append(f"Settings: {'; '.join(fixed.values())}")
@@ -119,8 +126,8 @@ def _transport(cells: Sequence[Conditions]) -> Iterator[str]:
         yield f"{controls.pop()} for any TCP"
 
 
-def _network(cells: Sequence[Conditions]) -> Iterator[str]:
-    """Loss, delay and rates, and the size of a payload if it matters with these."""
+def _network(cells: Sequence[Conditions], in_bytes: bool) -> Iterator[str]:
+    """Loss, delay and rates, and the size of a payload if it matters with these or `in_bytes`."""
     yield loss_in_words(cells, name_faults=False)
     impairments = [each for cell in cells for each in cell.impairments]
     if delay_ms := max(map(_effects.fixed_delay_ms, impairments)):
@@ -130,7 +137,7 @@ def _network(cells: Sequence[Conditions]) -> Iterator[str]:
     if rates := [each.rate_mbit for cell in limited for each in cell.impairments if each.rate_mbit]:
         yield f"slowest link {min(rates):g} Mbit/s"
     size, *other_sizes = {cell.run.payload_bytes for cell in cells}
-    if not other_sizes and (rates or cells[0].packets_a_message > 1):
+    if not other_sizes and (in_bytes or rates or cells[0].packets_a_message > 1):
         yield f"payloads of {size:,} bytes"
 
 
@@ -167,6 +174,7 @@ def legend(figure: Figure, panels: Any, entries: Sequence[tuple[Any, str]]) -> N
     the footnote."""
     for artist, label in entries:
         artist.set_label(label)  # for the CSV file
+    entries = [(artist, rename(label)) for artist, label in entries]
     if not _style.paper_size():
         figure.set_figheight(_PANELS_SHARE * figure.get_figheight())
     first, *others = np.atleast_1d(panels)

@@ -16,6 +16,7 @@ from matplotlib.colors import to_rgb
 
 from testbed.analysis.summaries import _settings
 from testbed.reports.plots import _frame, _style
+from testbed.reports.plots._renaming import rename
 
 MOST = 6
 GAP = 0.075
@@ -116,10 +117,10 @@ def draw(
             bars = np.nan_to_num(np.abs(reach - np.array(line.y)))
             axes.errorbar(line.x, line.y, yerr=bars, fmt="none", ecolor=colour, capsize=3, lw=1.2)
     if names and lines and _style.paper_size() == "column":  # no room beside the axes
-        _frame.legend_above_axes(axes, entries)
+        _frame.legend_above_axes(axes, [(line, rename(text)) for line, text in entries])
     elif names:
         name(axes, [line for line in lines if line.arm in bright], styles, called)
-    grey = dict.fromkeys(called(*line.arm) for line in lines if line.arm not in bright)
+    grey = dict.fromkeys(rename(called(*line.arm)) for line in lines if line.arm not in bright)
     notes = ["Hollow: simulated."] if {line.evidence for line in lines} == BOTH else []
     return " ".join([*notes, *([f"Grey: {', '.join(grey)}."] if grey else [])])
 
@@ -134,7 +135,7 @@ def name(
             axes.transData.transform((line.x[-1], line.y[-1]))
         )
     ordered = sorted(ends, key=ends.__getitem__)
-    names = {arm: _style.wrap(called(*arm), WIDEST) for arm in ordered}
+    names = {arm: _style.wrap(rename(called(*arm)), WIDEST) for arm in ordered}
     gap = GAP * (1 + 0.75 * max((text.count("\n") for text in names.values()), default=0))
     places = _style.spread_labels([ends[arm] for arm in ordered], gap)
     for above, arm, place in zip(range(len(ends))[::-1], ordered, places, strict=True):

@@ -102,7 +102,22 @@ def sketches(
     view: View | None = None,
 ) -> Iterator[PendingPlot]:
     """Draws the figures of the plots in memory, and yields them for `write`. The arguments are as
-    for `draw`."""
+    for `draw`. Raises `UsageError` before the first plot if a label of `view` renames nothing."""
+    plots: Iterable[PendingPlot] = _draw_in_memory(tables, chosen, of, view)
+    if view and view.labels:
+        from testbed.reports.plots import _label_phrases, _renaming
+
+        with _renaming.applying(_label_phrases.find(view.labels, tables)):
+            plots = [*plots]
+    yield from plots
+
+
+def _draw_in_memory(
+    tables: Sequence[RunTables],
+    chosen: Sequence[str],
+    of: Mapping[str, Collection[str]] | None,
+    view: View | None,
+) -> Iterator[PendingPlot]:
     from testbed.reports.plots import _style
 
     modules = {name: load(name) for name in chosen} or every()

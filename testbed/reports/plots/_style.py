@@ -39,6 +39,7 @@ from numpy.typing import ArrayLike
 from testbed.analysis import metrics
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate
+from testbed.reports.plots import _renaming
 from testbed.reports.plots._view import COLOURS, FORMATS, PROTOCOL_ORDER, WIDTHS
 from testbed.reports.plots._view import INK as INK
 
@@ -329,7 +330,7 @@ captions: WeakKeyDictionary[Figure, str] = WeakKeyDictionary()
 
 def footnote(figure: Figure, text: str) -> None:
     """n, the interval drawn and the conditions, below the axes."""
-    captions[figure] = text
+    captions[figure] = text = _renaming.explain(text)
     if paper_size():
         return
     columns = int(figure.get_figwidth() * 15.5)

@@ -40,6 +40,8 @@ class View:
     """The number of the caller's axes; 0 if the plot has a figure of its own."""
     beside: tuple[str, ...] = ()
     """The names of the other results in the plot."""
+    labels: tuple[tuple[str, str], ...] = ()
+    """Pairs of a protocol or value and the user's name for it. They apply to all plots."""
 
     @property
     def is_chosen(self) -> bool:

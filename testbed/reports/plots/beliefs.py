@@ -20,6 +20,7 @@ from testbed.analysis.verdicts import proportions
 from testbed.analysis.verdicts.selection import Arm
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _frame, _selection, _style
+from testbed.reports.plots._renaming import rename
 
 TITLE = "who is taken for dead, and who really is out of reach"
 NEEDS = "it needs runs whose hosts say whom they take for dead: the experiment membership"
@@ -98,7 +99,7 @@ def _draw(axes: Axes, tables: Sequence[RunTables], arm: Arm, name: str) -> set[s
     axes.set_xlabel("seconds since the start of the run")
     room = 72 * axes.bbox.width / axes.figure.dpi / _style.text_size()
     axes.set_title(
-        _frame.fold(f"{name}, {nodes} hosts: {_summary(row.to_dict())}", room), loc="left"
+        _frame.fold(f"{rename(name)}, {nodes} hosts: {_summary(row.to_dict())}", room), loc="left"
     )
     return {colour for colour, strips in ((TRUE, truth), (BELIEVED, belief)) if strips}
 

@@ -55,7 +55,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         return None
     costs = [*(load.metric for load in _loads.choose_loads(rows)), stated.cost.metric, COPIES]
     costs = [name for name in dict.fromkeys(costs) if all(name in row for row in rows)]
-    plot = _ChoicePlot.of(rivals, costs, [stated.time.metric], View(panels=1))
+    plot = _ChoicePlot.lay_out(rivals, costs, [stated.time.metric], View(panels=1))
     where = labels.describe_group(rivals[0], [*dict.fromkeys(["nodes", *conditions])], cells)
     title = f"{TITLE} of {len(rivals)}? Best is down and left. {where}"
     has_grey = any(map(plot.is_beaten, rivals))

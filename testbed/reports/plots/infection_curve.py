@@ -34,6 +34,7 @@ from testbed.reports.plots import (
     _selection,
     _style,
 )
+from testbed.reports.plots._renaming import rename
 
 TITLE = "how a multicast spreads"
 NEEDS = "it needs disseminations, such as those of the experiment latency"
@@ -87,7 +88,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         _numbers.record_clock(panel, arm.cells)
         round_s = float(arm.values("round_s", nodes)[0])
         entries |= _partitions.mark_healing(panel, tables, [arm.cell(nodes)], round_s)
-        panel.set_title(_style.wrap(name, 36))
+        panel.set_title(_style.wrap(rename(name), 36))
         panel.yaxis.set_major_formatter(_style.percents())
     some_dead = any(np.isnan(curve).any() for curve in curves)
     # A restarted host may have forgotten the multicast.

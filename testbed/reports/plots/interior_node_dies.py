@@ -21,6 +21,7 @@ from testbed.analysis.queries import cut_off_nodes, streams
 from testbed.analysis.summaries import _settings, variant_names
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _selection, _style
+from testbed.reports.plots._renaming import rename
 from testbed.reports.plots._view import BLUE, RED
 
 TITLE = "deliveries when a host of the tree dies"
@@ -58,7 +59,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         name = _settings.label(row["way"], row["variant"])
         name += _style.evidence_label(row["evidence"], of_size["evidence"])
         _panel(panel, tables[run["place"]], run)
-        panel.set_title(f"{_style.wrap(name, TITLE_COLUMNS)}\n{_subtitle(row)}")
+        panel.set_title(f"{_style.wrap(rename(name), TITLE_COLUMNS)}\n{_subtitle(row)}")
     limits = [panel.get_xlim() for panel in panels]
     for panel in panels:
         panel.set_xlim(min(low for low, _ in limits), max(high for _, high in limits))

@@ -28,6 +28,7 @@ from testbed.analysis.summaries import _settings, variant_names
 from testbed.records.tables import RunTables
 from testbed.reports import _map_layout
 from testbed.reports.plots import _captions, _selection, _style
+from testbed.reports.plots._renaming import rename
 from testbed.reports.plots._view import RED
 from topologies.graph import Graph
 
@@ -146,7 +147,7 @@ def _figure(panels: Sequence[_Panel], left_out: str) -> Figure:
         _draw(axes, panel.graph, maps[panel.graph], shares, thickest)
         name = panel.name + _style.evidence_label(panel.cell.evidence, evidence)
         axes.set_title(
-            _style.wrap(name, 50), loc="left", fontweight="bold", pad=3 * _style.text_size()
+            _style.wrap(rename(name), 50), loc="left", fontweight="bold", pad=3 * _style.text_size()
         )
         words = _busiest(panel.graph, load, per)
         axes.text(0, 1, words, transform=axes.transAxes, va="bottom", color=BUSIEST)

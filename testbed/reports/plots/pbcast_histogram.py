@@ -22,6 +22,7 @@ from testbed.analysis.summaries import variant_names
 from testbed.analysis.verdicts import bimodal
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _style
+from testbed.reports.plots._renaming import rename
 
 TITLE = "how many hosts get a multicast"
 NEEDS = (
@@ -143,7 +144,7 @@ def _panel(panel: Axes, cell: dict[str, Any], floor: float) -> None:
     panel.set_xlabel(f"hosts that have it in the end, of {cell['nodes']}")
     rounds = cell["buffer_rounds"]
     name = f"{rounds} round{'s' if rounds > 1 else ''} of gossip (G): p = {cell['p']:.2g}"
-    panel.set_title("\n".join(filter(None, (cell["variant"], name))))
+    panel.set_title("\n".join(map(rename, filter(None, (cell["variant"], name)))))
 
 
 def _ends(counts: NDArray[np.int64], runs: int, shares: NDArray[np.float64]) -> Any:

@@ -16,6 +16,7 @@ from testbed.analysis.verdicts import proportions
 from testbed.analysis.verdicts.selection import Arm
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _selection, _style
+from testbed.reports.plots._renaming import rename
 
 TITLE = "reach of gossip by radio against the probability to broadcast"
 NEEDS = "it needs multicasts of flood_gossip with several p: the experiment radio_flood"
@@ -40,7 +41,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     panels = panels if isinstance(panels, list) else [panels]
     for panel, ((topology, copies), by_p) in zip(panels, sorted(columns.items()), strict=True):
         _draw(panel, by_p)
-        panel.set_title(f"{topology}, copies = {copies}" if copies else topology)
+        panel.set_title(rename(f"{topology}, copies = {copies}" if copies else topology))
     panels[0].set_ylabel("hosts that a run reaches")
     panels[0].yaxis.set_major_formatter(_style.percents())
     panels[0].set_ylim(-0.02, 1.02)

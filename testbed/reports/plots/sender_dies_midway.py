@@ -18,6 +18,7 @@ from testbed.analysis.queries import cut_off_nodes, streams
 from testbed.analysis.summaries import _settings, variant_names
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _selection, _style
+from testbed.reports.plots._renaming import rename
 from testbed.reports.plots._view import BLUE, ORANGE
 
 TITLE = "Who gets a dead sender's multicasts?"
@@ -48,6 +49,8 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     for fate, colour in FATES.items():
         axes.barh(names, numbers[fate], left=start, color=colour, label=fate, height=0.7)
         start += numbers[fate]
+    rows = [*dict.fromkeys(names)]
+    axes.set_yticks(range(len(rows)), [*map(rename, rows)])
     axes.invert_yaxis()
     axes.set_xlim(0, 1)
     axes.xaxis.set_major_formatter(_style.percents())

@@ -22,6 +22,7 @@ from testbed.analysis.queries._same_records import is_twins_skip
 from testbed.analysis.verdicts.selection import Arm, dissemination
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _numbers, _selection, _style
+from testbed.reports.plots._renaming import rename
 
 TITLE = "runs on hosts and their simulated twins"
 NEEDS = "it needs runs on hosts and simulated ones of the experiment twins"
@@ -58,7 +59,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         panel.yaxis.set_major_formatter(_style.percents())
         panel.set_xlabel(_style.with_unit(SHOWN[metric], metric))
         if place < len(pairs):
-            panel.set_title(protocol)
+            panel.set_title(rename(protocol))
         if place % len(pairs) == 0:
             panel.set_ylabel("runs at or below")
     _style.title(figure, "", TITLE)

@@ -163,5 +163,5 @@ def _group_routers(
             continue
         for router in (router for router in graph.routers if router.name in level):
             title = router.title if titles.count(router.title) == 1 else router.name
-            core_suffix = " (core)" * (router.name in graph.cores)
+            core_suffix = " (core)" if router.name in graph.cores else ""
             yield group_labels | {"router": title + core_suffix}, frozenset([router.name])

@@ -4,8 +4,8 @@ footnote on conditions."""
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
-from itertools import combinations
+from collections.abc import Iterable, Mapping, Sequence
+from itertools import combinations, starmap
 from typing import Any
 
 from agents.options import describe
@@ -27,6 +27,7 @@ from testbed.reports.plots._general.layout import (
     find_multivalued_settings,
     find_varied_settings,
 )
+from testbed.reports.plots._renaming import rename
 
 _SETTING_LABELS = {
     **{info.name: info.words for info in describe(Grid) + describe(RunSettings) if info.words},
@@ -172,7 +173,7 @@ def format_value(name: str, value: Any) -> str:
     text = ("yes" if value else "no") if isinstance(value, bool) else str(value)
     text = text.strip("[]").replace(",", ", ").replace(",  ", ", ") or "default"
     if name.endswith(".nodes") and re.fullmatch(r"\d+(, \d+)*", text):  # node numbers, not a count
-        text = f"node{'s' * (',' in text)} {text}"
+        text = f"nodes {text}" if "," in text else f"node {text}"
     return "none" if name == "faults" and not value else text
 
 
@@ -194,15 +195,20 @@ def describe_group(
     cells. With `bare`, the values stand without the names of their settings.
     """
     options = cell.conditions.options if "protocol" in settings else {}
-    variant = ", ".join(
-        (format_value if bare else format_setting)(name, value)
+    shown = [
+        (name, value)
         for name, value in zip(settings, cell.key(settings), strict=True)
         if value is not None and name != "protocol"
         if not (name in options and len(distinct_values(all_cells, name)) == 1)
-    )
-    if "protocol" in settings:
-        return _settings.label(cell.conditions.protocol, variant)
-    return variant or ("default" if settings else "")
+    ]
+
+    def join(phrases: Iterable[str]) -> str:
+        if "protocol" in settings:
+            return _settings.label(cell.conditions.protocol, ", ".join(phrases))
+        return ", ".join(phrases) or ("default" if settings else "")
+
+    values = join(starmap(format_value, shown)) if bare else None
+    return rename(join(starmap(format_setting, shown)), shown_as=values)
 
 
 def describe_subset(
@@ -260,9 +266,12 @@ def describe_conditions(cells: Sequence[Cell], layout: Layout) -> str:
     shown_settings = (*layout.x, *layout.hue, *layout.shade, *layout.col)
     shows_seconds = any(map(_equal_terms.in_seconds, layout.y)) and "round_s" not in shown_settings
     conditions = [cell.conditions for cell in cells]
-    footnote = _captions.conditions(conditions, in_seconds=shows_seconds, with_paired=False)
+    in_bytes = any(re.search("byte|bit", metrics.load(name).UNIT) for name in layout.y)
+    footnote = _captions.conditions(
+        conditions, in_seconds=shows_seconds, in_bytes=in_bytes, with_paired=False
+    )
     if count_combinations(cells, ["protocol"]) == 1:
-        footnote = f"Protocol: {cells[0].conditions.protocol}. {footnote}"
+        footnote = f"Protocol: {rename(cells[0].conditions.protocol)}. {footnote}"
     rows = [cell.row for cell in cells if figures.has_result(cell.row)]
     for state, word in (("dead", figures.dead(rows)), ("cut_off", "cut off")):
         if any(host_counts := [figures.hosts(state, row) for row in rows]):

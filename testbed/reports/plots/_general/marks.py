@@ -23,6 +23,7 @@ from matplotlib.transforms import ScaledTranslation, Transform
 from testbed.reports.plots import _frame, _style
 from testbed.reports.plots._general.cells import Cell, distinct_values, group_cells
 from testbed.reports.plots._general.points import Point
+from testbed.reports.plots._renaming import rename
 
 _ARROW_VERTICES = [(0, 0), (0, 1), (-0.22, 0.7), (0, 1), (0.22, 0.7)]
 _ARROW_PATH_CODES = [Path.MOVETO, Path.LINETO, Path.MOVETO, Path.LINETO, Path.LINETO]
@@ -167,7 +168,7 @@ class Pen:
                 high,
                 colour,
                 lw=_style.text_size() / 10,
-                alpha=1 - 0.6 * is_rough,
+                alpha=np.where(is_rough, 0.4, 1.0),
                 transform=self._add_dodge(),
             )
 
@@ -342,7 +343,7 @@ def make_legend_entries(points: Sequence[Point], sideways: bool) -> list[tuple[L
     )
     base_style: Style = {"color": _style.INK, "ls": "none"}
     return [
-        (Line2D([], [], **base_style | style), name)
+        (Line2D([], [], **base_style | style), rename(name))
         for name, style, is_drawn in special_marks
         if is_drawn
     ]

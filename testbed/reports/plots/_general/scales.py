@@ -90,7 +90,7 @@ class Scale:
                 else []
             )
             tick_lists += [[10.0**power for power in powers[::step]] for step in (1, 2, 3, 5)]
-            tick_lists = [[0.0] * bool(self.linear_below) + ticks for ticks in tick_lists]
+            tick_lists = [[0.0, *ticks] if self.linear_below else ticks for ticks in tick_lists]
         else:
             are_integers = bool(self.ticks) and all(isinstance(tick, int) for tick in self.ticks)
             locators = [

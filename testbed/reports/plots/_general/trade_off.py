@@ -62,7 +62,7 @@ def draw(cells: Sequence[Cell], view: View, note: str = "") -> Figure:
     y = [name for name in view.y if name != x] or (default_y[-1:] if is_time else default_y[:1])
     if x in view.y or not y:
         raise UsageError(f"{option('x', x)}: name another metric as {option('y')}")
-    plot = TradeOffPlot.of(cells, [x], y, view)
+    plot = TradeOffPlot.lay_out(cells, [x], y, view)
     x_label, *y_labels = (labels.describe_metric(name, cells)[0] for name in plot.layout.y)
     if not any(map(plot.placed_cells, plot.grid.values())):
         raise UsageError(
@@ -89,7 +89,7 @@ class TradeOffPlot(drawing.Plot):
     omitted_name_count: int = 0
 
     @classmethod
-    def of(cls, cells: Sequence[Cell], x: Sequence[str], y: Sequence[str], view: View) -> Self:
+    def lay_out(cls, cells: Sequence[Cell], x: Sequence[str], y: Sequence[str], view: View) -> Self:
         """Returns the plot of each metric of `y` against each one of `x`."""
         swept = _find_swept_setting(cells, view)
         roles = layout.choose_layout(cells, replace(view, x=swept, y=(*x, *y)))
@@ -179,7 +179,7 @@ class TradeOffPlot(drawing.Plot):
         named_cells = cells if len(cells) <= MAX_NAMED_POINTS else unbeaten
         names = [
             point_names.Name(
-                self._name_point(cell, cell in bare_cells) * (cell in named_cells),
+                self._name_point(cell, cell in bare_cells) if cell in named_cells else "",
                 (self.points[x, cell].value, self.points[y, cell].value),
                 self.choose_style(cell)["color"],
                 cell in unbeaten,
@@ -228,7 +228,8 @@ class TradeOffPlot(drawing.Plot):
 
     def _make_legend(self) -> _frame.Entries:
         ring = (Line2D([], [], **_ring_style()), "no rival beats it")
-        return [*super()._make_legend(), *[ring] * any(self.unbeaten.values())]
+        entries = super()._make_legend()
+        return [*entries, ring] if any(self.unbeaten.values()) else entries
 
     def _make_footnote(self, note: str) -> str:
         return super()._make_footnote(" ".join(filter(None, [*self._explain_marks(), note])))
@@ -237,7 +238,7 @@ class TradeOffPlot(drawing.Plot):
         if any(self.unbeaten.values()):
             conditions = [labels.describe_setting(name)[0] for name in find_conditions(self.cells)]
             same = f" with the same {join_words(conditions)}" if conditions else ""
-            reach = " and in reach" * bool(self.reach_metrics)
+            reach = " and in reach" if self.reach_metrics else ""
             yield (
                 f"A point is beaten if another one{same} is no worse on both axes{reach}, and "
                 "clearly better in one."

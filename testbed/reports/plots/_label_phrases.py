@@ -1,0 +1,71 @@
+"""Finds the phrases that a user's label stands for: `loss_ratio=0.2` is `loss 20%` in a legend."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
+from typing import Any
+
+from testbed.analysis.summaries import _settings
+from testbed.errors import UsageError
+from testbed.records.tables import RunTables
+from testbed.reports.plots import _renaming, _style
+from testbed.reports.plots._general import labels, layout
+from testbed.reports.plots._general.cells import (
+    Cell,
+    cells_of,
+    distinct_values,
+    is_number,
+    make_comparable,
+)
+from testbed.reports.plots._renaming import Label
+
+
+def find(pairs: Iterable[tuple[str, str]], tables: Sequence[RunTables]) -> dict[Label, list[str]]:
+    """Returns the phrases for each pair of an old name and a new one. The old name is a protocol, a
+    value, `SETTING=VALUE`, or a text of the legend. Raises `UsageError`."""
+    cells = make_comparable(cells_of(tables))
+    phrases = {}
+    for old, new in pairs:
+        if "=" in new and layout.match_settings(cells, old.strip()):  # as in fan_out=2=Two
+            value, _, new = new.partition("=")
+            old = f"{old}={value}"
+        label = Label(old.strip(), new.strip())
+        if not (label.old and label.new):
+            raise UsageError(f"{_renaming.spell(label)}: give both the old name and the new one")
+        phrases[label] = [label.old, *_find_phrases(label, cells)]
+    return phrases
+
+
+def _find_phrases(label: Label, cells: Sequence[Cell]) -> Iterator[str]:
+    key, _, typed = (part.strip() for part in label.old.rpartition("="))
+    names = layout.match_settings(cells, key) if key else layout.find_multivalued_settings(cells)
+    values = {
+        name: value
+        for name in names
+        for value in distinct_values(cells, name)
+        if _is_spelled(name, value, typed)
+    }
+    if len(values) > 1 and any(map(is_number, values.values())):
+        choices = " or ".join(f"{name}={typed}" for name in values)
+        raise UsageError(f"{_renaming.spell(label)}: {label.old} may mean {choices}; name one")
+    for name, value in values.items():
+        yield from (labels.format_setting(name, value), f"{name} = {value}")
+        if isinstance(value, str):
+            yield from (value, value.replace("_", " "))
+        elif name == "loss_ratio":
+            yield f"{_style.percent(value)} loss"
+            if not value:
+                yield "no loss"
+        elif name == "nodes":
+            yield f"N = {value}"
+        elif name == "fan_out":
+            yield f"fan-out {value}"
+
+
+def _is_spelled(name: str, value: Any, typed: str) -> bool:
+    """Returns whether the user's text means this value of a setting."""
+    with suppress(ValueError):
+        if is_number(value):
+            return bool(float(typed) == value)
+    return typed in (str(value), _settings.value_words(value), labels.format_value(name, value))
