@@ -224,14 +224,20 @@ def _add_notes(text: str, error: BaseException) -> str:
 
 
 def _suggest_setting(error: click.ClickException) -> str:
-    """Suggests `--set` for an unknown option that is a setting of experiments."""
-    if isinstance(error, click.NoSuchOption):
-        from testbed.experiment import experiment_file
+    """Says how the command takes an unknown option that is a setting or a kind of plot."""
+    if not (isinstance(error, click.NoSuchOption) and error.ctx):
+        return ""
+    from testbed.experiment import experiment_file
 
-        key = error.option_name.lstrip("-").replace("-", "_")
-        if key in (*experiment_file.GRID, *experiment_file.RUN):
-            return f" It is a setting: --set {key}=VALUE"
-    return ""
+    key, command = error.option_name.lstrip("-").replace("-", "_"), error.ctx.command
+    if command.name == "plot" and key in ("kind", "type", "plot", "name", "cdf"):
+        return " Name the plot after the run; `testbed list plots` has the names"
+    if key not in (*experiment_file.GRID, *experiment_file.RUN):
+        return ""
+    if command.name == "plot":
+        return f" It is a setting: draw its values with --x {key}, --hue {key} or --col {key}"
+    has_set = any("--set" in parameter.opts for parameter in command.params)
+    return f" It is a setting: --set {key}=VALUE" if has_set else ""
 
 
 def say_warning(

@@ -358,11 +358,10 @@ def of_figure(figure: Figure, rows: Sequence[Row], *, narrow: bool = False) -> C
         note = "times to a notice leave out the reports that are missing"
     if figure.metric in _PER_HOST_COSTS and any(figures.hosts("dead", row) > 0 for row in rows):
         note = "costs a host are means over all hosts, also the dead ones"
-    if figure.metric in (_cheapest.MBIT, _cheapest.PEAK_MBIT):
-        note = (
-            "Mbit/s are of all directions together; the peak is what hosts sent towards "
-            "the core in a run's busiest round"
-        )
+    if figure.metric == _cheapest.MBIT:
+        note = "Mbit/s are of all directions together"
+    if figure.metric == _cheapest.PEAK_MBIT:
+        note = "the peak is what all hosts sent towards the core in a run's busiest round"
     if figure.metric.endswith("_lateness"):
         note = "lateness is about the most that the testbed has added to a stable latency"
     column = Column(figure.head, _format_entries(figure, rows, narrow), note=note)

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from difflib import get_close_matches
 from typing import Literal
 
-from testbed._spelling import option
+from testbed._spelling import either, option
 from testbed.analysis import metrics
 from testbed.analysis.metrics._registry import shown_in
 from testbed.analysis.summaries import _chosen, _equal_terms, _loads, _results, _row, figures
@@ -52,6 +52,11 @@ _LOAD_METRICS = (
 )
 """The metrics that the panel for load can show, in order of preference. The core comes before
 the busiest link."""
+_COURSE_OF_RUN = {
+    "x": ("round", "rounds", "period", "step", "t", "time", "time_s", "seconds", "ms"),
+    "y": ("infected", "infections", "informed", "susceptible", "cdf"),
+}
+"""For each axis, the names by which users ask for the spread of a multicast over time."""
 
 
 @dataclass(frozen=True)
@@ -146,13 +151,29 @@ def find_distinguishing_settings(cells: Sequence[Cell], assigned: Sequence[str])
     """Returns the settings that are needed, besides those already `assigned`, to tell all cells
     apart. An option with one value per protocol is not needed."""
     needed_settings = [*assigned]
-    for name in find_varied_settings(cells):
+    varied_settings = find_varied_settings(cells)
+    if _is_size_derived(cells):
+        varied_settings.sort(key="nodes".__eq__)
+    for name in varied_settings:
         separates_cells = count_combinations(cells, [*needed_settings, name]) > count_combinations(
             cells, needed_settings
         )
         if separates_cells or (name in ("evidence", "protocol") and name not in needed_settings):
             needed_settings.append(name)
     return needed_settings[len(assigned) :]
+
+
+def _is_size_derived(cells: Sequence[Cell]) -> bool:
+    """Returns whether the number of hosts follows from numeric parameters of the topology, such as
+    `subnets`. A plot against the hosts would then show their effect as growth in N."""
+    parameters = [
+        name
+        for name in find_varied_settings(cells)
+        if all(name.removeprefix("topology.") in cell.conditions.parameters for cell in cells)
+        if name != "nodes" and is_numeric(cells, name)
+    ]
+    with_size = count_combinations(cells, [*parameters, "nodes"])
+    return with_size == count_combinations(cells, parameters)
 
 
 def _assign_roles(
@@ -272,7 +293,7 @@ def _choose_headline_metrics(rows: Sequence[Row]) -> tuple[list[str], str]:
         has_unnoticed_failures = any(figures.figure("noticed").mean(row).value < 1 for row in rows)
         detection_metrics = (
             "seconds_to_last_notice",
-            *["noticed"] * has_unnoticed_failures,
+            *(["noticed"] if has_unnoticed_failures else []),
             "pause_noticed",
             figures._FALSE_RATE,
             figures._BANDWIDTH,
@@ -311,7 +332,8 @@ def _choose_headline_metrics(rows: Sequence[Row]) -> tuple[list[str], str]:
                 _equal_terms.is_fair_load(name, rows),
             ),
         )
-        shown_metrics += [load] * any(_covers_all_runs(row, load) for row in rows)
+        if any(_covers_all_runs(row, load) for row in rows):
+            shown_metrics.append(load)
     elif figures.is_saturated(rows) and any(row["topology"] != "two_subnets" for row in rows):
         shown_metrics += [
             name for name in figures.BUSIEST.values() if any(name in row for row in rows)
@@ -383,6 +405,8 @@ def _resolve_setting(cells: Sequence[Cell], role: str, name: str) -> str:
         return matches[0]
     if matches:
         raise UsageError(f"{option(role, name)}: it may mean {' or '.join(matches)}; name one")
+    if role == "x" and not any(setting.startswith(f"{name}_") for setting in varied_settings):
+        _refuse_course_of_run(role, name)
     setting_names = {setting for cell in cells for setting in cell.settings} | {"router", "level"}
     prefix_matches = [setting for setting in varied_settings if setting.startswith(name)]
     suggestion = (
@@ -405,6 +429,7 @@ def resolve_metric(cells: Sequence[Cell], name: str, role: str = "y") -> str:
     ]
     if name in measured_metrics:
         return name
+    _refuse_course_of_run(role, name)
     if any(_equal_terms.is_unmeasurable(name, cell.row) for cell in cells):
         reason, *_ = _equal_terms.unmeasurable_loads([cell.row for cell in cells])
         raise UsageError(f"{option(role, name)}: {reason}")
@@ -420,6 +445,17 @@ def resolve_metric(cells: Sequence[Cell], name: str, role: str = "y") -> str:
         f"{option(role, name)}: these runs have no such metric;"
         f"{_suggest_name(name, measured_metrics)} they have {', '.join(measured_metrics)}"
     )
+
+
+def _refuse_course_of_run(role: str, name: str) -> None:
+    """Raises `UsageError` if an unknown name asks for the course of a run, which other plots
+    show."""
+    if name.casefold() in _COURSE_OF_RUN[role]:
+        command = either("testbed plot RUN infection_curve", 'plot("infection_curve")')
+        raise UsageError(
+            f"{option(role, name)}: this plot has one point for each cell; for the infected hosts "
+            f"in each round, use {command}, or arrival_times for seconds"
+        )
 
 
 def _suggest_name(name: str, valid_names: Sequence[str]) -> str:
