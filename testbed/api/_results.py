@@ -11,9 +11,11 @@ from contextlib import AbstractContextManager
 from dataclasses import asdict, dataclass, field
 from functools import cached_property
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 from testbed import _spelling
+from testbed.analysis.summaries import _row
+from testbed.analysis.summaries._row import Row
 from testbed.records.tables import RunTables, cached_frame
 
 if TYPE_CHECKING:
@@ -223,7 +225,12 @@ class Result(_Judged):
     def _answer(self) -> Answer:
         from testbed.analysis.summaries import _answer
 
-        return _answer.make_answer(self.summary, self.verdicts)
+        return _answer.make_answer(self._rows, self.verdicts)
+
+    @property
+    def _rows(self) -> list[Row]:
+        """`summary` has a looser type, so that users' programs may index a row by a metric."""
+        return cast("list[Row]", self.summary)
 
     @property
     def headline(self) -> str:
@@ -324,7 +331,7 @@ class Result(_Judged):
             experiment=manifest["experiment"]["name"],
             seed=manifest["seed"],
             health=health | {"reasons": _in_python_terms(health["reasons"])},
-            summary=self.summary,
+            summary=self._rows,
             verdicts=verdicts,
             plots={name: drawn[name] for name in ranked},
             notes=tuple(_in_python_terms(notes if details else _long_note.shorten(notes))),
@@ -350,7 +357,7 @@ class Result(_Judged):
         from testbed.reports.html import notebook
 
         return notebook.experiment(
-            self.headline, self.summary, self.verdicts, self._remarks(), self._picture()
+            self.headline, self._rows, self.verdicts, self._remarks(), self._picture()
         )
 
 
@@ -406,10 +413,10 @@ class Sweep(_Stored):
     def _tables(self) -> list[RunTables]:
         return [each.tables for each in self.trials]
 
-    def _rows(self) -> Iterator[dict[str, Any]]:
+    def _rows(self) -> Iterator[Row]:
         for trial, (point, result) in enumerate(zip(self.points, self.trials, strict=True)):
             # The cell's own columns win: it has a protocol's name, where the point has its path.
-            yield from ({"trial": trial, **point, **row} for row in result.summary)
+            yield from (_row.merge({"trial": trial}, point, row) for row in result.summary)
 
     @property
     def _answer(self) -> Answer:
@@ -524,7 +531,7 @@ def _experiment(
     tables = run_directory.load(folder)
     tables = tables if metrics is None else _chosen.with_choice(tables, metrics)
     notes = notes or tuple(_clock_lines.of_runs([tables]))
-    return Result(folder, tables, _verdicts(folder), cell_summary.rows(tables), notes)
+    return Result(folder, tables, _verdicts(folder), [*map(dict, cell_summary.rows(tables))], notes)
 
 
 def _verdicts(folder: Path) -> list[Verdict]:

@@ -24,6 +24,7 @@ from testbed.analysis.summaries import (
     wording,
 )
 from testbed.analysis.summaries._claimed_laws import is_law
+from testbed.analysis.summaries._row import Row
 from testbed.analysis.verdicts.verdict import BOUND, NOT_RUN, REFUTED, Verdict
 from testbed.reports import (
     _effects_table,
@@ -55,7 +56,7 @@ class Outcome:
     seed: int
     health: dict[str, Any]
     """Whether the runs can be trusted (`ok`), and if not, why (`reasons`), as in health.json."""
-    summary: list[dict[str, Any]]
+    summary: list[Row]
     """The summary of each cell, as a row of settings and metrics."""
     verdicts: Sequence[Verdict] = ()
     plots: dict[str, Path] = field(default_factory=dict)

@@ -148,7 +148,7 @@ def on_runs(
             checked = target_check.assess(claim, own, protocols)
         findings = _with_target_checks(claim, findings, checked, users(own))
     findings = [  # findings on several arms do not know their clock
-        replace(f, clock=_host_clock.of_runs(own))
+        replace(f, clock=_host_clock.name_for_runs(own))
         if f.runs and f.evidence == "emulated" and not f.clock
         else f
         for f in findings

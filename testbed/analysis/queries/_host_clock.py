@@ -14,7 +14,7 @@ def name_for_cells(cells: Iterable[Conditions]) -> str:
     return " and ".join(sorted({cell.run.clock for cell in cells if cell.evidence == "emulated"}))
 
 
-def of_runs(tables: Iterable[RunTables]) -> str:
+def name_for_runs(tables: Iterable[RunTables]) -> str:
     return name_for_cells(cell for each in tables for cell in cell_conditions.of(each).values())
 
 

@@ -104,6 +104,11 @@ class Growth:
             return "grows by an undecided law"
         return "falls" if high < 0 else "may or may not grow"
 
+    @property
+    def is_only_bounded_by_log(self) -> bool:
+        """Whether log N bounds the means, but they may grow more slowly."""
+        return self.law == LOG and (self._may_level_off() or not self._fits(np.log))
+
     def describe(self, subject: str) -> str:
         """Such as "the load grows like N over 8 to 128 hosts"."""
         return f"{subject} {self.words} over {self.size_range}"

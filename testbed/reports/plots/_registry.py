@@ -202,7 +202,7 @@ def _add_clock(table: pd.DataFrame, shown_tables: Sequence[RunTables]) -> pd.Dat
     """Adds the column `clock`, which says whether the runs on hosts ran in real time or skipped
     idle time. Returns the table unchanged if it has that column, or if these runs have no common
     clock."""
-    clock = _host_clock.of_runs(shown_tables)
+    clock = _host_clock.name_for_runs(shown_tables)
     if "clock" in table or clock not in ("real", "skip"):
         return table
     table = table.assign(clock=clock)

@@ -145,7 +145,7 @@ def _disagreement(tables: Sequence[RunTables]) -> str:
 
 def _name_skipping(tables: Sequence[RunTables]) -> list[str]:
     """The line for a validation that has skipped without a check in real time."""
-    clock = _host_clock.of_runs(each for each in tables if not is_twins_skip(each))
+    clock = _host_clock.name_for_runs(each for each in tables if not is_twins_skip(each))
     if clock == "skip":
         return ["Hosts skipped their idle time (clock = skip), so times are computed."]
     line = "Claims about counts skipped idle time (clock = skip). Times are from real time."
