@@ -82,10 +82,9 @@ def _list_records(all_rows: Sequence[Row], swept: Sequence[str] = ()) -> Iterato
         mismatches = [_describe_mismatches(measure, rows) for measure in measures]
         settings = _settings.all_differences(rows, swept)
         names = dict.fromkeys([*_settings.IN_COLUMNS, *(name for own in settings for name in own)])
-        for row, own in zip(rows, settings, strict=True):
-            record: _Record = {"while": kind.removeprefix("while ")} if kind else {}
-            record |= {name: own.get(name) for name in names}
-            record |= {"runs": figures.healthy(row), "void_runs": row["voided"]}
+        records = []
+        for row in rows:
+            record: _Record = {"runs": figures.healthy(row), "void_runs": row["voided"]}
             record["runs_note"] = "; ".join(
                 _remarks.describe_interval_omissions([row], with_remedy=False)
             )
@@ -98,7 +97,18 @@ def _list_records(all_rows: Sequence[Row], swept: Sequence[str] = ()) -> Iterato
                 if bound["share"]:
                     record[f"{bound['metric']}_runs_in_bound"] = bound["measured"]
                 record[f"{bound['metric']}_verdict"] = _effects_table.name_verdict(bound)
-            yield record
+            records.append(record)
+        phase = {"while": kind.removeprefix("while ")} if kind else {}
+        taken = {name for record in records for name in record}
+        heads = {name: _qualify(name, rows) if name in taken else name for name in names}
+        for own, record in zip(settings, records, strict=True):
+            yield phase | {head: own.get(name) for name, head in heads.items()} | record
+
+
+def _qualify(setting: str, rows: Sequence[Row]) -> str:
+    """Returns the full key of a user's option or parameter, such as `protocol.runs`."""
+    is_option = any(setting in (row.get("options") or ()) for row in rows)
+    return f"protocol.{setting}" if is_option else f"topology.{setting}"
 
 
 def _choose_measures(rows: Sequence[Row], shown: Figures) -> list[Measure]:

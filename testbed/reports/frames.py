@@ -30,6 +30,11 @@ def cells(rows: Sequence[Mapping[str, Any]]) -> pd.DataFrame:
     varied = {*_settings.differing(parameters)}
     options = {name for row in rows for name in row["options"]}
     cells = [_cell(row, varied, options) for row in rows]
+    columns = {column for cell in cells for column in cell}
+    for owner, table in ("protocol", "options"), ("topology", "parameters"):
+        for row, cell in zip(rows, cells, strict=True):  # such as `protocol.runs` = 3 with 3 runs
+            values = {f"{owner}.{key}": value for key, value in row[table].items()}
+            cell.update({column: values[column] for column in values if column in columns})
     settings = _settings.all_differences(cast("Sequence[Row]", rows))
     for name in _settings.differing(settings):
         column = name.replace(" ", ".") if name.partition(" ")[0] in levels else name
