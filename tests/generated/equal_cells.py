@@ -88,7 +88,7 @@ _MEMORIES = {
     "weather": '[[faults]]\nkind = "weather"\nat_s = 0\nprofile = "weather.csv"',
     "faults": _KILL.format(4, "at_s = 0"),
     "timed faults": _KILL.format(2, "between_rounds = [0, 3]"),
-    "shared faults": "concurrent = 10\n" + _KILL.format(4, "at_s = 0"),
+    "faults, concurrent": "concurrent = 10\n" + _KILL.format(4, "at_s = 0"),
     "fixed views": "",
     "slow timer": "",
     "queues": '[topology.default]\ncore = "rate_mbit=0.01,queue_packets=5"',
@@ -131,7 +131,7 @@ class Case:
         return folder / "equal.toml"
 
 
-_COMMON = ("bursts", "weather", "faults", "timed faults", "shared faults", "queues")
+_COMMON = ("bursts", "weather", "faults", "timed faults", "faults, concurrent", "queues")
 CASES = (
     *(Case("dissemination", memory) for memory in (*_COMMON, "fixed views", "random field")),
     Case("saturated", "bursts", 0.7 * _UNIFORM_LOAD),
@@ -151,7 +151,7 @@ class Tally:
     experiments: int = 0
     with_effect: int = 0
     with_remark: int = 0
-    """Experiments whose output says that its intervals leave out the faults or the field."""
+    """Experiments whose output says that its intervals leave out the field."""
     intervals: int = 0
     covering: int = 0
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -290,6 +291,7 @@ def test_twins_have_the_same_faults_and_rounds(tmp_path: Path) -> None:
     )
     path.write_text(FILE.format(faults=several, linger=0))
     loaded = experiment.load(str(path))
+    loaded = replace(loaded, cells=(replace(*loaded.cells, may_share_faults=True),))
     hosts = run_directory.load(
         emulate(loaded, seed=4, folder=tmp_path / "hosts", progress=Progress())
     )

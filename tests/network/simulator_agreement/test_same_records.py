@@ -103,7 +103,10 @@ def test_each_kind_of_run_equals_the_simulator(tmp_path, settings):
     [
         ('kind = "kill"\nnodes = 0.5\nat_round = 0', ()),
         ('kind = "kill"\nnodes = 3\nat_infected = 0.3\nfor_rounds = 2', ("concurrent=1",)),
-        ('kind = "churn"\nnodes = 0.5\nleave_ratio = 0.2\naway_rounds = 1', ("horizon_rounds=12",)),
+        (
+            'kind = "churn"\nnodes = 0.5\nleave_ratio = 0.2\naway_rounds = 1',
+            ("horizon_rounds=12", "concurrent=2"),
+        ),
         ('kind = "leave"\nnodes = 2\nat_round = 1\nfor_s = 4', STREAM),
         ('kind = "drop"\nnodes = 4\nat_round = 0.5\nfor_rounds = 3', ()),
         ('kind = "clock_step"\nnodes = 6\nat_round = 1\nseconds = 0.25', ("protocol=plumtree",)),

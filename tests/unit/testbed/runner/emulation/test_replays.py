@@ -37,7 +37,8 @@ def as_on_hosts(
     path = simulation.simulate(loaded, seed=1, folder=folder, progress=Progress())
     tables = run_directory.load(path)
     (cell,) = experiment.load(name, settings=wanted, repeats=12).cells
-    planned = [each for batch in batches(1, count(1), 0, cell, 0.2) for each in batch.replicates]
+    drawn = batches(1, count(1), 0, cell, 0.2, simulated=True)
+    planned = [each for batch in drawn for each in batch.replicates]
     for replicate, faulty in zip(planned, tables.runs["faulty"], strict=True):
         replicate.faulty = frozenset(faulty)
         if replicate.order.run == wrong_run:
