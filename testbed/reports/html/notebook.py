@@ -13,7 +13,7 @@ from testbed.analysis.summaries._answer import Answer
 from testbed.analysis.summaries._row import Row
 from testbed.analysis.summaries.differences import Comparison
 from testbed.analysis.verdicts.verdict import BOUND, NOT_RUN, Verdict
-from testbed.reports import _effects_table, text_tables
+from testbed.reports import _effects_table, _law_verdicts, text_tables
 from testbed.reports.html import rendering
 from testbed.reports.text_tables import Column
 
@@ -79,6 +79,7 @@ def _html(
     return rendering.fill(
         "notebook.html",
         answer=answer,
+        laws=_law_verdicts.make_blocks(answer.laws),
         effects=[
             _effects_table.tabulate(each, answer.closing, _effects_table.MAX_CELLS)
             for each in answer.tables
