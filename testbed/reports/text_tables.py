@@ -551,7 +551,7 @@ def mean(cell: Mapping[str, float | None] | None, decimals: int = 0) -> str:
 
 def _format_with_ends(value: float, low: float, high: float) -> str:
     """Formats a mean that is not in the middle of its interval, as in "0.92 [0.74, 0.99]"."""
-    decimals = max(0, 1 - math.floor(math.log10(high - low)))
+    decimals = max(1 if abs(value) < 10 else 0, 1 - math.floor(math.log10(high - low)))
     texts = []
     for number in (value, low, high):
         looks_whole = 0 < number < 1 and round(number, decimals) in (0, 1)
