@@ -88,7 +88,7 @@ class Growth:
         """The predicate of a sentence, such as "grows like N" or "is constant"."""
         if self.law == CONSTANT:
             return "is constant"
-        if self.law == LOG and (self.may_level_off() or not self._fits(np.log)):
+        if self.is_only_bounded_by_log:
             return "grows no faster than log N"
         if self.law in (LOG, LINEAR):
             return f"grows like {self.law}"
@@ -107,7 +107,7 @@ class Growth:
     @property
     def is_only_bounded_by_log(self) -> bool:
         """Whether log N bounds the means, but they may grow more slowly."""
-        return self.law == LOG and (self._may_level_off() or not self._fits(np.log))
+        return self.law == LOG and (self.may_level_off() or not self._fits(np.log))
 
     def describe(self, subject: str) -> str:
         """Such as "the load grows like N over 8 to 128 hosts"."""
