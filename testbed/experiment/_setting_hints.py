@@ -6,7 +6,9 @@ import re
 from collections.abc import Collection
 from difflib import get_close_matches
 
+from agents.options import OptionInfo
 from testbed.errors import suggest_names
+from topologies.parts._setting_names import NamedSetting
 from topologies.parts.impairments import FIELDS
 
 _PAGES = "the settings are in docs/reference/experiment-file.md, protocols.md and topologies.md"
@@ -76,15 +78,15 @@ def _guess_field(words: str) -> str:
     return next(iter(by_stem or get_close_matches(words, sorted(FIELDS), cutoff=_MISSPELT)), "")
 
 
-def for_list_in_impairment(settings: Collection[str], error: Exception) -> str:
-    """What to add to an error about a setting such as `level1=loss_ratio=0,0.2`; otherwise ""."""
-    for setting in settings if "write name=value" in str(error) else ():
-        match = re.fullmatch(r"([\w.]+)=(\w+)=([\d.]+(?:,[\d.]+)+)", setting)
-        if match:
-            return f"; for a cell of each value, write {match[1]}.{match[2]}={match[3]}"
+def explain_mistake(info: OptionInfo, value: object) -> str:
+    """The whole error for a value that is a common mistake; otherwise ""."""
+    is_number = type(value) is int and not {value, str(value)} & {*info.choices}
+    if info.name == "retention" and "counter" in info.choices and is_number:
+        return f"{info.refusal(value)}; {_STOPPING}"
+    listed = re.fullmatch(r"(\w+)=[\d.%]+(,[\d.%]+)+", str(value))
+    if isinstance(info, NamedSetting) and info.has_fields and listed and listed[1] in FIELDS:
+        return (
+            f"{info.name} = {value!r}: a field takes one value; for a cell of each value, write "
+            f"{info.name}.{value}"
+        )
     return ""
-
-
-def for_wrong_value(error: Exception) -> str:
-    """What to add to an error about a number of rounds as `retention`; otherwise ""."""
-    return f"; {_STOPPING}" if re.search(r"retention = \d+: give .*counter", str(error)) else ""

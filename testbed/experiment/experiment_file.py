@@ -148,6 +148,19 @@ class Document:
         ratios = read_percentages(key, value)
         return ratios if ratios != value and self.kind(key) is float else value
 
+    def explain_mistake(self) -> str:
+        """The error for the first option whose value is a common mistake; "" if there is none."""
+        for kind in ("protocol", "topology"):
+            tables = getattr(self, kind)
+            with suppress(ValueError, UsageError):  # the protocol or topology itself may be wrong
+                for name in self.names(kind):
+                    values = tables.get(DEFAULT, {}) | tables.get(name, {})
+                    for info in describe_owner(kind, name, values):
+                        for value in as_list(values.get(info.name, ())):
+                            if error := _setting_hints.explain_mistake(info, value):
+                                return error
+        return ""
+
     def _drop_replaced_parameters(self, owner: str, option: str, value: Any) -> None:
         """A whole impairment replaces the file's single fields, and typed fields that it sets too.
         A shipped experiment's `depth` yields to `branches`, and the other way round."""

@@ -27,7 +27,6 @@ from testbed.experiment import (
     _program_settings,
     _protocol_traits,
     _saturation,
-    _setting_hints,
     _topology_axes,
     _typed_bounds,
     _warnings,
@@ -144,10 +143,8 @@ def load(
             _warnings.warn_of_large_payloads(cells)
     except (OptionError, GraphError) as error:
         hint = _explain_decimal_comma(document, settings, error)
-        hint += _setting_hints.for_list_in_impairment(settings, error)
-        raise UsageError(
-            f"{name}: {error}{hint or _setting_hints.for_wrong_value(error)}"
-        ) from error
+        problem = document.explain_mistake() or f"{error}{hint}"
+        raise UsageError(f"{name}: {problem}") from error
     return Experiment(
         document.name,
         document.description,

@@ -39,6 +39,7 @@ def test_the_first_key_of_a_hint_works(guess, right):
     [
         ("Level2.loss_ratio = 0.2", "did you mean level2.loss_ratio"),
         ("level2_loss_ratio = 0.2", "did you mean level2.loss_ratio"),
+        ('level2 = "loss_ratio=0,0.2"', "write level2.loss_ratio=0,0.2"),
     ],
 )
 def test_a_file_gets_the_same_hints(tmp_path, line, hint):
