@@ -17,8 +17,8 @@ from typing import NamedTuple
 from testbed import _spelling
 from testbed.errors import UsageError, suggest_names
 
-_PART = r"(?:^|(?<=[,:] )|(?<=\())(?:{})(?=$|[,:] | \(|\))"
-_SEPARATOR = r"[,:] | \(|\)"
+_PART = r"(?:^|(?<=[,:] )|(?<= \())(?:{})(?=$|[,:] | \(|\))"
+_SEPARATOR = r", | \(|\)"
 
 
 class Label(NamedTuple):
@@ -64,7 +64,7 @@ def rename(name: str, *, shown_as: str | None = None) -> str:
     """Returns the name with the user's labels. If a plot words the name in its own way, that text
     is `shown_as`, and a label may have either."""
     if renaming := _current.get():
-        renaming.seen.update(re.split(_SEPARATOR, name))
+        renaming.seen.update(re.split(_SEPARATOR, name.partition(": ")[0]))
         longest_first = sorted(renaming.by_phrase, key=len, reverse=True)
         pattern = re.compile(_PART.format("|".join(map(re.escape, longest_first))))
         for text in (shown_as or name, name):

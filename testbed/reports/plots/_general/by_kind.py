@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from testbed.analysis.summaries import _kinds
+from testbed.analysis.summaries import _chosen, _kinds
 from testbed.reports.plots._general import layout
 from testbed.reports.plots._general.cells import Cell
 from testbed.reports.plots._view import View
@@ -32,7 +32,8 @@ def assign_metrics(cells: Sequence[Cell], view: View) -> tuple[Sequence[Cell], V
         kind: layout.default_metrics(kind_cells)[0] for kind, kind_cells in cells_by_kind.items()
     }
     if default_metrics.get(_kinds.SATURATED):
-        default_metrics[_kinds.SATURATED] = default_metrics[_kinds.SATURATED][:1]
+        claimed = _chosen.list_claimed(rows_by_kind[_kinds.SATURATED])
+        default_metrics[_kinds.SATURATED] = [default_metrics[_kinds.SATURATED][0], *claimed]
     kind_of_metric = {}
     for name in view.y or [name for names in default_metrics.values() for name in names]:
         kinds_with_metric = [

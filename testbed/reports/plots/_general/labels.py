@@ -230,7 +230,7 @@ def describe_subset(
         )
         for key in unique_keys:
             first, *second = map(format_setting, chosen_names, key)
-            phrases.append(f"{first} ({second[0]})" if second else first)
+            phrases.append(rename(f"{first} ({second[0]})" if second else first))
         subset = [
             settings for settings, key in zip(subset, keys, strict=True) if key not in unique_keys
         ]

@@ -115,6 +115,9 @@ def choose_layout(cells: Sequence[Cell], view: View) -> Layout:
     if view.y or not y:
         y = [*dict.fromkeys(resolve_metric(cells, name) for name in view.y or ["residue"])]
         omitted_reach = ""
+    claimed = [name for name in _chosen.list_claimed([cell.row for cell in cells]) if name in y]
+    if claimed and "nodes" not in (*hue, *col) and count_combinations(cells, ["nodes"]) > 1:
+        x = x or ["nodes"]
     unassigned = find_distinguishing_settings(cells, [*x, *hue, *col])
     random_settings = [name for key in view.random for name in match_settings(cells, key)[:1]]
     kind, *roles = _assign_roles(cells, unassigned, x, hue, col, one_panel=view.panels == 1)
@@ -127,7 +130,8 @@ def choose_layout(cells: Sequence[Cell], view: View) -> Layout:
     if view.panels:
         x = x[: view.panels] if kind == "scatter" else x
         panels_per_metric = count_combinations(cells, col) * (len(x) if kind == "scatter" else 1)
-        y = y if view.y else y[: max(1, view.panels // panels_per_metric)]
+        if not view.y:
+            y = [*dict.fromkeys([*claimed, *y])][: max(1, view.panels // panels_per_metric)]
     legend_settings = _select_legend_settings(cells, hue)
     shade = tuple(name for name in hue if name not in legend_settings)
     return Layout(
@@ -274,6 +278,7 @@ def default_metrics(cells: Sequence[Cell]) -> tuple[list[str], str]:
 
     The metrics are those that the user has chosen for the table. Without a choice, they are the
     main ones of the terminal's summary, and each metric with "overview" in `shown_in`.
+    The metric of a claimed law always has a panel.
     """
     rows = [cell.row for cell in cells if figures.has_result(cell.row)]
     names, omitted_reach = _choose_headline_metrics(rows)
@@ -281,9 +286,11 @@ def default_metrics(cells: Sequence[Cell]) -> tuple[list[str], str]:
         shown = _results.choose_figures(rows)
         if shown.topic and any(_results.has_failed(row, shown) for row in rows):
             chosen = [*dict.fromkeys([*chosen, shown.topic.metric])]
-        return chosen, "" if omitted_reach in chosen else omitted_reach
-    overview_metrics = [name for name in shown_in("overview") if any(name in row for row in rows)]
-    return [*dict.fromkeys([*names, *overview_metrics])], omitted_reach
+        names = chosen
+    else:
+        names += [name for name in shown_in("overview") if any(name in row for row in rows)]
+    names = [*dict.fromkeys([*names, *_chosen.list_claimed(rows)])]
+    return names, "" if omitted_reach in names else omitted_reach
 
 
 def _choose_headline_metrics(rows: Sequence[Row]) -> tuple[list[str], str]:
