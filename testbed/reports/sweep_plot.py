@@ -17,7 +17,7 @@ from testbed.reports.plots._view import OVERVIEW, View
 
 class SweepPlot:
     def __init__(self) -> None:
-        self._cells: list[cells.Cell] = []
+        self._cells: list[cells.PlotCell] = []
 
     def add(self, trial: RunTables, rows: Sequence[Row]) -> None:
         self._cells += cells.from_rows(trial, rows)

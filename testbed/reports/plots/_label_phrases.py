@@ -12,7 +12,7 @@ from testbed.records.tables import RunTables
 from testbed.reports.plots import _renaming, _style
 from testbed.reports.plots._general import labels, layout
 from testbed.reports.plots._general.cells import (
-    Cell,
+    PlotCell,
     cells_of,
     distinct_values,
     is_number,
@@ -37,7 +37,7 @@ def find(pairs: Iterable[tuple[str, str]], tables: Sequence[RunTables]) -> dict[
     return phrases
 
 
-def _find_phrases(label: Label, cells: Sequence[Cell]) -> Iterator[str]:
+def _find_phrases(label: Label, cells: Sequence[PlotCell]) -> Iterator[str]:
     key, _, typed = (part.strip() for part in label.old.rpartition("="))
     names = layout.match_settings(cells, key) if key else layout.find_multivalued_settings(cells)
     values = {

@@ -21,7 +21,7 @@ def protocols(tables: Sequence[RunTables]) -> list[str]:
 
 def cells(
     tables: Sequence[RunTables], wanted: Callable[[Conditions], object]
-) -> list[_general.Cell]:
+) -> list[_general.PlotCell]:
     """The wanted cells, for the general plot. Empty if none has a result."""
     having = [each for each in tables if any(map(wanted, cell_conditions.of(each).values()))]
     chosen = [cell for cell in _general.cells_of(having) if wanted(cell.conditions)]
@@ -34,11 +34,11 @@ def is_single_push(cell: Conditions, retention: str) -> bool:
     return single and cell.protocol == "push" and cell.options.get("retention") == retention
 
 
-def varies(cells: Sequence[_general.Cell], setting: str) -> bool:
+def varies(cells: Sequence[_general.PlotCell], setting: str) -> bool:
     return len({cell.settings.get(setting) for cell in cells}) > 1
 
 
-def measured(cells: Sequence[_general.Cell], metrics: Collection[str]) -> tuple[str, ...]:
+def measured(cells: Sequence[_general.PlotCell], metrics: Collection[str]) -> tuple[str, ...]:
     """The metrics that some cell has."""
     return tuple(name for name in metrics if any(name in cell.row for cell in cells))
 

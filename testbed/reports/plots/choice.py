@@ -18,7 +18,7 @@ from testbed.records.tables import RunTables
 from testbed.reports import plots
 from testbed.reports.plots import _style
 from testbed.reports.plots._general import labels, marks, trade_off
-from testbed.reports.plots._general.cells import Cell, cells_of, group_cells, make_comparable
+from testbed.reports.plots._general.cells import PlotCell, cells_of, group_cells, make_comparable
 from testbed.reports.plots._general.points import Point
 from testbed.reports.plots._view import View
 
@@ -65,10 +65,10 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         )
 
 
-def _select_rivals(cells: Sequence[Cell], conditions: Sequence[str]) -> list[Cell]:
+def _select_rivals(cells: Sequence[PlotCell], conditions: Sequence[str]) -> list[PlotCell]:
     """Returns the largest group of rivals. Of several, it is the middle one at the largest size."""
 
-    def rank(group: Sequence[Cell]) -> tuple[int, int]:
+    def rank(group: Sequence[PlotCell]) -> tuple[int, int]:
         return len(group), group[0].row["nodes"]
 
     groups = group_cells(cells, conditions).values()
@@ -79,7 +79,7 @@ def _select_rivals(cells: Sequence[Cell], conditions: Sequence[str]) -> list[Cel
 
 class _ChoicePlot(trade_off.TradeOffPlot):
     @cached_property
-    def points(self) -> Mapping[tuple[str, Cell], Point]:
+    def points(self) -> Mapping[tuple[str, PlotCell], Point]:
         """The needless copies are counted per host."""
         points = {**super().points}
         for (name, cell), point in points.items():
@@ -89,11 +89,11 @@ class _ChoicePlot(trade_off.TradeOffPlot):
                 points[name, cell] = replace(point, mean=mean, value=value)
         return points
 
-    def is_beaten(self, cell: Cell) -> bool:
+    def is_beaten(self, cell: PlotCell) -> bool:
         fronts = self.unbeaten.values()
         return all(fronts) and not any(cell in front for front in fronts)
 
-    def choose_style(self, cell: Cell) -> marks.Style:
+    def choose_style(self, cell: PlotCell) -> marks.Style:
         style = self.styles[cell]
         if not self.is_beaten(cell):
             return style

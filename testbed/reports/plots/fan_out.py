@@ -39,7 +39,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     return _general.draw(cells, view, title=TITLE, note=_answer(cells), goal=_GOAL)
 
 
-def _answer(cells: Sequence[_general.Cell]) -> str:
+def _answer(cells: Sequence[_general.PlotCell]) -> str:
     """For each line, which fan-outs meet the goal."""
     cells = make_comparable(cells)
     others = [name for name in layout.find_varied_settings(cells) if name != "fan_out"]
@@ -57,7 +57,7 @@ def _answer(cells: Sequence[_general.Cell]) -> str:
     )
 
 
-def _verdicts(line: Sequence[_general.Cell]) -> str:
+def _verdicts(line: Sequence[_general.PlotCell]) -> str:
     fan_outs: dict[str, list[str]] = {}
     predicted = []
     for cell in sorted(line, key=lambda cell: cell.settings["fan_out"]):

@@ -47,7 +47,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     return _general.draw(cells, view, title=TITLE, claim=CLAIM.id, note=note, predict=_calls)
 
 
-def _with_load(cell: _general.Cell, load: Estimate) -> _general.Cell:
+def _with_load(cell: _general.PlotCell, load: Estimate) -> _general.PlotCell:
     """Other streams have no load per round, but these calls never stop."""
     low, high = load.interval(_style.LEVEL)
     return replace(
@@ -55,7 +55,7 @@ def _with_load(cell: _general.Cell, load: Estimate) -> _general.Cell:
     )
 
 
-def _calls(cell: _general.Cell, metric: str) -> float:
+def _calls(cell: _general.PlotCell, metric: str) -> float:
     assumed, graph = (*CLAIM.requires, *CLAIM.parts[LINK].requires), cell.conditions.graph
     if metric != LOAD or not assume.hold(assumed, [cell.conditions]):
         return math.nan

@@ -44,7 +44,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         style = _style.nth_style(1 - place)
         panel.bar(rows["delays"] + BIN / 2, rows["requests"], width=BIN * 0.9, color=style.colour)
         total = rows["requests"].sum() * BIN
-        panel.set_title(f"{rename(name)}: {total:.0f} requests a loss")
+        panel.set_title(f"{rename(str(name))}: {total:.0f} requests a loss")
         panel.set_xlabel("network delays since the first request")
         panel.set_xlim(0, numbers["delays"].max() + BIN)
     axes[0].set_ylabel("requests per network delay (mean)")

@@ -21,7 +21,9 @@ def draw(tables: Sequence[RunTables], view: _general.View | None = None) -> Figu
     return of_cells(*by_router.split_cells(tables, view or _general.View()))
 
 
-def of_cells(cells: Sequence[_general.Cell], view: _general.View, note: str = "") -> Figure | None:
+def of_cells(
+    cells: Sequence[_general.PlotCell], view: _general.View, note: str = ""
+) -> Figure | None:
     """Draws the overview of some cells, and adds `note` to its footnote. Returns None if there is
     nothing to compare, unless `view` holds a choice of the user."""
     if trade_off.has_metric_as_x(cells, view):

@@ -38,7 +38,7 @@ def _stops(cell: Conditions) -> bool:
     return _selection.is_single_push(cell, "rounds")
 
 
-def _residue(cell: _general.Cell, _: str) -> float:
+def _residue(cell: _general.PlotCell, _: str) -> float:
     """The mean that the independent reference draws."""
     own = cell.conditions
     assumed = (assume.FREE_TIMING, assume.setting("sources", "one"), *assume.LOSS_RATIO_ONLY)

@@ -9,8 +9,8 @@ kinds of run, such as streams and single multicasts, `by_kind` decides which kin
 metric. `claimed_laws` has the lines of a user's own claims.
 """
 
-from testbed.reports.plots._general.cells import Cell, cells_of
+from testbed.reports.plots._general.cells import PlotCell, cells_of
 from testbed.reports.plots._general.drawing import LONG_MS, Goal, draw
 from testbed.reports.plots._view import View
 
-__all__ = ["LONG_MS", "Cell", "Goal", "View", "cells_of", "draw"]
+__all__ = ["LONG_MS", "Goal", "PlotCell", "View", "cells_of", "draw"]

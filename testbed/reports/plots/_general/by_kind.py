@@ -8,14 +8,14 @@ from dataclasses import replace
 
 from testbed.analysis.summaries import _chosen, _kinds
 from testbed.reports.plots._general import layout
-from testbed.reports.plots._general.cells import Cell
+from testbed.reports.plots._general.cells import PlotCell
 from testbed.reports.plots._view import View
 
 _KIND_SETTINGS = frozenset({"kind", "sources", "messages"})
 """The settings by which the kinds of run differ."""
 
 
-def assign_metrics(cells: Sequence[Cell], view: View) -> tuple[Sequence[Cell], View]:
+def assign_metrics(cells: Sequence[PlotCell], view: View) -> tuple[Sequence[PlotCell], View]:
     """Assigns each metric to one kind of run, and returns the cells and the view to draw.
 
     A load per round is taken from saturated runs if they have it, and any other metric from the

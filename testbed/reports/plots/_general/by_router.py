@@ -12,7 +12,7 @@ from testbed.analysis.queries import _independent_runs, _router_groups, loads
 from testbed.analysis.summaries import _intervals, _row, cell_summary, figures
 from testbed.errors import UsageError
 from testbed.records.tables import RunTables
-from testbed.reports.plots._general.cells import Cell, cells_of
+from testbed.reports.plots._general.cells import PlotCell, cells_of
 from testbed.reports.plots._general.layout import MAX_LINES
 from testbed.reports.plots._view import View
 from topologies.parts._levels import routers_by_level
@@ -33,7 +33,7 @@ _FOOTNOTES = {
 }
 
 
-def split_cells(tables: Sequence[RunTables], view: View) -> tuple[list[Cell], View, str]:
+def split_cells(tables: Sequence[RunTables], view: View) -> tuple[list[PlotCell], View, str]:
     """Returns the cells to draw, the view and a footnote. If the view names `router` or `level`,
     each cell is split into one per router or level. Raises `UsageError` if the runs or metrics do
     not allow that."""
@@ -87,11 +87,11 @@ def _has_returns(tables: RunTables) -> bool:
     return "returned_packets" in tables.routers and bool(tables.routers["returned_packets"].any())
 
 
-def _has_router_counts(cell: Cell) -> bool:
+def _has_router_counts(cell: PlotCell) -> bool:
     return "busiest_router" in cell.row
 
 
-def _choose_metrics(cells: Sequence[Cell], view: View, user_option: str) -> tuple[str, ...]:
+def _choose_metrics(cells: Sequence[PlotCell], view: View, user_option: str) -> tuple[str, ...]:
     """Returns the router metrics to draw. `user_option` is the option that asked for the split, for
     error messages."""
     if not any(map(_has_router_counts, cells)):
@@ -113,7 +113,7 @@ def _choose_metrics(cells: Sequence[Cell], view: View, user_option: str) -> tupl
 
 def _make_router_cells(
     tables: RunTables, split_settings: Sequence[str], metric_names: Sequence[str], only_core: bool
-) -> Iterator[Cell]:
+) -> Iterator[PlotCell]:
     """Yields a copy of each cell for each router or level, with the load of those routers in its
     row. `split_settings` holds `router`, `level` or both."""
     router_loads, link_loads = (
@@ -143,13 +143,13 @@ def _make_router_cells(
             yield replace(group_cell, row=_row.merge(row))
 
 
-def is_whole_core(cell: Cell) -> bool:
+def is_whole_core(cell: PlotCell) -> bool:
     """Whether a split cell stands for level 0. A single router counts every pass of a packet."""
     return cell.routers == cell.conditions.graph.cores and "router" not in cell.settings
 
 
 def _group_routers(
-    cell: Cell, per_router: bool, only_core: bool
+    cell: PlotCell, per_router: bool, only_core: bool
 ) -> Iterator[tuple[dict[str, str], frozenset[str]]]:
     """Yields the routers level by level from the core outwards, or one by one with `per_router`.
     Each group comes with its values of the settings `level` and `router`."""

@@ -32,7 +32,7 @@ twice."""
 
 
 @dataclass(frozen=True, eq=False)
-class Cell:
+class PlotCell:
     """The data that the plot needs of one cell. It holds no tables, so a sweep can keep thousands
     in memory."""
 
@@ -56,11 +56,11 @@ class Cell:
         return tuple(map(self.settings.get, settings))
 
 
-_cache: WeakKeyDictionary[RunTables, list[Cell]] = WeakKeyDictionary()
+_cache: WeakKeyDictionary[RunTables, list[PlotCell]] = WeakKeyDictionary()
 """The cells of each run directory. They are cached because several plots need them."""
 
 
-def cells_of(tables: Iterable[RunTables]) -> list[Cell]:
+def cells_of(tables: Iterable[RunTables]) -> list[PlotCell]:
     """Returns the cells of some run directories."""
     cells = []
     for run_tables in tables:
@@ -70,7 +70,7 @@ def cells_of(tables: Iterable[RunTables]) -> list[Cell]:
     return cells
 
 
-def from_rows(tables: RunTables, rows: Sequence[Row]) -> list[Cell]:
+def from_rows(tables: RunTables, rows: Sequence[Row]) -> list[PlotCell]:
     """Returns the cells of a run directory, given its summary rows."""
     conditions_by_cell, runs = cell_conditions.of(tables), metrics.per_run(tables)
     user_protocol_names = user_protocols.protocols([tables])
@@ -81,7 +81,7 @@ def from_rows(tables: RunTables, rows: Sequence[Row]) -> list[Cell]:
         bounds = censoring.compute_lower_bounds(row, runs[is_valid_run])
         settings = {name.replace(" ", "."): value for name, value in conditions.settings.items()}
         cells.append(
-            Cell(
+            PlotCell(
                 conditions,
                 row,
                 settings,
@@ -92,7 +92,7 @@ def from_rows(tables: RunTables, rows: Sequence[Row]) -> list[Cell]:
     return cells
 
 
-def make_comparable(cells: Sequence[Cell]) -> list[Cell]:
+def make_comparable(cells: Sequence[PlotCell]) -> list[PlotCell]:
     """Returns copies of the cells whose settings can be compared in one plot.
 
     A topology parameter that has the prefix `topology.` in one cell gets it in all cells. A field
@@ -150,7 +150,7 @@ def _mark_node_shares(settings: Sequence[dict[str, Any]], name: str) -> None:
             cell_settings[name] = f"{100 * cell_settings[name]:g}%"
 
 
-def _find_varying_fields(cells: Sequence[Cell], parameter: str) -> dict[str, list[Any]]:
+def _find_varying_fields(cells: Sequence[PlotCell], parameter: str) -> dict[str, list[Any]]:
     """Returns each field of an impairment, such as `delay_ms`, that varies between cells, with its
     value in each cell.
 
@@ -183,7 +183,7 @@ def _find_varying_fields(cells: Sequence[Cell], parameter: str) -> dict[str, lis
     return {name: numbers for name, numbers in fields.items() if len(set(numbers)) > 1}
 
 
-def distinct_values(cells: Iterable[Cell], setting: str) -> list[Any]:
+def distinct_values(cells: Iterable[PlotCell], setting: str) -> list[Any]:
     """Returns the distinct values of a setting: numbers in ascending order, and names in the
     experiment's order."""
     distinct = {cell.settings.get(setting): None for cell in cells}
@@ -195,14 +195,14 @@ def is_number(value: Any) -> bool:
     return isinstance(value, int | float) and not isinstance(value, bool) and math.isfinite(value)
 
 
-def is_numeric(cells: Iterable[Cell], setting: str) -> bool:
+def is_numeric(cells: Iterable[PlotCell], setting: str) -> bool:
     """Returns whether all values of a setting are numbers, so that it can have a numeric axis."""
     return setting != REPETITION and all(map(is_number, distinct_values(cells, setting)))
 
 
 def group_cells(
-    cells: Sequence[Cell], settings: Sequence[str]
-) -> dict[tuple[Any, ...], list[Cell]]:
+    cells: Sequence[PlotCell], settings: Sequence[str]
+) -> dict[tuple[Any, ...], list[PlotCell]]:
     """Groups the cells by their values of some settings. The groups are sorted: numbers in
     ascending order, and names in the experiment's order."""
     ranks = [
@@ -210,18 +210,18 @@ def group_cells(
         for name in settings
     ]
 
-    def rank(cell: Cell) -> list[int]:
+    def rank(cell: PlotCell) -> list[int]:
         return [
             rank_of_value.get(value, -1)
             for rank_of_value, value in zip(ranks, cell.key(settings), strict=True)
         ]
 
-    cells_by_key: dict[tuple[Any, ...], list[Cell]] = {}
+    cells_by_key: dict[tuple[Any, ...], list[PlotCell]] = {}
     for cell in sorted(cells, key=rank):
         cells_by_key.setdefault(cell.key(settings), []).append(cell)
     return cells_by_key
 
 
-def count_combinations(cells: Iterable[Cell], settings: Sequence[str]) -> int:
+def count_combinations(cells: Iterable[PlotCell], settings: Sequence[str]) -> int:
     """Counts the distinct combinations of values that these settings have among the cells."""
     return len({cell.key(settings) for cell in cells})

@@ -13,7 +13,7 @@ from matplotlib.lines import Line2D
 
 from testbed.analysis.summaries import _claimed_laws, figures
 from testbed.reports.plots import _style
-from testbed.reports.plots._general.cells import Cell, group_cells
+from testbed.reports.plots._general.cells import PlotCell, group_cells
 from testbed.reports.plots._general.layout import Layout
 from testbed.reports.plots._general.marks import Style
 from testbed.reports.plots._renaming import rename
@@ -28,12 +28,12 @@ class LawLine(NamedTuple):
 
     metric: str
     law: str
-    cells: Sequence[Cell]
+    cells: Sequence[PlotCell]
     values: dict[float, float]
     """By the number of hosts, in the unit of the plot."""
 
 
-def fit_lines(cells: Sequence[Cell], layout: Layout) -> Iterator[LawLine]:
+def fit_lines(cells: Sequence[PlotCell], layout: Layout) -> Iterator[LawLine]:
     """Yields a line for each claim and series that can be judged, if the x axis has the size."""
     if layout.kind != "lines" or layout.x != ("nodes",):
         return
@@ -43,7 +43,7 @@ def fit_lines(cells: Sequence[Cell], layout: Layout) -> Iterator[LawLine]:
             yield from _fit_series(series, metric)
 
 
-def _fit_series(cells: Sequence[Cell], metric: str) -> Iterator[LawLine]:
+def _fit_series(cells: Sequence[PlotCell], metric: str) -> Iterator[LawLine]:
     """The cells may come from results with different claims, so each law is judged alone."""
     claims = [(cell, law) for cell in cells for law in cell.row.get("laws", ())]
     factor = figures.figure(metric).factor

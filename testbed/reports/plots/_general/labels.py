@@ -17,7 +17,7 @@ from testbed.experiment.settings import Grid, RunSettings
 from testbed.reports.plots import _captions
 from testbed.reports.plots._general.cells import (
     REPETITION,
-    Cell,
+    PlotCell,
     count_combinations,
     distinct_values,
     is_number,
@@ -72,7 +72,7 @@ _SELF_EXPLAINING = ("protocol", "evidence", "router")
 """The settings whose values are shown without the setting's name."""
 
 
-def describe_setting(name: str, cells: Sequence[Cell] = ()) -> tuple[str, str]:
+def describe_setting(name: str, cells: Sequence[PlotCell] = ()) -> tuple[str, str]:
     """Returns the label and the unit of a setting."""
     if name == "loss_ratio" and distinct_values(cells, "loss") == ["per_link"]:
         return "loss per link", "%"
@@ -102,7 +102,7 @@ def get_unit(name: str) -> str:
     return display(name).axis_unit or figures.figure(name).plural or declared_unit
 
 
-def describe_metric(name: str, cells: Sequence[Cell] = ()) -> tuple[str, str]:
+def describe_metric(name: str, cells: Sequence[PlotCell] = ()) -> tuple[str, str]:
     """Returns the label and the unit of a metric."""
     default_label = (
         name.replace("seconds_to", "time_to").replace("rounds_to", "time_to").replace("_", " ")
@@ -116,7 +116,7 @@ def describe_metric(name: str, cells: Sequence[Cell] = ()) -> tuple[str, str]:
     return label, "%" if is_share else get_unit(name)
 
 
-def describe_period(name: str, cells: Sequence[Cell]) -> str:
+def describe_period(name: str, cells: Sequence[PlotCell]) -> str:
     """Returns a phrase for the axis of a load that says when the load was measured, such as "while
     the rumor spreads". Returns "" for other metrics, and for most streams."""
     rows = [cell.row for cell in cells if name in cell.row]
@@ -135,7 +135,7 @@ def describe_period(name: str, cells: Sequence[Cell]) -> str:
     )
 
 
-def describe_axis(name: str, cells: Sequence[Cell]) -> tuple[str, str]:
+def describe_axis(name: str, cells: Sequence[PlotCell]) -> tuple[str, str]:
     """Returns the label and the unit of a metric for its axis, with a warning in the label if a
     cost covers only part of a run, or if the cells' rounds differ in length."""
     label, unit_text = describe_metric(name, cells)
@@ -187,7 +187,7 @@ def format_setting(name: str, value: Any) -> str:
 
 
 def describe_group(
-    cell: Cell, settings: Sequence[str], all_cells: Sequence[Cell], bare: bool = False
+    cell: PlotCell, settings: Sequence[str], all_cells: Sequence[PlotCell], bare: bool = False
 ) -> str:
     """Returns the label of a line, row or panel: the cell's values of `settings`.
 
@@ -237,7 +237,7 @@ def describe_subset(
     return "" if subset or not 0 < len(phrases) <= _MAX_LISTED_VALUES else join_words(phrases)
 
 
-def make_title(cells: Sequence[Cell], layout: Layout) -> str:
+def make_title(cells: Sequence[PlotCell], layout: Layout) -> str:
     metrics_phrase = join_words([describe_metric(name, cells)[0] for name in layout.y])
     if layout.kind == "dots":
         return f"{metrics_phrase} by {describe_setting(layout.x[0])[0]}"
@@ -246,7 +246,7 @@ def make_title(cells: Sequence[Cell], layout: Layout) -> str:
     return f"{metrics_phrase} against {settings_phrase}"
 
 
-def find_paired_settings(cells: Sequence[Cell], layout: Layout) -> list[str]:
+def find_paired_settings(cells: Sequence[PlotCell], layout: Layout) -> list[str]:
     """Returns the settings of the experiment's `[run]` table that change together with the x axis,
     so that the points of one line differ in them too."""
     line_settings = (*layout.hue, *layout.shade, *layout.col)
@@ -260,7 +260,7 @@ def find_paired_settings(cells: Sequence[Cell], layout: Layout) -> list[str]:
     ]
 
 
-def describe_conditions(cells: Sequence[Cell], layout: Layout) -> str:
+def describe_conditions(cells: Sequence[PlotCell], layout: Layout) -> str:
     """Returns the footnote on the conditions: the settings that all cells share, and settings that
     vary but have no axis, line or panel."""
     shown_settings = (*layout.x, *layout.hue, *layout.shade, *layout.col)
@@ -301,7 +301,7 @@ def describe_conditions(cells: Sequence[Cell], layout: Layout) -> str:
     return " ".join(filter(None, [footnote + unshown_sentence, *partial_cost_notes, *sentences]))
 
 
-def _describe_range(cells: Sequence[Cell], name: str) -> str:
+def _describe_range(cells: Sequence[PlotCell], name: str) -> str:
     setting_values = distinct_values(cells, name)
     if all(map(is_number, setting_values)):
         ends = map(round_for_label, (setting_values[0], setting_values[-1]))

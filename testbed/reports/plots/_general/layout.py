@@ -21,7 +21,7 @@ from testbed.analysis.summaries._row import Row
 from testbed.errors import UsageError
 from testbed.reports.plots._general.cells import (
     REPETITION,
-    Cell,
+    PlotCell,
     count_combinations,
     distinct_values,
     is_numeric,
@@ -80,7 +80,7 @@ class Layout:
     """Whether a plot of a trade-off joins the cells of a series along the setting `x`."""
 
 
-def find_varied_settings(cells: Sequence[Cell]) -> list[str]:
+def find_varied_settings(cells: Sequence[PlotCell]) -> list[str]:
     """Returns the settings in which the cells differ."""
     names = dict.fromkeys(name for cell in cells for name in cell.settings)
     ordered_names = [
@@ -91,13 +91,13 @@ def find_varied_settings(cells: Sequence[Cell]) -> list[str]:
     return [name for name in ordered_names if count_combinations(cells, [name]) > 1]
 
 
-def find_multivalued_settings(cells: Sequence[Cell]) -> list[str]:
+def find_multivalued_settings(cells: Sequence[PlotCell]) -> list[str]:
     """Returns the varied settings that have several values, and are not only missing in some
     cells."""
     return [name for name in find_varied_settings(cells) if len(distinct_values(cells, name)) > 1]
 
 
-def choose_layout(cells: Sequence[Cell], view: View) -> Layout:
+def choose_layout(cells: Sequence[PlotCell], view: View) -> Layout:
     """Chooses the layout for some cells. Raises `UsageError` if the view names a setting or metric
     that the cells lack, or asks for too many lines or panels."""
     x, hue, col = (
@@ -139,7 +139,7 @@ def choose_layout(cells: Sequence[Cell], view: View) -> Layout:
     )
 
 
-def _select_legend_settings(cells: Sequence[Cell], hue: Sequence[str]) -> list[str]:
+def _select_legend_settings(cells: Sequence[PlotCell], hue: Sequence[str]) -> list[str]:
     """Returns the settings of `hue` whose values the legend lists. The first numeric setting with
     more than `MAX_LEGEND_COLOURS` values is left out, because a colour scale shows it."""
     with_many_values = [
@@ -151,7 +151,7 @@ def _select_legend_settings(cells: Sequence[Cell], hue: Sequence[str]) -> list[s
     return [name for name in hue if name not in with_many_values[:1]]
 
 
-def find_distinguishing_settings(cells: Sequence[Cell], assigned: Sequence[str]) -> list[str]:
+def find_distinguishing_settings(cells: Sequence[PlotCell], assigned: Sequence[str]) -> list[str]:
     """Returns the settings that are needed, besides those already `assigned`, to tell all cells
     apart. An option with one value per protocol is not needed."""
     needed_settings = [*assigned]
@@ -167,7 +167,7 @@ def find_distinguishing_settings(cells: Sequence[Cell], assigned: Sequence[str])
     return needed_settings[len(assigned) :]
 
 
-def _is_size_derived(cells: Sequence[Cell]) -> bool:
+def _is_size_derived(cells: Sequence[PlotCell]) -> bool:
     """Returns whether the number of hosts follows from numeric parameters of the topology, such as
     `subnets`. A plot against the hosts would then show their effect as growth in N."""
     parameters = [
@@ -181,7 +181,7 @@ def _is_size_derived(cells: Sequence[Cell]) -> bool:
 
 
 def _assign_roles(
-    cells: Sequence[Cell],
+    cells: Sequence[PlotCell],
     unassigned: list[str],
     x: list[str],
     hue: list[str],
@@ -219,7 +219,7 @@ def _assign_roles(
     return "lines" if has_lines else "dots", x, hue, col
 
 
-def _is_crossed(cells: Sequence[Cell], setting: str) -> bool:
+def _is_crossed(cells: Sequence[PlotCell], setting: str) -> bool:
     """Returns whether every protocol ran with every value of a setting."""
     possible_pair_count = count_combinations(cells, ["protocol"]) * len(
         distinct_values(cells, setting)
@@ -230,12 +230,12 @@ def _is_crossed(cells: Sequence[Cell], setting: str) -> bool:
     )
 
 
-def _share_with_setting(cells: Sequence[Cell], setting: str) -> float:
+def _share_with_setting(cells: Sequence[PlotCell], setting: str) -> float:
     """Returns the share of the cells that have a value for a setting."""
     return sum(cell.settings.get(setting) is not None for cell in cells) / len(cells)
 
 
-def _choose_x(cells: Sequence[Cell], unassigned: Sequence[str]) -> list[str]:
+def _choose_x(cells: Sequence[PlotCell], unassigned: Sequence[str]) -> list[str]:
     """Chooses the setting for the x axis: the one with the most values, a numeric one if possible.
     Returns a list of that one name."""
     numeric_settings = [
@@ -260,7 +260,7 @@ def _choose_x(cells: Sequence[Cell], unassigned: Sequence[str]) -> list[str]:
 
 
 def _assign_scatter_roles(
-    cells: Sequence[Cell], unassigned: Sequence[str], x: list[str], hue: list[str]
+    cells: Sequence[PlotCell], unassigned: Sequence[str], x: list[str], hue: list[str]
 ) -> tuple[list[str], list[str]]:
     """Returns the settings for x and for hue in a scatter plot. Non-numeric settings go to hue
     while the legend has room. The others go to x, unless the user has chosen x."""
@@ -273,7 +273,7 @@ def _assign_scatter_roles(
     return x or [name for name in unassigned if name not in hue] or ["protocol"], hue
 
 
-def default_metrics(cells: Sequence[Cell]) -> tuple[list[str], str]:
+def default_metrics(cells: Sequence[PlotCell]) -> tuple[list[str], str]:
     """Returns the metrics that get a panel by default, and the value for `Layout.omitted_reach`.
 
     The metrics are those that the user has chosen for the table. Without a choice, they are the
@@ -360,7 +360,7 @@ def _covers_all_runs(row: Row, metric: str) -> bool:
     )
 
 
-def match_settings(cells: Sequence[Cell], name: str) -> list[str]:
+def match_settings(cells: Sequence[PlotCell], name: str) -> list[str]:
     """Returns the settings that a name typed by the user may refer to. The name may be any key of
     `--set` or `--over`."""
     setting_names = [*dict.fromkeys(setting for cell in cells for setting in cell.settings)]
@@ -400,7 +400,7 @@ def _match_name_part(setting_names: Sequence[str], part: str) -> list[str]:
     )
 
 
-def _resolve_setting(cells: Sequence[Cell], role: str, name: str) -> str:
+def _resolve_setting(cells: Sequence[PlotCell], role: str, name: str) -> str:
     """Returns the setting that the user means by `name`. Raises `UsageError` if none or several
     match."""
     matches = [
@@ -429,7 +429,7 @@ def _resolve_setting(cells: Sequence[Cell], role: str, name: str) -> str:
     )
 
 
-def resolve_metric(cells: Sequence[Cell], name: str, role: str = "y") -> str:
+def resolve_metric(cells: Sequence[PlotCell], name: str, role: str = "y") -> str:
     """Returns the name if some cell has this metric, and otherwise raises `UsageError`."""
     measured_metrics = [
         metric for metric in metrics.names() if any(metric in cell.row for cell in cells)
@@ -471,7 +471,7 @@ def _suggest_name(name: str, valid_names: Sequence[str]) -> str:
 
 
 def _check_value_count(
-    cells: Sequence[Cell], role: str, settings: Sequence[str], limit: int
+    cells: Sequence[PlotCell], role: str, settings: Sequence[str], limit: int
 ) -> None:
     """Raises `UsageError` if the settings of a role would need more than `limit` lines or
     panels."""

@@ -21,7 +21,7 @@ from matplotlib.text import Text
 from matplotlib.transforms import ScaledTranslation, Transform
 
 from testbed.reports.plots import _frame, _style
-from testbed.reports.plots._general.cells import Cell, distinct_values, group_cells
+from testbed.reports.plots._general.cells import PlotCell, distinct_values, group_cells
 from testbed.reports.plots._general.points import Point
 from testbed.reports.plots._renaming import rename
 
@@ -39,8 +39,8 @@ Style = dict[str, Any]
 
 
 def choose_styles(
-    cells: Sequence[Cell], settings: Sequence[str], has_lines: bool
-) -> dict[Cell, Style]:
+    cells: Sequence[PlotCell], settings: Sequence[str], has_lines: bool
+) -> dict[PlotCell, Style]:
     """Returns the style of each cell's series. Cells with equal values of `settings` form a series,
     whose points are connected by a line if `has_lines`.
 
@@ -213,7 +213,7 @@ class Pen:
         self,
         positioned_points: Sequence[tuple[float, Point]],
         panel_size: Sequence[float],
-        styles: Mapping[Cell, Style],
+        styles: Mapping[PlotCell, Style],
     ) -> int:
         """Writes a label such as "59 of 60" at each censored point, where it covers no other mark.
         `panel_size` is the width and height of the axes in font sizes. Returns the number of labels

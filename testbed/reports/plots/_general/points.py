@@ -17,14 +17,14 @@ from testbed.analysis.metrics._registry import traits
 from testbed.analysis.queries import _host_clock
 from testbed.analysis.summaries import figures
 from testbed.reports.plots._general import labels, predictions
-from testbed.reports.plots._general.cells import Cell
+from testbed.reports.plots._general.cells import PlotCell
 
 
 @dataclass(frozen=True)
 class Point:
     """The value of one metric in one cell, as it is drawn."""
 
-    cell: Cell
+    cell: PlotCell
     metric: str
     mean: figures.Mean
     value: float
@@ -78,7 +78,7 @@ class Point:
         return f"{self.mean.runs - self.unfinished} of {self.mean.runs}"
 
 
-def make_point(cell: Cell, metric: str, predict: predictions.Predict | None) -> Point:
+def make_point(cell: PlotCell, metric: str, predict: predictions.Predict | None) -> Point:
     """Returns the point of a metric in a cell. It has a prediction only if `predict` is given."""
     metric_format = figures.figure(metric)
     mean = metric_format.mean(cell.row)

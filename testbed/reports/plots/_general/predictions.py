@@ -16,10 +16,10 @@ from testbed.analysis.verdicts._predicted_load import predicted_load
 from testbed.records import _computed
 from testbed.reports.plots import _reference_means
 from testbed.reports.plots._general import by_router
-from testbed.reports.plots._general.cells import Cell
+from testbed.reports.plots._general.cells import PlotCell
 from testbed.simulator.oracles.reference import crossings_per_round
 
-Predict = Callable[[Cell, str], float]
+Predict = Callable[[PlotCell, str], float]
 """A function that returns the predicted mean of a metric in a cell, or NaN."""
 
 MAX_NODES = {"reference": 8192, "chain": 256, "residue": 2048}
@@ -37,7 +37,7 @@ _ONE_MULTICAST = (
 """The assumptions that one source sends one multicast in a connected network without faults."""
 
 
-def predict_mean(cell: Cell, metric: str) -> float:
+def predict_mean(cell: PlotCell, metric: str) -> float:
     """Returns the mean that theory predicts for a metric in a cell, or NaN if there is no
     prediction."""
     conditions = cell.conditions
@@ -103,7 +103,7 @@ def _predict_residue(conditions: Conditions) -> float:
     )
 
 
-def _predict_load(cell: Cell, metric: str) -> float:
+def _predict_load(cell: PlotCell, metric: str) -> float:
     conditions = cell.conditions
     if (saturated_prediction := predicted_load(conditions)) is not None:
         return _select_load(saturated_prediction, cell, metric)
@@ -143,7 +143,7 @@ def _predict_load(cell: Cell, metric: str) -> float:
     return _computed.prediction(("crossings", *arguments), lambda: crossings_per_round(*arguments))
 
 
-def _select_load(load: ExpectedLoad, cell: Cell, metric: str) -> float:
+def _select_load(load: ExpectedLoad, cell: PlotCell, metric: str) -> float:
     """Returns the part of a predicted load that the metric measures: that of the core, of the
     cell's group of routers, or of all routers."""
     if metric == figures.LOAD:

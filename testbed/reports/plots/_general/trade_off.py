@@ -28,7 +28,7 @@ from testbed.errors import UsageError
 from testbed.reports.plots import _frame, _style
 from testbed.reports.plots._general import drawing, labels, layout, marks, point_names, scales
 from testbed.reports.plots._general.cells import (
-    Cell,
+    PlotCell,
     count_combinations,
     distinct_values,
     group_cells,
@@ -47,12 +47,12 @@ HEADROOM = 0.15
 """The space for names at the upper end of each axis, as a share of its range."""
 
 
-def has_metric_as_x(cells: Sequence[Cell], view: View) -> bool:
+def has_metric_as_x(cells: Sequence[PlotCell], view: View) -> bool:
     """A setting of the same name takes precedence."""
     return view.x in metrics.names() and not any(view.x in cell.settings for cell in cells)
 
 
-def draw(cells: Sequence[Cell], view: View, note: str = "") -> Figure:
+def draw(cells: Sequence[PlotCell], view: View, note: str = "") -> Figure:
     """Draws the metrics `view.y`, or else the time, against the metric `view.x`. Raises
     `UsageError` if the cells lack a metric or setting, or if no cell has both metrics."""
     cells = make_comparable(cells)
@@ -72,7 +72,7 @@ def draw(cells: Sequence[Cell], view: View, note: str = "") -> Figure:
         return plot.make_figure(f"{join_words(y_labels)} against {x_label}", "", note)
 
 
-def find_conditions(cells: Sequence[Cell]) -> list[str]:
+def find_conditions(cells: Sequence[PlotCell]) -> list[str]:
     """Returns the varied settings in which rivals agree, such as the size and the loss."""
     options = {name for cell in cells for name in cell.conditions.options}
     varied = layout.find_varied_settings(cells)
@@ -89,7 +89,9 @@ class TradeOffPlot(drawing.Plot):
     omitted_name_count: int = 0
 
     @classmethod
-    def lay_out(cls, cells: Sequence[Cell], x: Sequence[str], y: Sequence[str], view: View) -> Self:
+    def lay_out(
+        cls, cells: Sequence[PlotCell], x: Sequence[str], y: Sequence[str], view: View
+    ) -> Self:
         """Returns the plot of each metric of `y` against each one of `x`."""
         swept = _find_swept_setting(cells, view)
         roles = layout.choose_layout(cells, replace(view, x=swept, y=(*x, *y)))
@@ -118,9 +120,9 @@ class TradeOffPlot(drawing.Plot):
         return [stated.topic.metric]
 
     @cached_property
-    def unbeaten(self) -> Mapping[tuple[str, str], set[Cell]]:
+    def unbeaten(self) -> Mapping[tuple[str, str], set[PlotCell]]:
         """By the metrics of x and y, the cells that have rivals, and that none of these beats."""
-        found: dict[tuple[str, str], set[Cell]] = {}
+        found: dict[tuple[str, str], set[PlotCell]] = {}
         for x, y in {(panel.x[0], panel.metric) for panel in self.grid.values()}:
             cells = self.placed_cells(Panel(y, (x,), self.cells))
             found[x, y] = set()
@@ -130,7 +132,7 @@ class TradeOffPlot(drawing.Plot):
                     found[x, y] |= {cell for cell, flag in zip(rivals, flags, strict=True) if flag}
         return found
 
-    def _make_rival(self, cell: Cell, x: str, y: str) -> _pareto.Rival:
+    def _make_rival(self, cell: PlotCell, x: str, y: str) -> _pareto.Rival:
         means = {name: figures.figure(name).mean(cell.row) for name in (x, y, *self.reach_metrics)}
         censored = {name: self.points[name, cell] for name in (x, y)}
         censored = {name: point for name, point in censored.items() if point.unfinished}
@@ -138,7 +140,7 @@ class TradeOffPlot(drawing.Plot):
             means[name] = figures.Mean(point.value, point.value, point.value, point.mean.runs)
         return _pareto.Rival(cell.row, means, frozenset(censored))
 
-    def placed_cells(self, panel: Panel) -> list[Cell]:
+    def placed_cells(self, panel: Panel) -> list[PlotCell]:
         """Returns the cells that have a place in a panel."""
         return [
             cell
@@ -147,10 +149,10 @@ class TradeOffPlot(drawing.Plot):
             and not math.isnan(self.points[panel.metric, cell].value)
         ]
 
-    def choose_style(self, cell: Cell) -> marks.Style:
+    def choose_style(self, cell: PlotCell) -> marks.Style:
         return self.styles[cell]
 
-    def _name_point(self, cell: Cell, is_bare: bool) -> str:
+    def _name_point(self, cell: PlotCell, is_bare: bool) -> str:
         """Returns the cell's settings that no legend entry or panel gives; if `is_bare`, only their
         values."""
         settings = [name for name in self.layout.x if cell.settings.get(name) is not None]
@@ -166,7 +168,7 @@ class TradeOffPlot(drawing.Plot):
         for axis_name, metric in (("x", x), ("y", y)):
             self._set_up_metric_axis(axes, axis_name, metric, panel_size)
         cells, unbeaten = self.placed_cells(panel), self.unbeaten[x, y]
-        bare_cells: set[Cell] = set()  # the first point of a curve names the setting
+        bare_cells: set[PlotCell] = set()  # the first point of a curve names the setting
         for series in group_cells(cells, (*self.layout.hue, *self.layout.shade)).values():
             if self.layout.has_curves:
                 curve = [cell for cell, *_ in group_cells(series, self.layout.x).values()]
@@ -190,12 +192,12 @@ class TradeOffPlot(drawing.Plot):
         self.omitted_name_count += point_names.write_names(axes, names, panel_size)
         self._set_panel_title(axes, panel, panel_size)
 
-    def _list_values(self, cells: Sequence[Cell], *names: str) -> list[list[float]]:
+    def _list_values(self, cells: Sequence[PlotCell], *names: str) -> list[list[float]]:
         return [[self.points[name, cell].value for cell in cells] for name in names]
 
-    def _draw_points(self, axes: Axes, series: Sequence[Cell], x: str, y: str) -> None:
+    def _draw_points(self, axes: Axes, series: Sequence[PlotCell], x: str, y: str) -> None:
         """Draws the markers, the intervals and the arrows of lower bounds in both directions."""
-        cells_by_style: dict[tuple[object, ...], list[Cell]] = {}
+        cells_by_style: dict[tuple[object, ...], list[PlotCell]] = {}
         for cell in series:
             cells_by_style.setdefault((*self.choose_style(cell).values(),), []).append(cell)
         for cells in cells_by_style.values():
@@ -266,12 +268,12 @@ class TradeOffPlot(drawing.Plot):
 
     def _make_table(self) -> pd.DataFrame:
         """Adds the column `unbeaten`: whether the cell has a ring in some panel."""
-        ringed_cells = set[Cell]().union(*self.unbeaten.values())
+        ringed_cells = set[PlotCell]().union(*self.unbeaten.values())
         flags = [cell in ringed_cells for _, cell in self.points]
         return super()._make_table().assign(unbeaten=flags)
 
 
-def _find_swept_setting(cells: Sequence[Cell], view: View) -> str:
+def _find_swept_setting(cells: Sequence[PlotCell], view: View) -> str:
     """Returns the numeric setting with the most values within one protocol; "" if there is none."""
     taken = [*filter(None, (view.hue, view.col))]
     assigned = [

@@ -25,7 +25,15 @@ from testbed.cli import main
 from testbed.errors import UsageError
 from testbed.experiment.faults import Fault
 from testbed.reports.plots import _general, _numbers, _style, fan_out
-from testbed.reports.plots._general import Cell, View, labels, layout, points, predictions, scales
+from testbed.reports.plots._general import (
+    PlotCell,
+    View,
+    labels,
+    layout,
+    points,
+    predictions,
+    scales,
+)
 from testbed.reports.plots._general.cells import make_comparable
 from testbed.reports.plots._general.censoring import LowerBound
 from tests.unit.testbed.reports.plots import legibility
@@ -53,7 +61,7 @@ def result(tmp_path_factory: pytest.TempPathFactory) -> testbed.Result:
 
 
 @pytest.fixture(scope="module")
-def cell(result: testbed.Result) -> Cell:
+def cell(result: testbed.Result) -> PlotCell:
     return _general.cells_of([result.tables])[0]
 
 
@@ -62,7 +70,7 @@ def drawn(figure: Figure, mark: str = "means") -> list[tuple[float, float]]:
     return [(x, y) for line in lines for x, y in line.get_xydata() if math.isfinite(x + y)]
 
 
-def generated_grid(model: Cell, seed: int) -> list[Cell]:
+def generated_grid(model: PlotCell, seed: int) -> list[PlotCell]:
     """Cells of one to three settings, each with a traffic of its own."""
     rng = Random(seed)
     names = rng.sample([*SETTINGS], 1 + seed % 3)
@@ -73,13 +81,15 @@ def generated_grid(model: Cell, seed: int) -> list[Cell]:
         traffic = {"mean": mean, "low": 0.9 * mean, "high": 1.1 * mean, "n": 4}
         named = {name: own[name] for name in ("protocol", "evidence") if name in own}
         row, settings = {**model.row, "traffic": traffic}, {**model.settings, **own}
-        cells.append(Cell(replace(model.conditions, **named), row, settings, {}, is_users=False))
+        cells.append(
+            PlotCell(replace(model.conditions, **named), row, settings, {}, is_users=False)
+        )
     return cells
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("seed", range(12))
-def test_every_cell_of_a_grid_is_drawn_and_all_text_can_be_read(cell: Cell, seed: int) -> None:
+def test_every_cell_of_a_grid_is_drawn_and_all_text_can_be_read(cell: PlotCell, seed: int) -> None:
     cells = generated_grid(cell, seed)
     with _style.sized("column" if seed % 2 else ""):
         figure = _general.draw(cells, View(y=("traffic",)))
@@ -157,7 +167,7 @@ def test_stopped_runs_are_a_lower_bound_and_no_mean(result: testbed.Result) -> N
         {"protocol": "topology_aware", "parameters": {"hosts_per_subnet": (6, 2)}},
     ],
 )
-def test_a_prediction_needs_its_assumptions(cell: Cell, change: dict[str, Any]) -> None:
+def test_a_prediction_needs_its_assumptions(cell: PlotCell, change: dict[str, Any]) -> None:
     assert predictions.predict_mean(cell, TIME) > 0
     changed = replace(cell, conditions=replace(cell.conditions, **change))
     assert math.isnan(predictions.predict_mean(changed, TIME))
@@ -241,7 +251,7 @@ def test_a_sweep_draws_its_trials(tmp_path: Path, over: str, random: int | None,
     assert ([*means.get_xdata()], means.get_linestyle()) == (losses, line)
 
 
-def measuring(cell: Cell, metric: str, mean: float, half: float, **row: Any) -> Cell:
+def measuring(cell: PlotCell, metric: str, mean: float, half: float, **row: Any) -> PlotCell:
     summary = {"mean": mean, "low": mean - half, "high": mean + half, "n": 10}
     row = {**cell.row, metric: summary, **row}
     fitted = _intervals.fit_interval(metric, row, np.full(10, mean), 0.95)
@@ -262,7 +272,7 @@ def measuring(cell: Cell, metric: str, mean: float, half: float, **row: Any) -> 
     ],
 )
 def test_an_interval_is_possible_and_no_miss_is_no_certainty(
-    cell: Cell, metric: str, mean: float, half: float, interval: tuple[float, float]
+    cell: PlotCell, metric: str, mean: float, half: float, interval: tuple[float, float]
 ) -> None:
     row = points.make_table(
         [points.make_point(measuring(cell, metric, mean, half), metric, None)], []
@@ -271,7 +281,7 @@ def test_an_interval_is_possible_and_no_miss_is_no_certainty(
 
 
 @pytest.mark.parametrize("means", [(0, 0), (0.0047, 0.0016, 0)])
-def test_rare_misses_have_a_logarithmic_axis(cell: Cell, means: Sequence[float]) -> None:
+def test_rare_misses_have_a_logarithmic_axis(cell: PlotCell, means: Sequence[float]) -> None:
     cells = [measuring(cell, "residue", mean, 2 * mean, nodes=64) for mean in means]
     axes = _general.draw(cells, View(x="nodes", y=("residue",))).axes[0]
     assert axes.get_yscale() == "symlog" and 0.001 in axes.get_yticks()
@@ -279,7 +289,7 @@ def test_rare_misses_have_a_logarithmic_axis(cell: Cell, means: Sequence[float])
 
 @pytest.mark.long
 @pytest.mark.parametrize("lines", [3, 9])
-def test_counts_at_one_place_are_stacked_or_said_to_be_left_out(cell: Cell, lines: int) -> None:
+def test_counts_at_one_place_are_stacked_or_said_to_be_left_out(cell: PlotCell, lines: int) -> None:
     cells = [
         replace(
             measuring(cell, TIME, 9, 1, stopped_runs=k), lower_bounds={TIME: LowerBound(9, k, 0)}
@@ -302,12 +312,12 @@ def test_the_load_of_the_network_stays_when_hosts_are_missed(result: testbed.Res
     assert loads[0] == "core load" and loads[1] in ("core load", "busiest link")
 
 
-def test_the_load_is_of_a_whole_multicast_if_some_died_out(cell: Cell) -> None:
+def test_the_load_is_of_a_whole_multicast_if_some_died_out(cell: PlotCell) -> None:
     metrics, _ = layout.default_metrics([measuring(cell, "died_out", 0.5, 0.1)])
     assert metrics[-1] in ("added_core_packets", "busiest_link_packets_per_multicast")
 
 
-def test_predictions_are_not_joined_and_missing_ones_are_named(cell: Cell) -> None:
+def test_predictions_are_not_joined_and_missing_ones_are_named(cell: PlotCell) -> None:
     cells = [replace(cell, settings={**cell.settings, "nodes": n}) for n in (8, 16, 65536)]
     theory = {8: 3.0, 16: 4.0, 65536: math.nan}
     figure = _general.draw(cells, View(y=(TIME,)), predict=lambda c, _: theory[c.settings["nodes"]])
@@ -321,19 +331,19 @@ def test_one_cell_of_a_grid_is_named_by_two_settings() -> None:
     assert labels.describe_subset([last], others) == "pull (8 hosts)"
 
 
-def test_a_long_time_is_in_seconds(cell: Cell) -> None:
+def test_a_long_time_is_in_seconds(cell: PlotCell) -> None:
     view = View(x="nodes", y=("seconds_to_all",))
     (axes,) = _general.draw([measuring(cell, "seconds_to_all", 20, 1)], view).axes
     assert axes.get_ylabel().endswith("(s)") and axes.yaxis.get_major_formatter()(2e4) == "20"
 
 
-def test_a_plain_core_stands_at_a_loss_of_0(cell: Cell) -> None:
+def test_a_plain_core_stands_at_a_loss_of_0(cell: PlotCell) -> None:
     lossy = replace(cell.conditions, parameters={"core": "loss_ratio=0.3"})
     cells = make_comparable([cell, replace(cell, conditions=lossy)])
     assert [each.settings["core.loss_ratio"] for each in cells] == [0, 0.3]
 
 
-def missing(cell: Cell, misses: int, **settings: Any) -> Cell:
+def missing(cell: PlotCell, misses: int, **settings: Any) -> PlotCell:
     """130 runs of 64 hosts, of which some miss one host."""
     values = np.array([1 / 64] * misses + [0] * (130 - misses))
     row = {**cell.row, "nodes": 64, "residue": describe(values) | {"n": 130}}
@@ -341,14 +351,14 @@ def missing(cell: Cell, misses: int, **settings: Any) -> Cell:
     return replace(cell, row=row, settings={**cell.settings, **settings})
 
 
-def test_one_more_miss_never_lowers_the_upper_bound(cell: Cell) -> None:
+def test_one_more_miss_never_lowers_the_upper_bound(cell: PlotCell) -> None:
     highs = [
         points.make_point(missing(cell, misses), "residue", None).mean.high for misses in range(131)
     ]
     assert highs == sorted(highs)
 
 
-def test_each_line_of_fan_outs_has_its_own_answer(cell: Cell) -> None:
+def test_each_line_of_fan_outs_has_its_own_answer(cell: PlotCell) -> None:
     lossy = [missing(cell, k, fan_out=b, loss_ratio=0.3) for b, k in {9: 40, 10: 4, 11: 1}.items()]
     assert fan_out._answer([missing(cell, 0, fan_out=8), *lossy]) == (
         "Fan-outs with loss 0%: 8 enough. "
