@@ -13,7 +13,7 @@ from functools import cached_property
 import pandas as pd
 from matplotlib.figure import Figure
 
-from testbed.analysis.summaries import _loads, _row, cell_summary, figures
+from testbed.analysis.summaries import _loads, cell_summary, figures
 from testbed.records.tables import RunTables
 from testbed.reports import plots
 from testbed.reports.plots import _style
@@ -110,7 +110,7 @@ class _ChoicePlot(trade_off.TradeOffPlot):
         for number, panel in enumerate(self.grid.values(), 1):
             metrics = {"x": panel.x[0], "y": panel.metric}
             for name, cell in zip(names, self.cells, strict=True):
-                until = _row.has_partial_costs(cell.row)
+                until = cell.row.get("cost_until")
                 row = {"panel": number, "series": f"{name}, counted {until}" if until else name}
                 for axis, metric in metrics.items():
                     label, unit = self._describe_axis(metric)
