@@ -265,7 +265,7 @@ def not_compared(found: Comparison) -> list[str]:
     )
     unfinished_note = "not compared where a run ended before that time"
     single_count_note = (
-        "no interval and no test where routers have one count for all runs of a cell"
+        "no interval and no test where a cell has one draw of faults, or one count for all runs"
     )
     ratio_note = "ratio: {1} over {0}".format(*found.labels)
     if any(math.isnan(row.ratio) and row.difference for row in found.rows):
