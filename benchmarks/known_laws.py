@@ -1,9 +1,14 @@
 """Validates generated protocols whose laws of growth are known, and counts the wrong titles.
 
     python benchmarks/known_laws.py FIRST END [--show]
+    python benchmarks/known_laws.py FIRST END [--curves] [--runs RESULTS]
 
 The seeds are FIRST to END - 1. tests/generated/known_laws.py draws and checks the cases. The exit
 status is 1 if a case has a finding.
+
+The second form measures the rule of `--expect`, on modelled curves or on resampled runs of
+`latency`; see tests/generated/known_curves.py. The status is 1 if over 1% of the true laws are
+refuted, or over 2% of the next slower ones hold.
 """
 
 from __future__ import annotations
@@ -19,13 +24,43 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
 
+def measure_rule(seeds: range, curves: bool, results: Path | None) -> int:
+    from tests.generated import known_curves as known
+
+    groups = []
+    if curves:
+        groups.append(("curves", known.draw_curves(known.CURVES, seeds), True))
+        groups.append(("misleading curves", known.draw_curves(known.MISLEADING, seeds), False))
+    if results:
+        groups.append(("resampled runs", known.resample_runs(results, seeds), True))
+    has_failed = False
+    for title, series, has_limits in groups:
+        counts = known.count_verdicts(series)
+        print(f"\n{title:40}{'true law':>8}   holds refuted{'slower':>8}   holds refuted")
+        for name, both in counts.items():
+            columns = (
+                f"{n:8}{each['holds'] / n:8.1%}{each['refuted'] / n:8.1%}"
+                for each in both
+                if (n := each.total())
+            )
+            print(f"{name:40}{''.join(columns)}")
+        true, slower = counts["all"]
+        errs = true["refuted"] > 0.01 * true.total() or slower["holds"] > 0.02 * slower.total()
+        has_failed |= has_limits and errs
+    return int(has_failed)
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("first", type=int)
     parser.add_argument("end", type=int)
     parser.add_argument("--show", action="store_true", help="print the output of each case")
+    parser.add_argument("--curves", action="store_true", help="measure the rule on curves")
+    parser.add_argument("--runs", type=Path, help="measure the rule on this results folder")
     asked = parser.parse_args()
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
+    if asked.curves or asked.runs:
+        return measure_rule(range(asked.first, asked.end), asked.curves, asked.runs)
 
     from testbed.__main__ import GC_THRESHOLDS
     from tests.generated import known_laws

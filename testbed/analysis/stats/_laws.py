@@ -89,7 +89,7 @@ def name_for_table(means: Means, *, is_claimed: bool) -> str:
     if is_claimed:
         has_runs = all(mean.df + 1 >= MIN_RUNS for mean in means.values())
         return law if has_runs and find_slowest(means) == law else ""
-    is_too_fast = find_slowest(means) in LAWS[: LAWS.index(law)]
+    is_too_fast = law != CONSTANT and judge(means, LAWS[LAWS.index(law) - 1]).word == HOLDS
     return "" if is_too_fast or judge(means, law).word == REFUTED else law
 
 
@@ -192,6 +192,10 @@ def _keeps_rising(means: Means, law: str) -> bool:
             return False
         usual, factor, rivals = 0.0, _LEVELLING, earlier[1:]
     else:
+        # N - sqrt N bends upwards, but its ratio to N has a limit.
+        ratios = Growth({n: means[n].scaled(1 / f) for n, f in zip(means, x, strict=True)})
+        if ratios.exponent.value > 0 and ratios.may_level_off():
+            return False
         usual = (values[-3].value - values[0].value) / (x[-3] - x[0])
         factor, rivals = 1 + TOLERANCE, earlier
     gains = (estimates.combine([1, -factor], [last, each]) for each in rivals)
