@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Iterator
 from itertools import product
-from math import atan, ceil, exp, log, log2, sqrt
+from math import atan, ceil, exp, log, log2, sqrt, tanh
 from pathlib import Path
 
 import numpy as np
@@ -46,7 +46,6 @@ CURVES = {
     "ln N!": (N_LOG_N, lambda n: sum(map(log, range(1, n + 1)))),
     "N^2 / 4 + 5 N": (SQUARE, lambda n: n * n / 4 + 5 * n),
     "N^1.7": (SQUARE, lambda n: n**1.7),
-    # The rule was not changed after these were added.
     "5 N / (N + 4)": (CONSTANT, lambda n: 5 * n / (n + 4)),
     "atan(N / 10)": (CONSTANT, lambda n: atan(n / 10)),
     "ln(N + 8)": (LOG, lambda n: log(n + 8)),
@@ -55,6 +54,22 @@ CURVES = {
     "N - log2 N": (LINEAR, lambda n: n - log2(n)),
     "N log2(N / 2)": (N_LOG_N, lambda n: n * log2(n / 2)),
     "(N - 1)(N - 2) / 2": (SQUARE, lambda n: (n - 1) * (n - 2) / 2),
+    # The rule was not changed after these were added.
+    "4 (1 - 2 / N)^2": (CONSTANT, lambda n: 4 * (1 - 2 / n) ** 2),
+    "3 tanh(N / 20)": (CONSTANT, lambda n: 3 * tanh(n / 20)),
+    "1 + ln N / N": (CONSTANT, lambda n: 1 + log(n) / n),
+    "ln N + 4 / N": (LOG, lambda n: log(n) + 4 / n),
+    "2 ln N - ln ln N": (LOG, lambda n: 2 * log(n) - log(log(n))),
+    "ceil(log2 N)": (LOG, lambda n: ceil(log2(n))),
+    "3 ceil(log6 N)": (LOG, lambda n: 3 * ceil(log(n, 6))),
+    "sqrt(N + 10)": (SQRT, lambda n: sqrt(n + 10)),
+    "ceil(sqrt(N / 2))": (SQRT, lambda n: ceil(sqrt(n / 2))),
+    "N^2 / (N + 5)": (LINEAR, lambda n: n * n / (n + 5)),
+    "20 + N / 2": (LINEAR, lambda n: 20 + n / 2),
+    "N + 4 sqrt N": (LINEAR, lambda n: n + 4 * sqrt(n)),
+    "N (ln N + ln ln N)": (N_LOG_N, lambda n: n * (log(n) + log(log(n)))),
+    "N ceil(log2 N) - N": (N_LOG_N, lambda n: n * ceil(log2(n)) - n),
+    "N^2 - N ln N": (SQUARE, lambda n: n * n - n * log(n)),
 }
 MISLEADING = {
     "N / (N + 200)": (CONSTANT, lambda n: n / (n + 200)),

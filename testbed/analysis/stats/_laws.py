@@ -2,7 +2,8 @@
 
 A line a + b f(N), with b >= 0, through the smaller sizes predicts the mean at the largest size. The
 law holds if the excess over that line is less than the next faster law would give. It is refuted by
-a clear excess that is no single step. O(1) is judged by the slope in log-log axes.
+a clear excess of over half that size, unless this is a single step. O(1) is judged by the slope in
+log-log axes.
 docs/internals/statistics.md has the error rates, and the curves that mislead the rule.
 """
 
@@ -122,8 +123,10 @@ def _test(means: Means, law: str) -> Decision:
         ends_higher = estimates.ratio(last, before).p_above(1 + 2 * TOLERANCE) < MISFIT_ALPHA
         is_above = growth.still_rises or ends_higher
     else:
-        excess = _find_excess(means, law)
-        p_hold, p_refute = excess.p_below(_find_margin(means, law)), excess.p_above(TOLERANCE)
+        excess, of_rival = _find_excess(means, law), _find_rival_excess(means, law)
+        p_hold = excess.p_below(min(of_rival, _growth.MAX_EXCESS))
+        # A lesser term, as in N - sqrt N, also bends a curve upwards, but less than a faster law.
+        p_refute = excess.p_above(TOLERANCE) if excess.value > of_rival / 2 else 1.0
         is_above = excess.value > TOLERANCE and excess.p_above(0) < MISFIT_ALPHA
         is_above = is_above or _is_nearer_to_next(growth, law)
     if p_refute < _REFUTE_ALPHA:
@@ -131,7 +134,7 @@ def _test(means: Means, law: str) -> Decision:
             return Decision(REFUTED, p_refute)
         return Decision(OPEN, reason="the rise may be a step, or level off")
     if is_above:
-        return Decision(OPEN, reason="slightly above the law")
+        return Decision(OPEN, reason="above the law, but too little to refute it")
     if p_hold < _HOLD_ALPHA:
         return Decision(HOLDS, p_hold)
     return Decision(OPEN, reason="a faster law is not ruled out")
@@ -159,12 +162,12 @@ def _find_excess(means: Means, law: str) -> Estimate:
     return estimates.combine([1, -1], [means[max(means)], predicted]).scaled(1 / predicted.value)
 
 
-def _find_margin(means: Means, law: str) -> float:
+def _find_rival_excess(means: Means, law: str) -> float:
     """Returns the excess of the next faster law with the same means at both ends."""
     faster = _evaluate(law, [*means], next_faster=True)
     values = np.interp(faster, faster[[0, -1]], [means[min(means)].value, means[max(means)].value])
     rival = {n: replace(means[n], value=value) for n, value in zip(means, values, strict=True)}
-    return min(_find_excess(rival, law).value, _growth.MAX_EXCESS)
+    return _find_excess(rival, law).value
 
 
 def _is_nearer_to_next(growth: Growth, law: str) -> bool:
@@ -192,10 +195,6 @@ def _keeps_rising(means: Means, law: str) -> bool:
             return False
         usual, factor, rivals = 0.0, _LEVELLING, earlier[1:]
     else:
-        # N - sqrt N bends upwards, but its ratio to N has a limit.
-        ratios = Growth({n: means[n].scaled(1 / f) for n, f in zip(means, x, strict=True)})
-        if ratios.exponent.value > 0 and ratios.may_level_off():
-            return False
         usual = (values[-3].value - values[0].value) / (x[-3] - x[0])
         factor, rivals = 1 + TOLERANCE, earlier
     gains = (estimates.combine([1, -factor], [last, each]) for each in rivals)

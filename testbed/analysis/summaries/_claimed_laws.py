@@ -174,6 +174,8 @@ def _find_obstacles(rows: Sequence[Row], entries: Sequence[Row]) -> Iterator[_Ob
         mean = measure.figure.mean(row)
         if mean.runs < _laws.MIN_RUNS or not math.isfinite(mean.estimate.se):
             more = Change("Add runs", {"repeats": 10 * row["runs"] // max(1, mean.runs)})
+            if row["runs"] >= _laws.MIN_RUNS and not figures.is_saturated(rows):
+                more = Change("Run them one by one", {"concurrent": 1})
             yield _Obstacle(f"too few independent runs with {row['nodes']:,} hosts", more)
 
 
