@@ -10,7 +10,7 @@ from typing import Any
 
 from testbed import _spelling
 from testbed.errors import UsageError
-from testbed.experiment import _growth_laws, expectations
+from testbed.experiment import _growth_laws, expectations, plugin_index
 from testbed.experiment._bound import WITH_HOSTS, Bound
 from testbed.experiment.cells import Experiment
 
@@ -38,7 +38,7 @@ def _parse(text: str, earlier: Sequence[Bound]) -> tuple[Bound, ...]:
             fields = {_KEYS[relation]: float(value)}
         if "grows" in fields:
             raise UsageError(f"{place}: {relation} takes a number without a unit; {_FORMS}")
-    elif re.fullmatch(r"[\d.]+", value) and not _growth_laws.parse(value):
+    elif re.fullmatch(r"[\d.]+", value) and not (value == "1" and _may_grow(metric)):
         laws = ", ".join(_growth_laws.LAWS)
         raise UsageError(f"{place}: = takes one of {laws}; bound a number with <= or >=")
     known = next((each.hosts for each in earlier if each.metric == metric), None)
@@ -50,6 +50,12 @@ def _parse(text: str, earlier: Sequence[Bound]) -> tuple[Bound, ...]:
     if known and fields["hosts"] != known:
         raise UsageError(f"{place}: another bound has hosts = {known:g}; give both the same share")
     return expectations.read_entry(place, metric, fields)
+
+
+def _may_grow(metric: str) -> bool:
+    """A share cannot, so `reach = 1` is meant as a number. As O(1), it would always hold."""
+    units = (each["unit"] for each in plugin_index.entries("metrics") if each["name"] == metric)
+    return not next(units, "").startswith(("ratio", "share", "1 or 0"))
 
 
 def check_sizes(experiment: Experiment, *, sweeps_sizes: bool = False) -> None:

@@ -158,7 +158,7 @@ def _find_obstacles(rows: Sequence[Row], entries: Sequence[Row]) -> Iterator[_Ob
         change = Change(
             "Let them run longer", {"linger_rounds": rounds, "horizon_rounds": 2 * rounds}
         )
-        if entries[0]["during_spread"] and traits(metric).kind in ("rate", "peak"):
+        if entries[0]["during_spread"]:
             change = Change("Measure the steady load", {}, "core_load", entries[0]["bound"])
         yield _Obstacle(f"{timer}, and the runs ended before that", change)
     for mismatch in find_mismatches(metric, rows, shown):
@@ -172,8 +172,8 @@ def _find_obstacles(rows: Sequence[Row], entries: Sequence[Row]) -> Iterator[_Ob
         yield _Obstacle(f"a verdict needs {_growth_laws.NEEDED_SIZES}", more)
     for row in rows:
         mean = measure.figure.mean(row)
-        if mean.runs < _laws.MIN_RUNS or not math.isfinite(mean.estimate.se):
-            more = Change("Add runs", {"repeats": 10 * row["runs"] // max(1, mean.runs)})
+        if mean.samples < _laws.MIN_RUNS or not math.isfinite(mean.estimate.se):
+            more = Change("Add runs", {"repeats": 10 * row["runs"] // max(1, mean.samples)})
             if row["runs"] >= _laws.MIN_RUNS and not figures.is_saturated(rows):
                 more = Change("Run them one by one", {"concurrent": 1})
             yield _Obstacle(f"too few independent runs with {row['nodes']:,} hosts", more)

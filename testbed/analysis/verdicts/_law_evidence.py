@@ -36,7 +36,7 @@ def list_laws(tables: RunTables, cell: int) -> Iterator[dict[str, Any]]:
         is_known = bound.metric in metrics.names()
         is_counted = is_known and metrics.load(bound.metric).OF == "batch"
         metric_kind = traits(bound.metric).kind if is_known else ""
-        is_load = is_counted or metric_kind in ("rate", "peak")
+        is_rate = metric_kind in ("rate", "peak")
         entry: dict[str, Any] = {
             "bound": str(bound),
             "metric": bound.metric,
@@ -44,7 +44,7 @@ def list_laws(tables: RunTables, cell: int) -> Iterator[dict[str, Any]]:
             "hosts": bound.hosts,
             "evidence": tables.evidence,
             "clock": _host_clock.name_for_cells([conditions]),
-            "during_spread": is_load and kind == "dissemination",
+            "during_spread": is_rate and kind == "dissemination",
             "unfired_timer": "",
             "timer_rounds": math.ceil(max(periods, default=0)),
             "blocks": [*blocks],
@@ -57,6 +57,6 @@ def list_laws(tables: RunTables, cell: int) -> Iterator[dict[str, Any]]:
                 batches = _load_samples.with_trend(tables, batches, bound.metric)
             entry["blocks"] += _load_samples.blocks(batches)
             entry["doubts"] += _load_samples.doubts(batches)
-        elif is_load:
+        elif is_rate or is_counted:
             entry["unfired_timer"] = _independent_runs.find_unfired_timer(tables, cell)
         yield entry

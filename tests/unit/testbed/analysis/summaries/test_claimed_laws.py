@@ -1,0 +1,172 @@
+"""Verdicts on a user's laws of growth, from the command to the page."""
+
+import json
+import shlex
+import subprocess
+import sys
+from copy import deepcopy
+from pathlib import Path
+
+import pytest
+
+import testbed
+from testbed.analysis.summaries import _claimed_laws, wording
+
+pytestmark = pytest.mark.long
+
+DATA = Path(__file__).parents[4] / "data" / "claims"
+EXPERIMENT = """
+[experiment]
+name = "own"
+[grid]
+protocol = ["push"]
+nodes = [4, 8, 16, 32, 64]
+[run]
+repeats = 5
+"""
+TIME = "rounds_to_all = O(log N)"
+
+
+@pytest.fixture
+def folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    Path("own.toml").write_text(EXPERIMENT)
+    return tmp_path
+
+
+def run_command(line):
+    words = [sys.executable, "-m", *shlex.split(line), "--no-plots"]
+    return subprocess.run(words, capture_output=True, text=True, check=False)
+
+
+def simulate(experiment="./own.toml", **keywords):
+    return testbed.simulate(experiment, seed=1, plots=False, progress=False, **keywords)
+
+
+def list_words(verdicts):
+    return [(wording.word(v), *v.reasons) for v in verdicts if _claimed_laws.is_law(v)]
+
+
+@pytest.fixture(scope="module")
+def loads(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("loads")
+    (folder / "own.toml").write_text(
+        f'{EXPERIMENT}kind = "saturated"\nsources = "all"\nrounds = 30\n'
+        '[expect]\ncore_packets_per_round = { grows = "1", most = 99 }'
+    )
+    protocols = [DATA / "gateway.py", DATA / "leaky.py"]
+    return simulate(folder / "own.toml", protocols=protocols, retention="forever", results=folder)
+
+
+def test_a_law_in_a_file_is_judged_beside_a_number(loads):
+    gateway, leaky = list_words(testbed.load(loads.run_dir).verdicts)
+    assert (gateway, leaky[0]) == (("holds",), "refuted")
+    assert loads.headline.startswith(
+        "Core packets a round = O(1), over 4 to 64 hosts, holds for gateway, and is refuted for "
+        "leaky. 10 of 10 bounds are kept."
+    )
+    assert "holds</span> 2.0 to 2.0" in loads.report().read_text()
+
+
+@pytest.mark.parametrize(("key", "of_leaky"), [("doubts", "refuted"), ("blocks", "open")])
+def test_a_doubted_load_may_only_refute(loads, key, of_leaky):
+    rows = deepcopy(loads.summary)
+    for row in rows:
+        row["laws"][0][key].append("why")
+    gateway, leaky = list_words(_claimed_laws.judge(rows))
+    assert (gateway, leaky[0]) == (("open", "why"), of_leaky)
+
+
+def test_runs_that_share_their_draws_are_too_few(loads):
+    rows = deepcopy(loads.summary[:5])
+    rows[-1]["core_packets_per_round"]["draws"] = 2
+    reason = "too few independent runs with 64 hosts"
+    assert list_words(_claimed_laws.judge(rows)) == [("open", reason)]
+
+
+def test_the_screen_begins_with_the_verdicts(folder):
+    done = run_command(
+        "testbed simulate ./own.toml --protocol centralized --protocol tree --junit j.xml "
+        "--set nodes=8,16,32,64,128 --expect 'most_sends = O(1)' --seed 1"
+    )
+    assert done.stdout.startswith(
+        "Most sends = O(1), over 8 to 128 hosts\n"
+        "  centralized  refuted  7.0 to 127; O(N) holds\n"
+        "  tree         holds    4.0 to 4.0"
+    )
+    assert done.returncode == 3
+    assert '<failure message="O(N) holds">' in Path("j.xml").read_text()
+    assert "most_sends" in Path("results/own/latest/table.csv").read_text()
+
+
+def test_the_command_of_an_open_verdict_decides_it(folder):
+    first = run_command(
+        f"testbed simulate ./own.toml --set retention=forever --repeats 20 --expect '{TIME}' "
+        "--seed 1 --results other"
+    )
+    command = "testbed simulate --extend latest --set nodes=256 --results other"
+    assert (first.returncode, first.stdout.splitlines()[2]) == (4, f"Add a size: {command}")
+    second = run_command(f"{command} --json")
+    [verdict] = json.loads(second.stdout)["verdicts"]
+    assert (second.returncode, verdict["statement"]) == (0, f"{TIME}, over 4 to 256 hosts")
+    assert TIME in testbed.load(results="other").tables.manifest["repeat"][0]
+
+
+def test_a_sweep_judges_each_point(folder):
+    done = run_command(
+        "testbed sweep ./own.toml --simulate --protocol centralized --over core_delay_ms=1,2 "
+        "--expect 'most_sends = O(1)'"
+    )
+    assert (done.returncode, done.stdout.count("refuted  3.0 to 63")) == (3, 2)
+    [stored] = Path("results/sweeps").glob("own-*")
+    assert list_words(testbed.load(stored).verdicts) == [("refuted", "O(N) holds")] * 2
+
+
+@pytest.mark.parametrize(
+    ("keywords", "reason", "remedy"),
+    [
+        ({"retention": "forever", "horizon_rounds": 2}, "cut short", "horizon_rounds=8"),
+        ({"protocols": "eager_push", "fan_out": 1}, "over a tenth", ""),
+        ({"retention": "forever", "repeats": 1}, "too few independent", "repeats=10"),
+        ({"protocols": DATA / "sync30.py", "retention": "forever"}, '"sync"', "core_load"),
+    ],
+)
+def test_nothing_holds_by_unfit_runs(folder, keywords, reason, remedy):
+    [verdict] = simulate(expect="core_packets_per_round = O(N^2)", **keywords).verdicts
+    assert wording.word(verdict) == "open"
+    assert reason in verdict.reasons[0] and remedy in verdict.remedy
+
+
+def test_nothing_holds_by_void_runs(folder):
+    Path("failing.py").write_text(
+        "from agents.protocols.push import Push\n"
+        "class Failing(Push):\n"
+        "    def draw(self):\n"
+        "        assert self.view.nodes < 100\n"
+        "        return super().draw()\n"
+    )
+    sizes = [4, 8, 16, 32, 64, 100]
+    result = simulate(protocols="./failing.py", nodes=sizes, expect="traffic = O(N)")
+    [(word, reason)] = list_words(result.verdicts)
+    assert word == "open" and "N=100: 100% of 5 voided" in reason
+
+
+def test_sizes_may_come_from_the_subnets(folder):
+    subnets = [[n, n] for n in (2, 4, 8, 16, 32)]
+    keywords = {"protocols": "centralized", "repeats": 3, "hosts_per_subnet": subnets}
+    result = simulate("latency", expect="most_sends = O(N)", **keywords)
+    assert list_words(result.verdicts) == [("holds",)]
+
+
+@pytest.mark.seeds
+@pytest.mark.parametrize(
+    ("protocol", "claim", "words"),
+    [
+        (DATA / "gateway.py", TIME, ("holds",)),
+        (DATA / "torus.py", TIME, ("refuted", "O(sqrt N) holds")),
+        ("push", "added_core_packets = O(N log N)", ("holds",)),
+    ],
+)
+def test_the_quick_experiment_decides(folder, protocol, claim, words):
+    result = simulate("latency", variant="quick", protocols=protocol, expect=claim)
+    assert list_words(result.verdicts) == [words]
