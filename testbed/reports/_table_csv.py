@@ -93,10 +93,14 @@ def _list_records(all_rows: Sequence[Row], swept: Sequence[str] = ()) -> Iterato
             if shown.topic and shown.topic.best is not None:
                 record |= _name_parts("coverage", _find_coverage(row, shown))
             for bound in row.get("bounds", ()):
-                record[f"{bound['metric']}_bound"] = bound["bound"]
+                name, number = bound["metric"], 1
+                while f"{name}_bound" in record:  # `--expect` may add bounds on one metric
+                    number += 1
+                    name = f"{bound['metric']}_{number}"
+                record[f"{name}_bound"] = bound["bound"]
                 if bound["share"]:
-                    record[f"{bound['metric']}_runs_in_bound"] = bound["measured"]
-                record[f"{bound['metric']}_verdict"] = _effects_table.name_verdict(bound)
+                    record[f"{name}_runs_in_bound"] = bound["measured"]
+                record[f"{name}_verdict"] = _effects_table.name_verdict(bound)
             records.append(record)
         phase = {"while": kind.removeprefix("while ")} if kind else {}
         taken = {name for record in records for name in record}

@@ -385,3 +385,14 @@ def test_a_count_has_whole_periods_of_a_timer_or_names_it(start_network, tmp_pat
     with pytest.warns(Notice, match='timer "sync" fires every 4 rounds'):
         gossip.measure_load(5, repeats=1)
     assert save(gossip).summary[0]["slow_timer"]["name"] == "sync"
+
+
+@pytest.mark.long
+def test_a_claim_of_one_save_is_judged_by_later_ones(start_network) -> None:
+    gossip = start_network("two_subnets", nodes=4).start_gossip("centralized", round_s=1.0)
+    gossip.multicast().wait(30)
+    gossip.save("mine", claims=[], expect="most_sends = O(N)", plots=False)
+    gossip.multicast().wait(30)
+    [verdict] = save(gossip).verdicts
+    assert (verdict.part, wording.word(verdict), verdict.runs) == ("most_sends = O(N)", "open", 2)
+    assert verdict.voided or verdict.remedy == "Add sizes: also run with 8, 16, 32 and 64 hosts"
