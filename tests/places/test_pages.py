@@ -59,12 +59,10 @@ def test_the_table_of_the_readme_with_own_files(debian: Debian) -> None:
     debian.output("make setup")
     saved = {step.command: step.typed for step in pages.steps("docs/guides/programs.md")}
     program = next(command for command in saved if command.endswith(".py"))
-    protocol = next(step for step in pages.steps("docs/tutorial.md") if "class " in step.typed)
     node = (ROOT / "tests/data/maelstrom_node.py").read_text()
     files = {
         program: saved[program],
         "cat >mine.toml": saved["cat >flood.toml"],
-        "cat >mine.py": protocol.typed,
         "cat >my-node && chmod +x my-node": f"#!/usr/bin/env python3\n{node}",
         "cat >script.py": SCRIPT,
         "cat >backbone.graphml": "\n".join(networkx.generate_graphml(networkx.cycle_graph(4))),

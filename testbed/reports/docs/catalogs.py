@@ -83,7 +83,7 @@ What goes wrong in every run: see the [guide](../guides/faults.md), and the
 
 ## `[expect]`
 
-[Bounds](../guides/experiments.md#bounds-in-ci) for [metrics](metrics.md), such as
+[Bounds](../guides/experiments.md#claims-and-bounds) for [metrics](metrics.md), such as
 `seconds_to_all = {expectations.EXAMPLE}`.
 
 {table(("Key", "Meaning"), bound[1:])}
