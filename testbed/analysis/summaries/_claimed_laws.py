@@ -144,8 +144,8 @@ def _find_obstacles(rows: Sequence[Row], entries: Sequence[Row]) -> Iterator[_Ob
     for row in rows:
         where = f"with {row['nodes']:,} hosts"
         if (figures.stopped(row) and not row.get("stalled_rounds")) or measure.is_lower_bound(row):
-            longest = max(each.get("last_stopped_after_rounds") or 25 for each in rows)
-            longer = Change("Let them run longer", {"horizon_rounds": 4 * longest})
+            longest = max(each.get("last_stopped_after_rounds") or 0 for each in rows)
+            longer = Change("Let them run longer", {"horizon_rounds": max(100, 4 * longest)})
             yield _Obstacle(f"runs {where} were cut short", longer)
         if has_coverage and shown.share(row) < 1 - ALIKE:
             yield _Obstacle(f"runs {where} missed over a tenth of the hosts")

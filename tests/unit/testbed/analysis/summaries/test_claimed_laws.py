@@ -125,8 +125,8 @@ def test_a_sweep_judges_each_point(folder):
 @pytest.mark.parametrize(
     ("keywords", "reason", "remedy"),
     [
-        ({"retention": "forever", "horizon_rounds": 2}, "cut short", "horizon_rounds=8"),
-        ({"protocols": "eager_push", "fan_out": 1}, "over a tenth", ""),
+        ({"retention": "forever", "horizon_rounds": 2}, "cut short", "horizon_rounds=100"),
+        ({"retention": "rounds", "fan_out": 1, "loss_ratio": 0.8}, "over a tenth", ""),
         ({"retention": "forever", "repeats": 1}, "too few independent", "repeats=10"),
         ({"protocols": DATA / "sync30.py", "retention": "forever"}, '"sync"', "core_load"),
     ],
