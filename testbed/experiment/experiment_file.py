@@ -446,8 +446,8 @@ def read(
     _find_files(document)
     _flatten_impairments(document, settings)
     _check_owners(document, protocols, settings)
-    for table in (document.grid, *document.faults):
-        table.update({key: read_percentages(key, value) for key, value in table.items()})
+    for values in (document.grid, *document.faults):
+        values.update({key: read_percentages(key, value) for key, value in values.items()})
     document.pair_lists()
     for kind in VARIANTS:
         changed = kind == variant or (kind, variant) == ("default", "full")

@@ -124,19 +124,18 @@ def _check(mesh: Mesh) -> None:
     if not 1 <= len(mesh.routers) <= MOST_ROUTERS:
         raise GraphError(f"{len(mesh.routers)} routers: give 1..{MOST_ROUTERS}")
     names = Counter(router.name for router in mesh.routers)
-    name, times = names.most_common(1)[0]
+    repeated, times = names.most_common(1)[0]
     if times > 1:
-        raise GraphError(f"router name {name}: given {times} times; make each unique")
+        raise GraphError(f"router name {repeated}: given {times} times; make each unique")
     if "up" in names:
         raise GraphError("router name up: it stands for a router's parent; choose another")
-    used = {
+    used: dict[str, Sequence[str | Router]] = {
         "link": [end for edge in mesh.edges for end in (edge.a, edge.b)],
         "site": [site.router for site in mesh.sites or ()],
         "core": mesh.core,
         "root": [mesh.root] if mesh.root else [],
     }
     for what, routers in used.items():
-        name: str | Router
         for name in routers:
             if isinstance(name, Router):
                 raise GraphError(
