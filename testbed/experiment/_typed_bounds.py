@@ -49,7 +49,7 @@ def _parse(text: str, earlier: Sequence[Bound]) -> tuple[Bound, ...]:
         raise UsageError(f'{place}: the share of the hosts is missing; write "{example}"')
     if known and fields["hosts"] != known:
         raise UsageError(f"{place}: another bound has hosts = {known:g}; give both the same share")
-    return expectations.read_entry(place, metric, fields)
+    return expectations.read("", {metric: fields}, place=place)
 
 
 def _may_grow(metric: str) -> bool:

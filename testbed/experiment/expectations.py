@@ -29,15 +29,17 @@ _HOSTS_EXAMPLE = "{ hosts = 0.999, most = 1 }"
 _KEYS = ("least", "most", "share", "hosts", "grows")
 
 
-def read(source: str, table: Mapping[str, Any]) -> tuple[Bound, ...]:
-    """The bounds of a table [expect]. Raises `UsageError`."""
-    entries = (read_entry(f"{source}: [expect] {name}", name, table[name]) for name in table)
+def read(source: str, table: Mapping[str, Any], *, place: str = "") -> tuple[Bound, ...]:
+    """The bounds of a table [expect]. Raises `UsageError`, which names the `place` of the bounds
+    if they are not from a file."""
+    entries = (
+        _read_entry(place or f"{source}: [expect] {name}", name, table[name]) for name in table
+    )
     return tuple(bound for entry in entries for bound in entry)
 
 
-def read_entry(place: str, metric: str, fields: Any) -> tuple[Bound, ...]:
-    """The bounds on one metric. A law is a bound of its own, because it has its own verdict.
-    `place` begins the message of a `UsageError`."""
+def _read_entry(place: str, metric: str, fields: Any) -> tuple[Bound, ...]:
+    """The bounds on one metric. A law is a bound of its own, because it has its own verdict."""
     known = {entry["name"]: entry["of"] for entry in plugin_index.entries("metrics")}
     with_hosts = f"{WITH_HOSTS[metric.startswith('rounds')]} = {_HOSTS_EXAMPLE}"
     if metric not in known and re.fullmatch(r"(seconds|rounds)_to_p?\d.*", metric):
