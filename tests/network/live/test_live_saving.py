@@ -9,7 +9,7 @@ import signal
 import time
 from functools import partial
 from pathlib import Path
-from unittest.mock import patch
+from unittest.mock import Mock, patch
 
 import pytest
 
@@ -380,11 +380,14 @@ def test_a_count_has_whole_periods_of_a_timer_or_names_it(start_network, tmp_pat
     test_timers.write(tmp_path, test_timers.every(4 * ROUND_S))
     net = start_network("two_subnets", nodes=4)
     gossip = net.start_gossip(tmp_path / "timed.py", round_s=ROUND_S, retention="forever")
+    gossip._monitor.sample_rounds = count = Mock(wraps=gossip._monitor.sample_rounds)
     gossip.measure_load(9, repeats=1)
-    assert save(gossip).tables.batches["rounds"].sum() == pytest.approx(12, abs=1)
+    count.assert_called_with(12)
     with pytest.warns(Notice, match='timer "sync" fires every 4 rounds'):
         gossip.measure_load(5, repeats=1)
-    assert save(gossip).summary[0]["slow_timer"]["name"] == "sync"
+    count.assert_called_with(5)
+    (cell,) = save(gossip).tables.manifest["experiment"]["cells"]
+    assert [timer["name"] for timer in cell["timers"]] == ["sync"]
 
 
 @pytest.mark.long
