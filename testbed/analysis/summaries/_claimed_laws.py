@@ -131,7 +131,7 @@ def _format_mean(value: float) -> str:
     return f"{value:.1f}" if 1 <= value < 9.95 else figures.number(value)
 
 
-def _find_obstacles(rows: Sequence[Row], entries: Sequence[Row]) -> Iterator[_Obstacle]:
+def _find_obstacles(rows: Sequence[Row], entries: Sequence[dict[str, Any]]) -> Iterator[_Obstacle]:
     """Yields the reasons why the means of a series decide nothing. Only the first one is valid,
     because each check relies on those before it."""
     metric, sizes = entries[0]["metric"], [row["nodes"] for row in rows]
