@@ -70,11 +70,13 @@ def interval(metric: str, values: Sequence[float], cell: Cell) -> tuple[float, f
     """The 95% interval of the mean, by the rules of the manual."""
     mean, half, runs = fmean(values), half_width(values), len(values)
     if metric not in SHARES.split():
-        return max(0, mean - half), mean + half
+        ceiling = cell.nodes if metric.startswith("hosts_") else math.inf
+        return max(0, mean - half), min(ceiling, mean + half)
     low, high, deliveries = max(0, mean - half), min(1, mean + half), 0
     if metric in ("residue", "reach", "delivery_ratio"):
         hosts = fmean(len(run.hosts["reached"] | run.hosts["missed"]) for run in cell.sending)
-        deliveries = round(runs * max(0, hosts - 1) * fmean(len(run.sent) for run in cell.runs))
+        sent = 1 if cell.kind == "saturated" else fmean(len(run.sent) for run in cell.runs)
+        deliveries = round(runs * max(0, hosts - 1) * sent)
     if {*values} <= {0, 1}:
         has_faults = cell.faults or any(run.hosts["dead"] for run in cell.runs)
         return _binomial(mean, runs if half or has_faults else deliveries or runs)
