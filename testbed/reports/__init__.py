@@ -8,6 +8,7 @@ The screen of an experiment is made in this order:
 3. `outcome` prints them, and then the health of the runs, `_verdict_lines` and `_clock_lines`.
 
 A validation has `_validation_screen` instead, and `live` shows the epidemic while it runs.
+`_law_verdicts` stand above the table, with the `_law_commands` that would decide open ones.
 
 Files: `_table_csv` (the table for a spreadsheet), `plots/` (one plot a file; `redraw` draws them
 again, `sweep_plot` those of a sweep, and `_map_layout` places routers), `html/` (pages), `junit`

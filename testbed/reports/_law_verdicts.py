@@ -12,12 +12,13 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from testbed.analysis.summaries import _claimed_laws, _law_remedies, wording
+from testbed.analysis.summaries import _claimed_laws, wording
 from testbed.analysis.summaries._answer import capitalize
 from testbed.analysis.summaries._axes import group
 from testbed.analysis.verdicts.verdict import INCONCLUSIVE, REFUTED, Verdict
 from testbed.errors import UsageError
 from testbed.records import run_directory
+from testbed.reports import _law_commands
 from testbed.reports.terminal import Terminal
 
 _STYLES = {REFUTED: "red", INCONCLUSIVE: "yellow"}
@@ -73,5 +74,5 @@ def _abbreviate(remedy: str, run_dir: Path) -> str:
     """Calls the run `latest` while it is. A stored remedy must keep the path."""
     with suppress(UsageError):
         if run_directory.find(run_directory.LATEST, run_dir.parent.parent) == run_dir.resolve():
-            return remedy.replace(f"--extend {_law_remedies.shorten(run_dir)}", "--extend latest")
+            return remedy.replace(f"--extend {_law_commands.shorten(run_dir)}", "--extend latest")
     return remedy

@@ -125,10 +125,12 @@ def test_the_page_names_the_fields_that_are_printed(tmp_path, capfd, monkeypatch
     campus += ["--repeats", "5"]
     lossless = ["latency", "--protocol", "push", "--set", "nodes=8", "--repeats", "5"]
     single = [*load, "--set", "repeats=1"]  # its interval leaves out other runs
+    claimed = ["latency", "--protocol", "push", "--set", "nodes=3,4,6,8,48"]
+    claimed += ["--repeats", "2", "--expect", "traffic = O(N)"]  # it stays open
     aside = ["--seed", "1", "--no-plots", "--results", str(tmp_path / "aside")]
 
     def printed(*arguments):
-        assert main([*arguments, "--json"]) in (0, 1, 3)
+        assert main([*arguments, "--json"]) in ((4,) if "--expect" in arguments else (0, 1, 3))
         return json.loads(capfd.readouterr().out)
 
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "config"))
@@ -144,6 +146,8 @@ def test_the_page_names_the_fields_that_are_printed(tmp_path, capfd, monkeypatch
         ("results", simulated),
         ("results", printed("simulate", *load, "--no-plots", "--results", str(tmp_path / "load"))),
         *(("results", printed("simulate", *each, *aside)) for each in (campus, lossless, single)),
+        ("results", printed("simulate", *claimed, *aside)),
+        ("sweep", printed("sweep", *claimed, *aside, "--simulate", f"--over={SWEPT}=1")),
         ("list-of-results", printed("list", "results", *at)),
         ("fetched-runs", printed("remote", "fetch", "lab1", *at)),
         ("machines", printed("remote", "list")),

@@ -1,0 +1,68 @@
+"""Writes the command that would decide an open claim on growth, for a stored result."""
+
+from __future__ import annotations
+
+import os
+import shlex
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from testbed import _spelling
+from testbed.analysis.summaries._law_remedies import (
+    Change,
+    describe,
+    format_keywords,
+    format_options,
+    has_size_in_parameters,
+    with_all_sizes,
+)
+from testbed.analysis.summaries._row import Row
+from testbed.experiment._sources import FOLDER, PLACEHOLDER
+
+
+def write_command(
+    run_dir: Path, manifest: Mapping[str, Any], change: Change, rows: Sequence[Row]
+) -> str:
+    """Returns the remedy for a series of this run directory. It extends the runs if it can."""
+    if "arguments" not in manifest or ("nodes" in change.settings and has_size_in_parameters(rows)):
+        return describe(change, rows)
+    verb = "run" if manifest["evidence"] == "emulated" else "simulate"
+    folder, engine = shorten(run_dir.parent.parent), manifest.get("engine", "event")
+    results = {} if folder == "results" else {"results": folder}
+    steps = manifest["arguments"]
+    name = change.experiment or _locate(steps[0]["name"], run_dir, manifest)
+    if change.settings.keys() & {"nodes", "repeats"} and engine == "event":
+        arguments = {"extend": shorten(run_dir), **change.settings, **results}
+        command = shlex.join(["testbed", verb, *format_options(arguments)])
+        call = f"testbed.{verb}({name!r}, {format_keywords(arguments)})"
+        return f"{change.action}: {_spelling.either(command, call)}"
+    words = ["testbed", verb, name]
+    if steps[0]["variant"] != "default":
+        words.append(f"--{steps[0]['variant']}")
+    for option, key in (("--protocol", "protocols"), ("--set", "settings"), ("--expect", "expect")):
+        values = dict.fromkeys(value for step in steps for value in step.get(key, ()))
+        for value in [change.claim] if change.claim and key == "expect" else values:
+            words += [option, _locate(value, run_dir, manifest)]
+    settings = with_all_sizes(change, rows, always=len(steps) > 1) | results
+    if steps[0]["repeats"] and not change.experiment:
+        settings.setdefault("repeats", steps[0]["repeats"])
+    if engine != "event":
+        settings["engine"] = engine
+    if change.experiment and PLACEHOLDER in steps[0]["name"]:  # the file's settings would be lost
+        return describe(change, rows)
+    command = f"{change.action}: {shlex.join([*words, *format_options(settings)])}"
+    return _spelling.either(command, describe(change, rows))
+
+
+def shorten(path: Path) -> str:
+    """Returns a path below the working directory as a relative one."""
+    return os.path.relpath(path) if path.is_relative_to(Path.cwd()) else str(path)
+
+
+def _locate(text: str, run_dir: Path, manifest: Mapping[str, Any]) -> str:
+    """Replaces the placeholder in a stored argument by the user's file, or else by its copy."""
+    before, found, name = text.partition(f"{PLACEHOLDER}/")
+    if not found or name not in manifest["originals"]:
+        return text.replace(PLACEHOLDER, shorten(run_dir / FOLDER))
+    return before + os.path.join(".", shorten(Path(manifest["originals"][name])))
