@@ -39,7 +39,8 @@ def find(pairs: Iterable[tuple[str, str]], tables: Sequence[RunTables]) -> dict[
 
 def _find_phrases(label: Label, cells: Sequence[PlotCell]) -> Iterator[str]:
     key, _, typed = (part.strip() for part in label.old.rpartition("="))
-    names = layout.match_settings(cells, key) if key else layout.find_multivalued_settings(cells)
+    varied = ["protocol", *layout.find_multivalued_settings(cells)]
+    names = layout.match_settings(cells, key) if key else varied
     values = {
         name: value
         for name in names
@@ -52,7 +53,7 @@ def _find_phrases(label: Label, cells: Sequence[PlotCell]) -> Iterator[str]:
     for name, value in values.items():
         yield from (labels.format_setting(name, value), f"{name} = {value}")
         if isinstance(value, str):
-            yield from (value, value.replace("_", " "))
+            yield from (value, value.replace("_", " "), value.upper())  # as in SRM
         elif name == "loss_ratio":
             yield f"{_style.percent(value)} loss"
             if not value:

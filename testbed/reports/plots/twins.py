@@ -114,7 +114,7 @@ def _draw_pair(
             mine, _share(mine), line, color=colour, lw=_style.scale_mark(3.2), alpha=0.6
         )
         _numbers.record_clock(axes, arm.cells)
-        (thin,) = axes.step(other, _share(other), line, color=_style.INK, lw=0.9)
+        (thin,) = axes.step(other, _share(other), line, color=_style.INK, lw=_style.scale_mark(0.9))
         _numbers.record_clock(axes, twin.cells)
         entries |= {f"N = {nodes}, on hosts": shown, "simulated": thin} if line == "-" else {}
     return entries

@@ -4,17 +4,19 @@ from __future__ import annotations
 
 import dataclasses
 import re
+from contextlib import suppress
 from pathlib import Path
 
 import numpy as np
 import pandas as pd
 import pytest
 from matplotlib.figure import Figure
+from matplotlib.text import Text
 
 from testbed.errors import UsageError
 from testbed.records.tables import RunTables
 from testbed.reports import plots
-from testbed.reports.plots import _lines, _style, beliefs
+from testbed.reports.plots import _lines, _renaming, _selection, _style, beliefs
 from testbed.simulator.oracles.reference import draw
 from tests import synthetic
 from tests.unit.testbed.analysis.claims import test_naks as naks
@@ -213,6 +215,19 @@ def test_plots_are_written_as_png_and_svg_and_all_text_can_be_read(
     assert ("third_approach" in names) == ("third_approach_core" in names)
     with _style.style_context():
         assert [fault for figure in drawn.values() for fault in legibility.faults(figure)] == []
+
+
+@pytest.mark.parametrize("name", plots.names())
+def test_labels_leave_no_line_or_panel_with_the_name_of_a_protocol(
+    name: str, tables: list[RunTables], simulated: dict[str, list[RunTables]]
+) -> None:
+    runs = simulated[name] or tables
+    protocols = _selection.protocols(runs)
+    labels = {_renaming.Label(old, "Ours"): [old] for old in protocols}
+    with suppress(UsageError), _renaming.applying(labels):  # a plot may name no protocol
+        figures = figures_of(name, runs)
+    texts = [text.get_text() for figure in figures for text in figure.findobj(Text)]
+    assert [text for text in texts if re.split(r"[,:\n]| \(", text)[0] in protocols] == []
 
 
 def test_lines_are_named_where_they_end_and_the_seventh_is_grey() -> None:
