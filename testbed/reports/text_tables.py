@@ -43,6 +43,7 @@ from testbed.analysis.summaries.differences import Comparison, Group
 from testbed.analysis.summaries.figures import Figure
 from testbed.analysis.verdicts.verdict import Verdict
 from testbed.errors import UsageError
+from testbed.experiment.settings import RunSettings
 from testbed.records.fidelity._balance import NOT_CHECKED
 from testbed.reports import _marks
 
@@ -364,8 +365,18 @@ def of_figure(figure: Figure, rows: Sequence[Row], *, narrow: bool = False) -> C
         note = "the peak is what all hosts sent towards the core in a run's busiest round"
     if figure.metric.endswith("_lateness"):
         note = "lateness is about the most that the testbed has added to a stable latency"
+    note = "; ".join(filter(None, [note, _describe_payload(figure.metric, rows)]))
     column = Column(figure.head, _format_entries(figure, rows, narrow), note=note)
     return _annotate_column(column, figure, rows)
+
+
+def _describe_payload(metric: str, rows: Sequence[Row]) -> str:
+    """Names the payload that all rows share, beside the first chosen metric that counts bytes."""
+    sizes = {row.get("settings", {}).get("payload_bytes") for row in rows}
+    first = next(filter(_equal_terms.in_bytes, _chosen.available(rows)), None)
+    if metric != first or len(sizes) > 1 or sizes <= {None, RunSettings().payload_bytes}:
+        return ""
+    return f"a payload has {sizes.pop():,} bytes"
 
 
 def _annotate_column(column: Column, figure: Figure, rows: Sequence[Row]) -> Column:

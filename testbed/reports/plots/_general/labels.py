@@ -266,7 +266,7 @@ def describe_conditions(cells: Sequence[PlotCell], layout: Layout) -> str:
     shown_settings = (*layout.x, *layout.hue, *layout.shade, *layout.col)
     shows_seconds = any(map(_equal_terms.in_seconds, layout.y)) and "round_s" not in shown_settings
     conditions = [cell.conditions for cell in cells]
-    in_bytes = any(re.search("byte|bit", metrics.load(name).UNIT) for name in layout.y)
+    in_bytes = any(map(_equal_terms.in_bytes, layout.y))
     footnote = _captions.conditions(
         conditions, in_seconds=shows_seconds, in_bytes=in_bytes, with_paired=False
     )

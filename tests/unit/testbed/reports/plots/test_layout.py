@@ -31,10 +31,10 @@ def test_the_x_axis_is_the_setting_that_the_size_follows_from(result: testbed.Re
 
 
 @pytest.mark.long
-def test_no_note_explains_a_peak_that_is_not_shown(result: testbed.Result, capsys) -> None:
+def test_the_table_names_the_payload_and_no_peak(result: testbed.Result, capsys) -> None:
     result.show()
     screen = capsys.readouterr().out
-    assert "all directions" in screen and "peak" not in screen
+    assert "a payload has 1,000 bytes" in screen and "peak" not in screen
 
 
 @pytest.mark.long
