@@ -6,12 +6,15 @@ mean above the line shows the excess.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
+import numpy as np
 from matplotlib.lines import Line2D
 
-from testbed.analysis.summaries import _claimed_laws, figures
+from testbed.analysis.stats import _laws
+from testbed.analysis.summaries import figures
 from testbed.reports.plots import _style
 from testbed.reports.plots._general.cells import PlotCell, group_cells
 from testbed.reports.plots._general.layout import Layout
@@ -34,7 +37,7 @@ class LawLine(NamedTuple):
 
 
 def fit_lines(cells: Sequence[PlotCell], layout: Layout) -> Iterator[LawLine]:
-    """Yields a line for each claim and series that can be judged, if the x axis has the size."""
+    """Yields a line for each claim and series, if the x axis has the size."""
     if layout.kind != "lines" or layout.x != ("nodes",):
         return
     for metric in layout.y:
@@ -44,15 +47,17 @@ def fit_lines(cells: Sequence[PlotCell], layout: Layout) -> Iterator[LawLine]:
 
 
 def _fit_series(cells: Sequence[PlotCell], metric: str) -> Iterator[LawLine]:
-    """The cells may come from results with different claims, so each law is judged alone."""
-    claims = [(cell, law) for cell in cells for law in cell.row.get("laws", ())]
-    factor = figures.figure(metric).factor
-    for name in dict.fromkeys(law["law"] for _, law in claims if law["metric"] == metric):
-        own = {cell: law for cell, law in claims if (law["metric"], law["law"]) == (metric, name)}
-        for verdict in _claimed_laws.judge([{**c.row, "laws": [law]} for c, law in own.items()]):
-            for curve in verdict.curves:
-                values = {point["x"]: factor * point["predicted"] for point in curve["points"]}
-                yield LawLine(metric, name, [*own], values)
+    """A series gets no line if a mean is missing, is only a lower bound, or has no error."""
+    claims = (law for cell in cells for law in cell.row.get("laws", ()) if law["metric"] == metric)
+    for law in dict.fromkeys(claim["law"] for claim in claims):
+        means = {
+            cell.row["nodes"]: figures.figure(metric).mean(cell.row).estimate for cell in cells
+        }
+        is_known = all(math.isfinite(mean.value + mean.se) for mean in means.values())
+        is_censored = any(metric in cell.lower_bounds for cell in cells)
+        if is_known and not is_censored and (predict := _laws.fit_line(means, law)):
+            sizes = sorted({*means, *map(round, np.geomspace(min(means), max(means), 32))})
+            yield LawLine(metric, law, cells, {nodes: predict(nodes) for nodes in sizes})
 
 
 def choose_style(law: str, lines: Sequence[LawLine], colour: str) -> Style:
