@@ -254,7 +254,7 @@ class TradeOffPlot(drawing.Plot):
             name.startswith(("core_", "between_groups_", "busiest_router_"))
             for name in self.layout.y
         ):
-            yield from (f"{note[0].upper()}{note[1:]}." for note in _loads.notes(rows))
+            yield from (f"Load: {note}." for note in _loads.notes(rows))
         unplaced = {
             cell
             for panel in self.grid.values()
