@@ -70,7 +70,9 @@ def show(console: Terminal, answer: Answer) -> None:
         if "" in lines:  # it took several blocks
             narrow = tabulate(table, answer.closing, MAX_CELLS, narrow=True)
             lines = min(lines, _table_layout.lay_out(narrow, console.width, signs), key=len)
-        console.unbroken("\n".join([""] * bool(answer.opening or table.kind) + [*lines, ""]))
+        console.unbroken(
+            "\n".join(["", *lines, ""] if answer.opening or table.kind else [*lines, ""])
+        )
         console.say("\n".join(texts.notes), indent=INDENT)
     for line in dict.fromkeys(answer.footnotes) if answer.tables else ():
         console.say(line, indent=INDENT)
@@ -130,21 +132,24 @@ def tabulate(
     runs = figures.span([*filter(None, map(figures.healthy, summaries))] or [0])
     sample = "single runs" if runs == "1" else f"means of {runs} runs"
     conditions = f"{table.grid.conditions(cells, with_size=True)} {table.kind}".strip()
-    entries = "".join(text for column in columns for text in column.cells)
+    entries = [entry for column in columns for entry in column.entries]
     total = len(table.grid.cells)
     settings = text_tables.of_settings(summaries, excluded=table.grid.swept)
     remarks = dict.fromkeys(each.note for each in settings)
     opening = [
         f"these are {len(cells)} of {total:,} cells; the report page has all"
-        * (len(cells) < total),
+        if len(cells) < total
+        else "",
         f"{sample}{_remarks.describe_length(summaries)} {conditions}".strip()
-        + ", with 95% intervals" * ("±" in entries or "[" in entries),
-        f"factors are against {base}" * any(column.head == "factor" for column in columns),
+        + (", with 95% intervals" if any(each.has_interval for each in entries) else ""),
+        f"factors are against {base}"
+        if len(base) > _LONGEST_BASELINE and any(each.has_factors for each in headings)
+        else "",
         *remarks,
         *dict.fromkeys(column.terms for column in columns if "*" not in dict(column.marks)),
     ]
     marks = _explain_parentheses(table, rows)
-    marks += _marks.explain([cell for column in columns for cell in column.cells])
+    marks += _marks.explain(entries)
     marks += dict.fromkeys(mark for column in columns for mark in column.marks)
     notes = [
         " ".join(sentences(opening)),
@@ -164,7 +169,7 @@ def _explain_parentheses(table: Table, rows: Rows) -> list[tuple[str, str]]:
         "has no test" if effect.result == UNTESTED else "may be chance"
         for line in filter(None, lines)
         for at, effect in enumerate(line.effects)
-        if line.factor(at).startswith("(")
+        if line.is_unproven(at)
     }
     return [("( )", " or ".join(sorted(reasons)))] if reasons else []
 
@@ -263,7 +268,8 @@ def _make_headings(table: Table, rows: Rows, versus: str) -> Iterator[Heading]:
         lines = (table.rivals.get(row) if isinstance(row, TableCell) else None for row in rows)
         factors = Column(versus, [line.factor(at) if line else "" for line in lines])
         has_factors = any(factors.cells) and measure.kind != COVERAGE
-        yield Heading(means.head, [spread(means, "mean", at), *[factors] * has_factors])
+        columns = [spread(means, "mean", at), *([factors] if has_factors else [])]
+        yield Heading(means.head, columns, has_factors)
     for column in () if stated else text_tables.measured(summaries)[1:]:
         yield Heading(column.head, [spread(column, "mean")])
     of_bounds = {each.metric: each for each in _cheapest.bound_figures(summaries)}
@@ -332,7 +338,7 @@ def _format_means(measure: Measure, rows: Sequence[Row]) -> Column:
     reasons = " or ".join(dict.fromkeys(filter(None, gaps)))
     return replace(
         column,
-        head=measure.head + "*" * column.head.endswith("*"),
+        head=measure.head + column.head_mark,
         cells=["-" if gap else next(means) for gap in gaps],
         marks=(("-", reasons), *column.marks) if reasons else column.marks,
     )

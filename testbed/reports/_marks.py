@@ -1,27 +1,38 @@
-"""The signs with which a table marks a time that some runs did not reach."""
+"""An entry of a table, and the signs that mark a time which some runs did not reach."""
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
+from typing import NamedTuple
 
 MORE_THAN, NOT_YET = ">", "not yet"
 """The marks for a time that is unknown because runs ended before the event."""
-_IN_SOME_RUNS = re.compile(r" in \d+/\d+$")
+_MEANINGS = {
+    MORE_THAN: "marks a lower bound: runs were stopped at that point",
+    NOT_YET: "means that runs ended before it happened",
+}
 
 
-def explain(cells: Sequence[str]) -> list[tuple[str, str]]:
+class TableEntry(NamedTuple):
+    """The text of one mean, and what the notes below its table must know about it."""
+
+    text: str
+    has_interval: bool = False
+    decimals: int = 0
+    """Those of a mean with `±`. The other means of its column get as many."""
+    sign: str = ""
+    unfinished: tuple[int, int] | None = None
+    """The counts of ">40 in 3/20"."""
+    counts_finished_runs: bool = False
+    """Whether the text is "59 of 60 runs"."""
+
+
+def explain(entries: Sequence[TableEntry]) -> list[tuple[str, str]]:
     """Returns each sign for an unfinished time in these entries, with its meaning."""
-    meanings = {
-        MORE_THAN: "marks a lower bound: runs were stopped at that point",
-        NOT_YET: "means that runs ended before it happened",
-    }
-    used = [sign for sign in meanings if any(cell.startswith(sign) for cell in cells)]
-    legend = [(sign, meanings[sign]) for sign in used]
-    if example := next(
-        (cell.partition(" in ")[2] for cell in cells if _IN_SOME_RUNS.search(cell)), ""
-    ):
-        legend.append((example, f"stands for {example.replace('/', ' of ')} runs"))
-    if example := next((cell for cell in cells if re.fullmatch(r"\d+ of \d+ runs", cell)), ""):
+    used = {entry.sign for entry in entries}
+    legend = [(sign, meaning) for sign, meaning in _MEANINGS.items() if sign in used]
+    if counts := next((entry.unfinished for entry in entries if entry.unfinished), None):
+        legend.append(("{}/{}".format(*counts), "stands for {} of {} runs".format(*counts)))
+    if example := next((entry.text for entry in entries if entry.counts_finished_runs), ""):
         legend.append((example, "got that far, and the others did not"))
     return legend

@@ -24,6 +24,7 @@ class Heading:
 
     title: str
     columns: Sequence[Column]
+    has_factors: bool = False
 
 
 @dataclass(frozen=True)
@@ -53,7 +54,7 @@ def lay_out(texts: Texts, width: int, signs: dict[int, str]) -> list[str]:
         lines = []
         for block in filter(None, blocks):
             lines += ["", *_add_names(_join(block, gap), names, gap, width)]
-        rank = max([width, *map(len, lines)]), len(blocks), breaks_names * len(lines)
+        rank = max([width, *map(len, lines)]), len(blocks), len(lines) if breaks_names else 0
         layouts.append((rank, lines[1:]))
     _, lines = min(layouts, key=lambda layout: layout[0])
     return lines + [line for note in footnotes for line in _wrap(note, width)]

@@ -11,7 +11,7 @@ import math
 import re
 import textwrap
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from itertools import pairwise
 from typing import Any
 
@@ -46,6 +46,7 @@ from testbed.errors import UsageError
 from testbed.experiment.settings import RunSettings
 from testbed.records.fidelity._balance import NOT_CHECKED
 from testbed.reports import _marks
+from testbed.reports._marks import TableEntry
 
 _PER_HOST_COSTS = ("traffic", "sent_bytes")
 """Costs that are divided by N, although dead hosts send nothing."""
@@ -78,6 +79,10 @@ class Column:
     """A note below the table on how the numbers were measured. Several columns may share it."""
     marks: tuple[tuple[str, str], ...] = ()
     """The signs of this column for the legend of an answer, each with its meaning."""
+    entries: Sequence[TableEntry] = field(default=(), compare=False, repr=False)
+    """The means from which the `cells` were made."""
+    head_mark: str = ""
+    """The sign at the end of the heading, if any."""
 
     @property
     def least(self) -> int:
@@ -259,7 +264,7 @@ def not_compared(found: Comparison) -> list[str]:
     for row in found.rows:
         note = row.note if row.comparable else f"no test where {row.note}"
         notes = [other.note for other in found.rows if other.label == row.label]
-        row_count = f" ({notes.count(row.note)} of {len(notes)} rows)" * (len(set(notes)) > 1)
+        row_count = f" ({notes.count(row.note)} of {len(notes)} rows)" if len({*notes}) > 1 else ""
         labels_by_note.setdefault(note, {})[row.label + row_count] = None
     unmatched_note = (
         [f"{found.alone} cells have no counterpart, and are left out."] if found.alone else []
@@ -283,7 +288,7 @@ def not_compared(found: Comparison) -> list[str]:
             if row.comparable and not row.tested
         ),
         *(f"{', '.join(names)}: {note}" for note, names in labels_by_note.items() if note),
-        *[ratio_note] * bool(found.rows),
+        *([ratio_note] if found.rows else []),
     ]
 
 
@@ -366,7 +371,8 @@ def of_figure(figure: Figure, rows: Sequence[Row], *, narrow: bool = False) -> C
     if figure.metric.endswith("_lateness"):
         note = "lateness is about the most that the testbed has added to a stable latency"
     note = "; ".join(filter(None, [note, _describe_payload(figure.metric, rows)]))
-    column = Column(figure.head, _format_entries(figure, rows, narrow), note=note)
+    entries = _format_entries(figure, rows, narrow)
+    column = Column(figure.head, [each.text for each in entries], note=note, entries=entries)
     return _annotate_column(column, figure, rows)
 
 
@@ -411,9 +417,9 @@ def _annotate_column(column: Column, figure: Figure, rows: Sequence[Row]) -> Col
     terms = f"{_PARTIAL_COST_MARK} marks a partial cost, counted {words}"
     column = replace(column, terms=terms, marks=(mark,))
     if not _equal_terms.mixes_costs(figure.metric, rows):
-        return replace(column, head=column.head + _PARTIAL_COST_MARK)
+        return replace(column, head=column.head + _PARTIAL_COST_MARK, head_mark=_PARTIAL_COST_MARK)
     marks = (
-        _PARTIAL_COST_MARK * bool(_equal_terms.counted_until(figure.metric, row)) for row in rows
+        _PARTIAL_COST_MARK if _equal_terms.counted_until(figure.metric, row) else "" for row in rows
     )
     return replace(column, cells=[*map(str.__add__, column.cells, marks)])
 
@@ -458,51 +464,52 @@ def _choose_figures(rows: Sequence[Row]) -> list[Figure]:
     return figures.columns(rows, shown)
 
 
-def _format_entries(figure: Figure, rows: Sequence[Row], narrow: bool) -> list[str]:
+def _format_entries(figure: Figure, rows: Sequence[Row], narrow: bool) -> list[TableEntry]:
     """Formats one metric of all rows, with the decimals of the most precise one."""
-    means = (_format_entry(figure, row).partition("±") for row in rows)
-    decimals = max((len(text.partition(".")[2]) for text, sign, _ in means if sign), default=0)
+    decimals = max((_format_entry(figure, row).decimals for row in rows), default=0)
     return [_format_entry(figure, row, min(decimals, 1) if narrow else decimals) for row in rows]
 
 
-def _format_entry(figure: Figure, row: Row, decimals: int = 0) -> str:
+def _format_entry(figure: Figure, row: Row, decimals: int = 0) -> TableEntry:
     """Formats one metric of one row: its mean and interval, or a word such as "never"."""
     if _equal_terms.is_unmeasurable(figure.metric, row):
-        return _added_load.NOT_MEASURABLE
+        return TableEntry(_added_load.NOT_MEASURABLE)
     estimate = figure.mean(row)
     is_spread_time = traits(figure.metric).is_infinite_if_missed
     has_no_receiver = is_spread_time and estimate.value == 0 and not figures.has_receiver(row)
     if math.isnan(estimate.value) or has_no_receiver:
-        return ""
+        return TableEntry("")
     if any(figure.metric == each.metric for each in figures.HOSTS):
-        return figures.part_of(estimate.value, row["nodes"])  # no intervals: they add up
+        # These have no intervals, because they add up to the size.
+        return TableEntry(figures.part_of(estimate.value, row["nodes"]))
     if math.isfinite(estimate.value):
         entry = {"mean": estimate.value, "low": None, "high": None}
         if estimate.low <= estimate.high:
             entry |= {"low": estimate.low, "high": estimate.high}
-        text = mean(entry | {"student_half_width": estimate.student_half_width}, decimals)
+        shown = _format_mean(entry | {"student_half_width": estimate.student_half_width}, decimals)
         has_backlog = _equal_terms.omits_backlog(figure.metric, row)
         if has_backlog or _equal_terms.is_lower_bound(figure.metric, row):
             text = _marks.MORE_THAN + figures.number(estimate.value).replace(",", "")
+            shown = TableEntry(text, sign=_marks.MORE_THAN)
         lacks_runs = (
             estimate.runs < figures.healthy(row) and measures.load(figure.metric).OF == "run"
         )
-        return f"{text} (n={estimate.runs})" if lacks_runs else text
-    word = "never" if is_spread_time else _marks.NOT_YET
+        return shown._replace(text=f"{shown.text} (n={estimate.runs})") if lacks_runs else shown
+    sign, horizon = "" if is_spread_time else _marks.NOT_YET, ""
     if is_spread_time and row.get("stopped_runs"):
         period = row["round_s"] * figure.factor if _equal_terms.in_seconds(figure.metric) else 1
-        word = f"{_marks.MORE_THAN}{figures.horizon(row, period)}"
+        sign, horizon = _marks.MORE_THAN, figures.horizon(row, period)
     unfinished_runs = _row.get_entry(row, figure.metric).get("infinite", estimate.runs)
-    if figure.metric == "rounds_to_agreement" and figures.figure("died_out").mean(row).value == 1:
-        word = "never"
-    is_stopped_and_died_out = (
-        word.startswith(_marks.MORE_THAN) and figures.figure("died_out").mean(row).value > 0
-    )
-    if is_stopped_and_died_out or (word == "never" and unfinished_runs < estimate.runs):
-        return f"{estimate.runs - unfinished_runs} of {estimate.runs} runs"
-    return (
-        word if unfinished_runs == estimate.runs else f"{word} in {unfinished_runs}/{estimate.runs}"
-    )
+    died_out = figures.figure("died_out").mean(row).value
+    if figure.metric == "rounds_to_agreement" and died_out == 1:
+        sign, horizon = "", ""
+    if (horizon and died_out > 0) or (not sign and unfinished_runs < estimate.runs):
+        text = f"{estimate.runs - unfinished_runs} of {estimate.runs} runs"
+        return TableEntry(text, counts_finished_runs=True)
+    if unfinished_runs == estimate.runs:
+        return TableEntry(sign + horizon or "never", sign=sign)
+    text = f"{sign}{horizon} in {unfinished_runs}/{estimate.runs}"
+    return TableEntry(text, sign=sign, unfinished=(unfinished_runs, estimate.runs))
 
 
 def runs(row: Row) -> str:
@@ -534,30 +541,34 @@ def repeated(health: Mapping[str, Any]) -> list[str]:
         were = "runs were" if count > 1 else "run was"
         return [f"{count:,} {were} discarded and repeated, {why}"]
     if count := health.get("repeated_cells"):  # earlier versions counted only this
-        return [f"runs were discarded and repeated {count} time{'s' * (count > 1)}, {why}"]
+        times = "times" if count > 1 else "time"
+        return [f"runs were discarded and repeated {count} {times}, {why}"]
     return []
 
 
 def mean(cell: Mapping[str, float | None] | None, decimals: int = 0) -> str:
     """Formats a mean with the half width of its 95% confidence interval, as in "5.2±0.3". It gets
     at least the `decimals` of its column, unless the half width would then have three digits."""
-    if cell is None:
-        return ""
+    return "" if cell is None else _format_mean(cell, decimals).text
+
+
+def _format_mean(cell: Mapping[str, float | None], decimals: int) -> TableEntry:
     value, low, high = cell["mean"], cell["low"], cell["high"]
     if value is None:
-        return "never"
+        return TableEntry("never")
     half_width = 0.0 if low is None or high is None else (high - low) / 2
     # A share just below 1 must not look whole.
     share_decimals = len(figures.part_of(value, 1)) - 2 if 0.99 < value < 1 else 0
     if half_width <= EXACT * abs(value):
-        return figures.number(value, max(3, share_decimals)).replace(",", "")
+        return TableEntry(figures.number(value, max(3, share_decimals)).replace(",", ""))
     if low is not None and high is not None and cell.get("student_half_width") is not None:
-        return _format_with_ends(value, low, high)
+        return TableEntry(_format_with_ends(value, low, high), has_interval=True)
     first_digit = -math.floor(math.log10(half_width))
     least = share_decimals if first_digit > 1 else 1 if abs(value) < 10 else 0
     wanted = max(decimals, min(4, first_digit), least)
     decimals = max(0, min(wanted, first_digit + 1))
-    return f"{value:.{decimals}f}±{half_width:.{decimals}f}"
+    text = f"{value:.{decimals}f}±{half_width:.{decimals}f}"
+    return TableEntry(text, has_interval=True, decimals=decimals)
 
 
 def _format_with_ends(value: float, low: float, high: float) -> str:
@@ -573,7 +584,7 @@ def _format_with_ends(value: float, low: float, high: float) -> str:
 
 def explained(columns: Sequence[Column]) -> str:
     """Returns a legend for the symbols in these columns, with their notes; "" if there are none."""
-    marks = _marks.explain([cell for column in columns for cell in column.cells])
+    marks = _marks.explain([entry for column in columns for entry in column.entries])
     legend = (f"{sign} {meaning}" for sign, meaning in marks)
     notes = [*legend, *(each.note for each in columns), *(each.terms for each in columns)]
     return "; ".join(dict.fromkeys(filter(None, notes)))
