@@ -507,7 +507,7 @@ def _count(number: int, noun: str) -> str:
 
 def read(folder: Path, notes: Sequence[str] = ()) -> Result | Validation | Sweep:
     """The result that a folder holds. Without the `notes` of the call that made it, it gets the
-    notes on its clock. Raises `RunError` if the folder is damaged."""
+    notes on its faults and clock. Raises `RunError` if the folder is damaged."""
     from testbed.records import run_directory, schema_checks
     from testbed.reports import _clock_lines, redraw
 
@@ -524,13 +524,13 @@ def read(folder: Path, notes: Sequence[str] = ()) -> Result | Validation | Sweep
 def _experiment(
     folder: Path, notes: Sequence[str] = (), metrics: Sequence[str] | None = None
 ) -> Result:
-    from testbed.analysis.summaries import _chosen, cell_summary
+    from testbed.analysis.summaries import _chosen, _fault_line, cell_summary
     from testbed.records import run_directory
     from testbed.reports import _clock_lines
 
     tables = run_directory.load(folder)
     tables = tables if metrics is None else _chosen.with_choice(tables, metrics)
-    notes = notes or tuple(_clock_lines.of_runs([tables]))
+    notes = notes or (*_fault_line.describe_runs([tables]), *_clock_lines.of_runs([tables]))
     return Result(folder, tables, _verdicts(folder), [*map(dict, cell_summary.rows(tables))], notes)
 
 
@@ -541,13 +541,15 @@ def _verdicts(folder: Path) -> list[Verdict]:
 
 
 def _sweep(folder: Path, notes: Sequence[str]) -> Sweep:
+    from testbed.analysis.summaries import _fault_line
     from testbed.records import run_directory
     from testbed.reports import _clock_lines, _trials
 
     planned, finished = run_directory.trials(folder)
     metrics = _trials.chosen_metrics(folder)
     trials = [_experiment(path, metrics=metrics) for _, path in finished]
-    notes = notes or _clock_lines.of_runs([each.tables for each in trials])
+    tables = [each.tables for each in trials]
+    notes = notes or [*_fault_line.describe_runs(tables), *_clock_lines.of_runs(tables)]
     if len(trials) < planned:
         notes = (f"unfinished: {len(trials)} of {planned} trials are complete", *notes)
     unhealthy = _unhealthy(each.tables.health for each in trials)

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 details_option = click.option(
     "--details",
     is_flag=True,
-    help="Also print the reason for each verdict, and all about the network.",
+    help="Also print the reason for each verdict, all caveats, and all about the network.",
 )
 
 
@@ -59,6 +59,6 @@ class Screen:
         if not self.as_json:
             self._display.close()
             with suppress(OSError):  # if printing fails, let the files be completed first
-                outcome.show_summary()
+                (replace(outcome, details=True) if self.details else outcome).show_summary()
             bar = self._display.enter_context(progress_bar())
             bar.note("judging and drawing plots" if self.plots else "judging")

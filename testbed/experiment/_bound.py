@@ -49,8 +49,12 @@ class Bound:
         subject = self.metric + (f" {100 * self.hosts:.10g}%" if self.hosts else "")
         if self.grows:
             return f"{subject} = {self.grows}"
+        return f"{subject} {self.limits}"
+
+    @property
+    def limits(self) -> str:
+        """The bounds in words: "at most 1"."""
         if self.least == self.most:
-            return f"{subject} = {self.most:g}"
+            return f"= {self.most:g}"
         bounds = {"at least": self.least, "at most": self.most}
-        limits = [f"{word} {value:g}" for word, value in bounds.items() if value is not None]
-        return f"{subject} {' and '.join(limits)}"
+        return " and ".join(f"{word} {x:g}" for word, x in bounds.items() if x is not None)

@@ -3,9 +3,11 @@
 The screen of an experiment is made in this order:
 
 1. `_effects_table` turns the `Answer` of `testbed.analysis.summaries` into the texts of a table.
-   `text_tables` formats each mean; it also has the tables of all metrics and of verdicts.
+   `text_tables` formats each mean with its `_marks`, `_bound_columns` the verdicts on bounds, and
+   `_footnotes` places the caveats.
 2. `_table_layout` fits these texts into a `terminal`.
-3. `outcome` prints them, and then the health of the runs, `_verdict_lines` and `_clock_lines`.
+3. `outcome` prints `_law_verdicts`, the table, the health of the runs, `_verdict_lines` and
+   `_clock_lines`.
 
 A validation has `_validation_screen` instead, and `live` shows the epidemic while it runs.
 `_law_verdicts` stand above the table, with the `_law_commands` that would decide open ones.

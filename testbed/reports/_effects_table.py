@@ -6,21 +6,35 @@ with a row for the change from its first cell to its last.
 
 from __future__ import annotations
 
-import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from operator import methodcaller
 from typing import Any
 
-from testbed.analysis.summaries import _cheapest, _remarks, _settings, figures
+from testbed.analysis.summaries import (
+    _caveat,
+    _chosen,
+    _equal_terms,
+    _remarks,
+    _settings,
+    figures,
+)
 from testbed.analysis.summaries._answer import Answer, sentences
 from testbed.analysis.summaries._axes import TableCell, group
-from testbed.analysis.summaries._effects import CellComparison, Table
+from testbed.analysis.summaries._caveat import Place
+from testbed.analysis.summaries._effects import NO_TEST, CellComparison, Table
 from testbed.analysis.summaries._measures import COVERAGE, UNTESTED, Measure
 from testbed.analysis.summaries._row import Row
 from testbed.analysis.summaries.differences import Comparison
-from testbed.analysis.verdicts.verdict import REFUTED, SUPPORTED, VERIFIED
-from testbed.reports import _law_verdicts, _marks, _table_layout, text_tables
+from testbed.experiment.faults.kinds import KINDS
+from testbed.reports import (
+    _bound_columns,
+    _footnotes,
+    _law_verdicts,
+    _marks,
+    _table_layout,
+    text_tables,
+)
 from testbed.reports._table_layout import Heading, Texts
 from testbed.reports.terminal import Terminal
 from testbed.reports.text_tables import Column
@@ -29,9 +43,8 @@ MAX_CELLS = 40
 """A terminal or a notebook shows no more cells."""
 _LONGEST_BASELINE = 8
 """A longer name would widen each column of factors, so it stands below the table."""
-INDENT = len("( ) ")
-"""The width of the marks below a table, and the indent of each wrapped line there."""
-_BOUND_WORDS = {SUPPORTED: "kept", VERIFIED: "kept", REFUTED: "broken"}
+INDENT = _footnotes.INDENT
+_ASCII = str.maketrans({"×": "x", "±": "+-", **_footnotes.MARKS})
 
 
 @dataclass(frozen=True)
@@ -45,37 +58,54 @@ class Change:
 Rows = Sequence[TableCell | Change]
 
 
-def show(console: Terminal, answer: Answer) -> None:
-    """Prints the sentences, the table, and the notes on it. A single cell has no table, so a line
-    has the means that its bounds are about, and another one the figures that decided."""
-    signs = str.maketrans({"×": "x", "±": "+-"}) if console.options.ascii_only else {}
-    if answer.opening:
-        console.say(answer.opening, style="bold")
-    if (
-        not answer.tables
-        and len(answer.rows) == 1
-        and (of_bounds := _cheapest.bound_figures(answer.rows))
-    ):
-        columns = (text_tables.of_figure(each, answer.rows) for each in of_bounds)
-        means = ", ".join(f"{each.head} {each.cells[0]}" for each in columns if each.cells[0])
-        console.say(f"means: {means}".translate(signs), indent=2)
-    if not answer.tables and len(answer.rows) == 1:
-        for each in answer.rows[0].get("bounds", ()):
-            if each.get("share") and (share := _format_measured(each)):
-                needed = f"{_percent(each['share'])} must"
-                console.say(f"{each['bound']}: {share} of the runs kept it; {needed}", indent=2)
+def show(
+    console: Terminal, answer: Answer, *, details: bool = False, max_cells: int | None = MAX_CELLS
+) -> None:
+    """Prints the verdicts on bounds, the table, and the notes on it. `details` adds the caveats on
+    figures that are not shown."""
+    signs = _ASCII if console.options.ascii_only else {}
+    opening = list_opening(answer)
+    for at, text in enumerate(opening):
+        console.say(text.translate(signs), style="" if at else "bold", indent=INDENT if at else 0)
     for table in answer.tables:
-        texts = tabulate(table, answer.closing, MAX_CELLS)
-        lines = _table_layout.lay_out(texts, console.width, signs)
-        if "" in lines:  # it took several blocks
-            narrow = tabulate(table, answer.closing, MAX_CELLS, narrow=True)
-            lines = min(lines, _table_layout.lay_out(narrow, console.width, signs), key=len)
-        console.unbroken(
-            "\n".join(["", *lines, ""] if answer.opening or table.kind else [*lines, ""])
-        )
-        console.say("\n".join(texts.notes), indent=INDENT)
-    for line in dict.fromkeys(answer.footnotes) if answer.tables else ():
+        lines, texts = _fit(table, max_cells, console.width, signs)
+        console.unbroken("\n".join(["", *lines, ""] if opening or table.kind else [*lines, ""]))
+        notes = [*texts.notes, *texts.details] if details else texts.notes
+        console.say("\n".join(notes).translate(signs), indent=INDENT)
+    for line in (
+        _caveat.select(answer.footnotes, Place.LINE, Place.DETAILS) if answer.tables else ()
+    ):
         console.say(line, indent=INDENT)
+
+
+def list_opening(answer: Answer) -> list[str]:
+    """The lines above the table; without a table, the whole answer."""
+    if answer.tables or answer.given_headline is not None:
+        return [*filter(None, _caveat.select(answer.statements, Place.LINE))]
+    lines = _caveat.select([*answer.statements, *answer.caveats], Place.LINE, Place.DETAILS)
+    for row in (table.grid.cells[0].row for table in answer.single_cells):
+        lines[1:1] = _bound_columns.describe_verdicts(row)
+        lines += _bound_columns.describe_means(row)
+    return lines
+
+
+def _fit(
+    table: Table, max_cells: int | None, width: int, signs: dict[int, str]
+) -> tuple[list[str], Texts]:
+    """The lines of a table, and its texts. If the usual form is too wide, the shortest wins."""
+
+    def lay_out(**form: bool) -> tuple[_table_layout.Layout, Texts]:
+        texts = tabulate(table, max_cells, **form)
+        return _table_layout.lay_out(texts, width, signs), texts
+
+    forms = [lay_out()]
+    usual = forms[0][0]
+    if usual.breaks_names or usual.is_split:
+        forms.append(lay_out(unnamed=True))
+    if usual.is_split:
+        forms.append(lay_out(narrow=True))
+    layout, texts = min(forms, key=lambda form: (len(form[0].lines), form[0].breaks_names))
+    return layout.lines, texts
 
 
 def for_comparison(found: Comparison) -> tuple[Answer, list[Column], list[str]]:
@@ -93,7 +123,7 @@ def for_template(answer: Answer) -> dict[str, Any]:
     return {
         "answer": answer,
         "laws": _law_verdicts.make_blocks(answer.laws),
-        "effects": [tabulate(table, answer.closing) for table in answer.tables],
+        "effects": [tabulate(table) for table in answer.tables],
         "all_effects": [_list_comparisons(table) for table in answer.tables if table.lines],
     }
 
@@ -108,70 +138,90 @@ def _list_comparisons(table: Table) -> list[Column]:
 
 
 def tabulate(
-    table: Table, closing: str, max_cells: int | None = None, *, narrow: bool = False
+    table: Table, max_cells: int | None = None, *, narrow: bool = False, unnamed: bool = False
 ) -> Texts:
-    """The texts of a table. Its notes leave out what the `closing` below them says. In a
-    `narrow` one, settings that are no numbers join the names, which may stand above their rows."""
+    """The texts of a table. In a `narrow` one, settings that are no numbers join the names, which
+    may stand above their rows. In an `unnamed` one, a name that all rows have is in the caption."""
     cells = _select(table, max_cells or len(table.grid.cells))
     keys, inner = _choose_keys(table, cells)
     if narrow:
         keys = [key for key in keys if key in (inner, *table.grid.numeric, *_settings.IN_COLUMNS)]
     names = dict(zip(cells, table.grid.names(cells, but=keys), strict=True))
     rows = [*_arrange(table, names, keys, inner)]
-    summaries = [cell.row for cell in cells]
     baseline = dict(table.baseline)
     protocol, variant = baseline.pop("protocol", ""), _settings.phrases(baseline)
     base = _settings.label(protocol, variant) if protocol else variant or "first"
     versus = f"vs {base}" if len(base) <= _LONGEST_BASELINE else "factor"
     headings = [*_make_headings(table, rows, versus)]
-    columns = [
-        replace(column, terms="") if column.terms[1:] in closing else column
-        for heading in headings
-        for column in heading.columns
-    ]
-    runs = figures.span([*filter(None, map(figures.healthy, summaries))] or [0])
-    sample = "single runs" if runs == "1" else f"means of {runs} runs"
-    conditions = f"{table.grid.conditions(cells, with_size=True)} {table.kind}".strip()
-    entries = [entry for column in columns for entry in column.entries]
-    total = len(table.grid.cells)
-    settings = text_tables.of_settings(summaries, excluded=table.grid.swept)
-    remarks = dict.fromkeys(each.note for each in settings)
-    opening = [
-        f"these are {len(cells)} of {total:,} cells; the report page has all"
-        if len(cells) < total
-        else "",
-        f"{sample}{_remarks.describe_length(summaries)} {conditions}".strip()
-        + (", with 95% intervals" if any(each.has_interval for each in entries) else ""),
-        f"factors are against {base}"
-        if len(base) > _LONGEST_BASELINE and any(each.has_factors for each in headings)
-        else "",
-        *remarks,
-        *dict.fromkeys(column.terms for column in columns if "*" not in dict(column.marks)),
-    ]
-    marks = _explain_parentheses(table, rows)
-    marks += _marks.explain(entries)
-    marks += dict.fromkeys(mark for column in columns for mark in column.marks)
-    notes = [
-        " ".join(sentences(opening)),
-        *(f"{sign} ".ljust(INDENT) + meaning for sign, meaning in marks),
-        *sentences(dict.fromkeys(column.note for column in columns)),
-    ]
     labels = _name_rows(rows, names, keys)
     if narrow:  # lets a head wrap after an underscore
         labels = [replace(column, head=column.head.replace("_", "_ ")) for column in labels]
-    return Texts(labels, headings, notes)
+    name = ""
+    if unnamed and keys and len({*names.values()}) == 1:
+        name, labels[0] = names[cells[0]], Column("", [""] * len(rows))
+    caption = " ".join(sentences(_write_caption(table, cells, headings, name, base)))
+    columns = [column for heading in headings for column in heading.columns]
+    legend = [
+        *_explain_parentheses(table, rows),
+        *_marks.explain([entry for column in columns for entry in column.entries]),
+        *(mark for column in columns for mark in column.marks),
+    ]
+    signs = {_caveat.PARENTHESES: "( )", _caveat.PARTIAL_COSTS: "*"}
+    measures = [measure for _, measure in _order_measures(table, [cell.row for cell in cells])]
+    if {c for c in cells if any(_explain_gap(m, c.row) for m in measures)} == {*table.failed}:
+        signs[_caveat.GAPS] = "-"
+    headings, footnotes, unplaced = _footnotes.annotate(headings, legend, table.caveats, signs)
+    lines, details = (sentences(_caveat.select(unplaced, p)) for p in (Place.LINE, Place.DETAILS))
+    changes = [at for at, row in enumerate(rows) if isinstance(row, Change)]
+    return Texts(labels, headings, [caption, *footnotes, *lines], details, changes)
+
+
+def _write_caption(
+    table: Table, cells: Sequence[TableCell], headings: Sequence[Heading], name: str, base: str
+) -> Iterator[str]:
+    """Says what was run. `name` is that of all rows, if no column has it; `base` the baseline's."""
+    rows, total = [cell.row for cell in cells], len(table.grid.cells)
+    columns = [column for heading in headings for column in heading.columns]
+    if len(cells) < total:
+        yield f"these are {len(cells)} of {total:,} cells; the report page has all"
+    runs = figures.span([*filter(None, map(figures.healthy, rows))] or [0])
+    sample = "single runs" if runs == "1" else f"means of {runs} runs"
+    conditions = f"{table.grid.conditions(cells, with_size=True)} {table.kind}".strip()
+    parts = [name, f"{sample}{_remarks.describe_length(rows)} {conditions}".strip()]
+    if any(entry.has_interval for column in columns for entry in column.entries):
+        parts.append("with 95% intervals")
+    yield ", ".join(filter(None, parts))
+    if len(base) > _LONGEST_BASELINE and any(each.has_factors for each in headings):
+        yield f"factors are against {base}"
+    *paired, loss = text_tables.of_settings(rows, excluded=table.grid.swept)
+    yield from dict.fromkeys(each.note for each in paired)
+    kinds = (KINDS[kind] for row in rows for kind in row.get("fault_kinds", ()))
+    if not any(kind.of_network or "drop" in kind.steps for kind in kinds):  # see `faults:`
+        yield loss.note
+    subjects = {subject for text in table.caveats for subject in _caveat.as_caveat(text).about}
+    if _caveat.ROUND_LENGTH in subjects or any(column.needs_round for column in columns):
+        yield _equal_terms.rounds_of(rows)
+    if hidden := [cell.row for cell in table.failed if cell not in cells]:
+        coverage = table.measures[0].shown.share(hidden[0]) if table.measures else 0
+        lowest = f"{figures.part_of(100 * coverage, 100)}%"
+        yield f"{len(hidden):,} of the cells that are not shown fell short, down to {lowest}"
 
 
 def _explain_parentheses(table: Table, rows: Rows) -> list[tuple[str, str]]:
     """Only a factor that was tested can be said to lie within chance."""
     lines = (row.line if isinstance(row, Change) else table.rivals.get(row) for row in rows)
-    reasons = {
-        "has no test" if effect.result == UNTESTED else "may be chance"
+    effects = [
+        effect
         for line in filter(None, lines)
         for at, effect in enumerate(line.effects)
         if line.is_unproven(at)
-    }
-    return [("( )", " or ".join(sorted(reasons)))] if reasons else []
+    ]
+    untested = [effect for effect in effects if effect.result == UNTESTED]
+    reasons = ["may be chance"] if len(untested) < len(effects) else []
+    if untested:
+        is_cut = all(effect.shape == NO_TEST for effect in untested)
+        reasons.append("has no test because runs were incomplete" if is_cut else "has no test")
+    return [("( )", ", or ".join(reasons))] if reasons else []
 
 
 def _select(table: Table, count: int) -> list[TableCell]:
@@ -259,67 +309,29 @@ def _make_headings(table: Table, rows: Rows, versus: str) -> Iterator[Heading]:
 
     if any(row["voided"] for row in summaries):
         yield Heading("", [spread(Column("", [*map(text_tables.runs, summaries)]), "runs")])
-    stated = set()
-    for at, measure in enumerate(table.measures):
-        if all(_explain_gap(measure, row) for row in summaries):
-            continue
-        stated.add(measure.figure.metric)
+    measures = _order_measures(table, summaries)
+    for at, measure in measures:
         means = _format_means(measure, summaries)
         lines = (table.rivals.get(row) if isinstance(row, TableCell) else None for row in rows)
         factors = Column(versus, [line.factor(at) if line else "" for line in lines])
         has_factors = any(factors.cells) and measure.kind != COVERAGE
         columns = [spread(means, "mean", at), *([factors] if has_factors else [])]
-        yield Heading(means.head, columns, has_factors)
+        topic = measure.shown.topic
+        is_coverage = topic and topic.best == 1 and topic.metric == measure.figure.metric
+        subjects = measure.figure.metric, COVERAGE if is_coverage else measure.kind
+        yield Heading(means.head, columns, has_factors, subjects)
+    stated = {measure.figure.metric for _, measure in measures}
     for column in () if stated else text_tables.measured(summaries)[1:]:
         yield Heading(column.head, [spread(column, "mean")])
-    of_bounds = {each.metric: each for each in _cheapest.bound_figures(summaries)}
-    bounds = [{each["metric"]: each for each in row.get("bounds", ())} for row in summaries]
-    for metric, bound in {k: each for own in bounds for k, each in own.items()}.items():
-        has_means = metric in of_bounds and metric not in stated
-        share = bound.get("share")
-        texts = _format_verdicts([own.get(metric) for own in bounds], bool(share) or not has_means)
-        verdicts = spread(Column("", texts), "runs in bound" if share else "bound")
-        needs = f"{_percent(share)} of the runs must keep" if share else ""
-        if has_means:
-            means = text_tables.of_figure(of_bounds[metric], summaries, narrow=True)
-            note = f'"{means.head}" has the bound {bound["bound"]}{needs and f", which {needs}"}'
-            yield Heading(means.head, [spread(means, "mean"), replace(verdicts, note=note)])
-            continue
-        note = needs and f"{needs} the bound {bound['bound']}"
-        if {*texts} == {"open"} and not any(metric in row for row in summaries):
-            note = f"these runs have no {metric}"
-        yield Heading(bound["bound"], [replace(verdicts, note=note)])
+    for heading in _bound_columns.make_headings(summaries, stated):
+        yield replace(heading, columns=[spread(each, each.head) for each in heading.columns])
 
 
-def name_verdict(bound: Mapping[str, Any]) -> str:
-    """Whether a cell's bound is "kept", "broken" or "open"."""
-    return _BOUND_WORDS.get(bound["verdict"], "open")
-
-
-def _format_verdicts(bounds: Sequence[Mapping[str, Any] | None], with_figures: bool) -> list[str]:
-    """For each cell, the figure that decided its bound, and the verdict: "72% broken"."""
-    words = [name_verdict(each) if each else "" for each in bounds]
-    measured = [_format_measured(each) if each and with_figures else "" for each in bounds]
-    width = max(map(len, words)) if any(measured) else 0  # aligns the figures
-    return [f"{text} {word:<{width}}".lstrip() for text, word in zip(measured, words, strict=True)]
-
-
-def _format_measured(bound: Mapping[str, Any]) -> str:
-    """The share of the runs that kept a bound, or the mean of a load; "" if it decided nothing.
-    A share is not rounded to none, to all, or to the share that is needed."""
-    if (value := bound.get("measured")) is None:
-        return ""
-    if not bound["share"]:
-        return figures.number(value, 3)
-    limits = [limit for limit in (0, bound["share"], 1) if not math.isclose(limit, value)]
-    digits = next(
-        (n for n in range(2, 9) if all(round(value, n) != round(limit, n) for limit in limits)), 9
-    )
-    return _percent(round(value, digits))
-
-
-def _percent(share: float) -> str:
-    return f"{100 * share:.10g}%"
+def _order_measures(table: Table, rows: Sequence[Row]) -> list[tuple[int, Measure]]:
+    """The measures that some row has, each with its index. The coverage comes first, because missed
+    hosts change the meaning of all others."""
+    indexed = sorted(enumerate(table.measures), key=lambda pair: pair[1].kind != COVERAGE)
+    return [(at, each) for at, each in indexed if not all(_explain_gap(each, r) for r in rows)]
 
 
 def _explain_gap(measure: Measure, row: Row) -> str:
@@ -334,6 +346,8 @@ def _format_means(measure: Measure, rows: Sequence[Row]) -> Column:
         column = Column("", [measure.amounts([row]) for row in known])
     else:
         column = text_tables.of_figure(measure.figure, known, narrow=True)
+    if omission := max(_chosen.describe_omission(measure, row) for row in known):
+        column = replace(column, note=column.note or omission)
     means = iter(column.cells)
     reasons = " or ".join(dict.fromkeys(filter(None, gaps)))
     return replace(

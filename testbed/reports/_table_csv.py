@@ -35,7 +35,7 @@ from testbed.analysis.summaries.figures import Figures, Mean
 from testbed.errors import Notice
 from testbed.experiment.files import spreadsheet
 from testbed.records import atomic_files, run_directory
-from testbed.reports import _effects_table, _trials, redraw
+from testbed.reports import _bound_columns, _trials, redraw
 
 FILE = "table.csv"
 
@@ -100,7 +100,7 @@ def _list_records(all_rows: Sequence[Row], swept: Sequence[str] = ()) -> Iterato
                 record[f"{name}_bound"] = bound["bound"]
                 if bound["share"]:
                     record[f"{name}_runs_in_bound"] = bound["measured"]
-                record[f"{name}_verdict"] = _effects_table.name_verdict(bound)
+                record[f"{name}_verdict"] = _bound_columns.name_verdict(bound)
             records.append(record)
         phase = {"while": kind.removeprefix("while ")} if kind else {}
         taken = {name for record in records for name in record}

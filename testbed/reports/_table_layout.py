@@ -25,6 +25,8 @@ class Heading:
     title: str
     columns: Sequence[Column]
     has_factors: bool = False
+    subjects: tuple[str, ...] = ()
+    """Its metric and its kind of measure, by which a caveat finds it."""
 
 
 @dataclass(frozen=True)
@@ -34,15 +36,28 @@ class Texts:
     keys: Sequence[Column]
     headings: Sequence[Heading]
     notes: Sequence[str]
+    """The caption, a line for each mark, and the caveats on the runs as a whole."""
+    details: Sequence[str] = ()
+    """The caveats on figures that are not shown."""
+    changes: Sequence[int] = ()
+    """The indices of the rows of change. A block leaves them out where they are empty."""
 
 
-def lay_out(texts: Texts, width: int, signs: dict[int, str]) -> list[str]:
-    """The lines of the first layout that fits the width. `signs` replace characters."""
+@dataclass(frozen=True)
+class Layout:
+    lines: list[str]
+    is_split: bool
+    """Whether the measures are in several blocks."""
+    breaks_names: bool
+
+
+def lay_out(texts: Texts, width: int, signs: dict[int, str]) -> Layout:
+    """The first layout that fits the width. `signs` replace characters."""
     names = [texts.keys[0].head, *texts.keys[0].cells]
     keys, footnotes = _shorten(texts.keys[1:], width // 2)
     layouts = []
     for breaks_names, gap, head_width in product((False, True), _GAPS, (width, *_HEAD_WIDTHS)):
-        indent = max(map(len, names)) + len(gap)
+        indent = _measure_names(names, gap)
         left = [_align_key(key, head_width) for key in keys]
         blocks, room = [[*left]], width if breaks_names else width - indent
         for heading in texts.headings:
@@ -53,11 +68,15 @@ def lay_out(texts: Texts, width: int, signs: dict[int, str]) -> list[str]:
             blocks[-1].append(strip)
         lines = []
         for block in filter(None, blocks):
-            lines += ["", *_add_names(_join(block, gap), names, gap, width)]
+            joined, own = _join(block, gap), [*names]
+            for from_end in (at + 1 - len(names) for at in texts.changes):
+                if not any(strip[from_end].strip() for strip in block[len(left) :]):
+                    del joined[from_end], own[from_end]
+            lines += ["", *_add_names(joined, own, gap, width)]
         rank = max([width, *map(len, lines)]), len(blocks), len(lines) if breaks_names else 0
-        layouts.append((rank, lines[1:]))
-    _, lines = min(layouts, key=lambda layout: layout[0])
-    return lines + [line for note in footnotes for line in _wrap(note, width)]
+        layouts.append((rank, Layout(lines[1:], len(blocks) > 1, breaks_names)))
+    _, best = min(layouts, key=lambda layout: layout[0])
+    return replace(best, lines=best.lines + [line for n in footnotes for line in wrap(n, width)])
 
 
 def _shorten(keys: Sequence[Column], room: int) -> tuple[list[Column], list[str]]:
@@ -81,7 +100,7 @@ def _pad(texts: Sequence[str]) -> list[str]:
 
 def _align_key(key: Column, head_width: int) -> list[str]:
     """The lines of a setting's column. A space after an underscore only allows a line break."""
-    head = _wrap(key.head, max(key.least, head_width))
+    head = wrap(key.head, max(key.least, head_width))
     return _pad([*(line.replace("_ ", "_") for line in head), *key.cells])
 
 
@@ -90,7 +109,7 @@ def _align(heading: Heading, head_width: int, signs: dict[int, str]) -> list[str
     columns = [[text.translate(signs) for text in (c.head, *c.cells)] for c in heading.columns]
     lines = [*map(" ".join, zip(*map(_pad, columns), strict=True))]
     room = max([head_width, len(lines[0]), *map(len, heading.title.split())])
-    return _pad([*_wrap(heading.title, room), *lines])
+    return _pad([*wrap(heading.title.translate(signs), room), *lines])
 
 
 def _join(strips: Sequence[list[str]], gap: str) -> list[str]:
@@ -100,17 +119,21 @@ def _join(strips: Sequence[list[str]], gap: str) -> list[str]:
     return [*map(gap.join, zip(*padded, strict=True))]
 
 
+def _measure_names(names: Sequence[str], gap: str) -> int:
+    return max(map(len, names)) + len(gap) if any(names) else 0
+
+
 def _add_names(lines: Sequence[str], names: Sequence[str], gap: str, width: int) -> Iterator[str]:
     """Writes the names before the last lines, or above them if they have no room."""
-    indent = " " * min(max(map(len, names)) + len(gap), width - len(lines[0]))
+    indent = " " * min(_measure_names(names, gap), width - len(lines[0]))
     for at, text in enumerate(lines, len(names) - len(lines)):
         name, line = names[at] if at >= 0 else "", indent + text
         if name and line.startswith(" " * len(name + gap)):
             line = name + gap + line[len(name + gap) :]
         elif at:  # the names need no head
-            yield from _wrap(name, width)
+            yield from wrap(name, width)
         yield line.rstrip()
 
 
-def _wrap(text: str, width: int) -> list[str]:
+def wrap(text: str, width: int) -> list[str]:
     return textwrap.wrap(text, width, break_long_words=False, break_on_hyphens=False)

@@ -132,7 +132,7 @@ class Outcome:
         claims are judged."""
         console = Terminal()
         _law_verdicts.show(console, self._answer.laws, self.run_dir)
-        _effects_table.show(console, self._answer)
+        _effects_table.show(console, self._answer, details=self.details)
         if not self.brief:
             if line := _settings.fixed_line(self.summary):
                 console.say(line, indent=2)

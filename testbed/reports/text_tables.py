@@ -83,6 +83,10 @@ class Column:
     """The means from which the `cells` were made."""
     head_mark: str = ""
     """The sign at the end of the heading, if any."""
+    footnote: str = ""
+    """The `terms` for the table of an answer, where a mark points to the column."""
+    needs_round: bool = False
+    """Whether the figures depend on the length of a round."""
 
     @property
     def least(self) -> int:
@@ -289,6 +293,7 @@ def not_compared(found: Comparison) -> list[str]:
         ),
         *(f"{', '.join(names)}: {note}" for note, names in labels_by_note.items() if note),
         *([ratio_note] if found.rows else []),
+        *found._faults,
     ]
 
 
@@ -389,22 +394,26 @@ def _annotate_column(column: Column, figure: Figure, rows: Sequence[Row]) -> Col
     """Returns the column with a note on how it was measured: the round length for a time in
     seconds, or the end of the count for a cost."""
     if _equal_terms.in_seconds(figure.metric) or figure.metric == _cheapest.PEAK_MBIT:
-        return replace(column, terms=_equal_terms.rounds_of(rows))
+        return replace(column, terms=_equal_terms.rounds_of(rows), needs_round=True)
     if figure.metric in (figures.LOAD, _loads.GROUPS_PER_ROUND) and not figures.is_saturated(rows):
         count_ends = {row.get("cost_until", "") for row in rows} - {"", _costs.UNTIL_LAST}
         until = _costs.UNTIL_END if len(count_ends) > 1 else "".join(count_ends)
         if _equal_terms.mixes_windows(figure.metric, rows):
             until = f"{until or _costs.UNTIL_LAST}, or until the end of a protocol that stops"
             until += ", and these two cannot be compared"
+        elif until:
+            column = replace(column, footnote=f"the mean {until}")
         return replace(column, terms=until and f"a load per round is the mean {until}")
     if figure.metric == _loads.CROSSINGS:
         if _loads.has_crossings(rows):
             sent = f"the packets sent between subnets {_costs.UNTIL_LAST}"
             terms = f"the core's load is {sent}, as its counts confirm"
-            return replace(column, head="core load per round", terms=terms)
-        return replace(column, terms=f'"sent between subnets" is {_loads.describe_crossings(rows)}')
+            return replace(column, head="core load per round", terms=terms, footnote=terms)
+        meaning = _loads.describe_crossings(rows)
+        return replace(column, terms=f'"sent between subnets" is {meaning}', footnote=meaning)
     if figure.metric == "traffic_to_last":
-        return replace(column, terms=f"messages are counted {figure.counted(rows)}")
+        counted = f"counted {figure.counted(rows)}"
+        return replace(column, terms=f"messages are {counted}", footnote=counted)
     if not (words := _equal_terms.partial_words(figure.metric, rows)):
         return column
     if words == _costs.UNTIL_LAST and any(

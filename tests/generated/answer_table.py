@@ -41,6 +41,7 @@ def check(
         require(len(cells) == 1 or "No multicast was sent" in screen.text, "there is no table")
         return
     own = find_cells(screen, cells)
+    check_causes(screen, cells)
     texts = [
         " ".join([*row.keys, *row.keys.values(), "nodes loss_ratio"])
         + " ".join(tables.fixed_settings(screen, cell))
@@ -48,6 +49,7 @@ def check(
     ]
     tables.check_differences_named([*own.values()], texts)
     titles = [title.rstrip("*") for title, _ in screen.table[0].entries]
+    require(not any(map(_is_coverage, titles[1:])), "the coverage is not the first column")
     for effect in (each for each in effects if each["first"] is not None):
         require(effect["unit"] in titles, f"no column has the {effect['unit']}")
     for title, head in screen.table[0].entries:
@@ -65,14 +67,14 @@ def check(
     for row, cell in own.items():
         texts = [text for (_, head), text in row.entries.items() if head == "bound"]
         bounds.check_shares(screen, cells, cell, texts)
-        words = [text.rpartition(" ")[2] for text in texts]
+        words = [re.match(r"\w*", text)[0] for text in texts]
         broken = sum(cell in each for each in bounds.breakers(screen, cells).values())
         require(words.count("broken") == broken, f"{cell} broke {broken} bounds, not {words}")
         require(({*words} == {"kept"}) <= (cell in keepers), f"{cell} did not keep the bounds")
 
 
 def check_choice(screen: Screen, cells: Sequence[Cell], chosen: Sequence[str]) -> None:
-    """The chosen metrics are the first columns, in their order. The text names all others."""
+    """The chosen metrics follow the coverage, in their order. The text names all others."""
     if not screen.table or not any(run.sent for cell in cells for run in cell.runs):
         return
     named = " ".join(re.findall(r"lack the metrics? [\w, ]+|no mean of \w+", screen.text))
@@ -81,9 +83,22 @@ def check_choice(screen: Screen, cells: Sequence[Cell], chosen: Sequence[str]) -
         require(f"no mean of {name}" in named or not is_due(name, cells), f"the runs have {name}")
     due = [name for name in chosen if name not in left_out]
     titles = [title.rstrip("*") for title, head in screen.table[0].entries if head == "mean"]
+    titles = [title for title in titles if not _is_coverage(title)]
     require(len(titles) >= len(due), f"the columns {titles} are not {due}")
     for name, title in zip(due, titles, strict=False):
         require(name in [*_find_metrics(title)], f"the column {title!r} is not {name}")
+
+
+def _is_coverage(title: str) -> bool:
+    return any(re.fullmatch(words, title) for words in SHARES)
+
+
+def check_causes(screen: Screen, cells: Sequence[Cell]) -> None:
+    """A footnote counts no more failed runs than the table has."""
+    runs = [run for cell in cells for run in cell.runs]
+    failed = sum(bool(run.hosts["missed"]) for run in runs)
+    for count, total in re.findall(r"stopped spreading in (\d+) of all (\d+) runs", screen.text):
+        require(int(count) <= failed and int(total) == len(runs), f"{failed} of {len(runs)} failed")
 
 
 def is_due(metric: str, cells: Sequence[Cell]) -> bool:

@@ -63,16 +63,18 @@ def breakers(screen: Screen, cells: Sequence[Cell]) -> dict[str, set[Cell]]:
 
 
 def check_shares(screen: Screen, cells: Sequence[Cell], cell: Cell, texts: Sequence[str]) -> None:
-    """The `texts` in a cell's columns of bounds, such as "72% broken", agree with that table."""
+    """The `texts` in a cell's columns of bounds ("kept by 9 of 9 runs") agree with it."""
     rows = [row for row in screen.verdicts if HEAD in row and _cell_of(row, cells) is cell]
     for text, row in zip(filter(None, texts), rows, strict=True):
-        share, _, word = text.rpartition("% ")
+        found = re.fullmatch(r"(\w+)(?:(?: by|,) (\d+) of (\d+) runs?(?: in bound)?)?", text)
+        require(found, f"{text!r} is not understood")
+        word, count, runs = found.groups()
         require(WORDS.get(word, word) == row["verdict"], f"{text!r} for {row}")
-        require(share or word == "open", f"{text!r} lacks the share that decided")
-        if share:
-            measured = 100 * number(row["measured"].split()[0])  # it has three digits
-            rounding = 0.5 * 10 ** -len(share.partition(".")[2])
-            require(abs(number(share) - measured) <= rounding + 0.051, f"{text!r} for {row}")
+        require(count or word == "open", f"{text!r} lacks the count that decided")
+        if count:
+            kept = int(runs) - int(count) if word == "broken" else int(count)
+            measured = row["measured"].split()[0]
+            require(shows(measured, kept / int(runs), 0.005), f"{text!r} for {row}")
 
 
 def _cell_of(row: dict[str, str], cells: Sequence[Cell]) -> Cell:

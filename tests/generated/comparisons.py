@@ -148,7 +148,12 @@ def check_printed(sentences: Sequence[str], effects: Sequence[Effect], screen: S
     subjects = tuple(f"{subject(each).lower()}: " for each in effects)
     for sentence in sentences:
         is_comparison = sentence.lower().startswith(subjects) or re.search(ON_LINES, sentence)
-        require(is_comparison or f"{sentence}." in screen.text, f"the screen lacks {sentence!r}")
+        due = sentence[1:]  # a footnote has no capital letter
+        if re.match("The experiment (also )?has the fault", sentence):
+            due = "faults: "
+        elif breach := re.match(r".(.+): (\d+ of \d+) runs broke it", sentence):
+            due = f"{breach[1]}: broken by {breach[2]} run"
+        require(is_comparison or due in screen.text, f"the screen lacks {sentence!r}")
 
 
 def check_sentence(text: str, effects: Sequence[Effect], cells: Sequence[Cell], topic: str) -> None:

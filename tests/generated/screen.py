@@ -10,7 +10,8 @@ COLUMNS = 80
 BAR = "│"
 """Marks the border between two columns. With a space there, heads of several words would be
 ambiguous."""
-LAST_HEAD = r"\b(mean( +(vs .+|factor))?|bound)$"
+LAST_HEAD = r"\b(mean( +(vs .+|factor))?|bound(: .+)?)$"
+MARKS = "†‡§¶"
 RULE = "─"
 NUMBER = r"\d+(?:,\d{3})*(?:\.\d+)?"
 
@@ -82,7 +83,21 @@ def read(output: str, rows: list[dict[str, str]], legend: str) -> Screen:
             _add_block(screen, block, footnotes)
         else:
             screen.text = _joined([screen.text, *block])
+    if screen.table:
+        _check_marks(blocks)
+        named = re.findall(r"(?:^|\n\n)([^\n]+), (?:means of|single runs)", output)
+        for row in (row for row in screen.table if not row.keys["protocol"]):
+            require(named, "nothing names the protocol")
+            row.keys["protocol"] = named[0][0].lower() + named[0][1:]
     return screen
+
+
+def _check_marks(blocks: Sequence[Sequence[str]]) -> None:
+    """Each mark in a head has one footnote, and each footnote has a mark."""
+    lines = [line for block in blocks for line in block]
+    used = {sign for line in lines if BAR in line for sign in line if sign in MARKS}
+    explained = [line[0] for line in lines if re.match(f"[{MARKS}] ", line)]
+    require(sorted(used) == sorted(explained), f"the marks {used} have the footnotes {explained}")
 
 
 def _joined(lines: Sequence[str]) -> str:
@@ -101,7 +116,7 @@ def _add_block(screen: Screen, block: Sequence[str], footnotes: dict[str, str]) 
         return [name, *rest.rjust(len(line)).split(BAR)]
 
     heads = [("protocol",), *[*zip(*map(split, block[:height]), strict=True)][1:]]
-    count = sum(not re.match(r" *(mean|(runs in )?bound)\b", head[-1]) for head in heads)
+    count = sum(not re.match(r" *(mean|bound)\b", head[-1]) for head in heads)
     settings = [_joined(head).replace("_ ", "_") for head in heads]
     rows, names, above = [], [], [""] * count
     for line in block[height:]:
@@ -116,14 +131,22 @@ def _add_block(screen: Screen, block: Sequence[str], footnotes: dict[str, str]) 
         change = keys[-1] if re.fullmatch("change|.+ vs .+", keys[-1]) else ""
         rows.append(TableRow(dict(zip(settings, above, strict=False)), change))
         for (*title, head), text in zip(heads[count:], texts[count:], strict=True):
-            end = re.match(r" *(runs in )?\w+", head).end()
+            end = re.match(r" *\w+", head).end()
             for part in (slice(end), slice(end, None)):
-                if name := head[part].strip().removeprefix("runs in "):
-                    rows[-1].entries[_joined(title), name] = text[part].strip()
+                if name := head[part].strip().partition(": ")[0]:
+                    rows[-1].entries[_joined(title).rstrip(MARKS), name] = text[part].strip()
     screen.table = screen.table or rows
-    for known, row in zip(screen.table, rows, strict=True):
-        require(known.keys == row.keys, "the blocks of the table have different rows")
-        known.entries |= row.entries
+    cells = [[row.keys for row in each if not row.change] for each in (screen.table, rows)]
+    require(cells[0] == cells[1], "the blocks of the table have different rows")
+    free = [*screen.table]
+    for row in rows:  # a block leaves out its empty rows of change
+        if known := next((each for each in free if each.keys == row.keys), None):
+            free.remove(known)
+            known.entries |= row.entries
+        else:
+            screen.table.append(row)
+    for row in screen.table:
+        row.entries = dict.fromkeys(screen.table[0].entries, "") | row.entries
 
 
 def _add_verdicts(screen: Screen, head: Sequence[str], body: Sequence[str]) -> None:

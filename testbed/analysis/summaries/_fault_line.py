@@ -1,6 +1,6 @@
 """The line in which a result says what its faults did to which hosts, and when.
 
-    faults:  the hosts of s1 are cut off from the others, from the start for 10 rounds
+    faults:  the hosts of s1 are cut off from the rest, from the start for 10 rounds
 
 Each kind of fault has its sentence in `KINDS`, and this module fills in the blanks. Values that
 differ between cells are joined by "or".
@@ -94,6 +94,7 @@ def _describe_fault(variants: Sequence[_Variant]) -> str:
     if link or router:
         links, is_single = f"the link {link or f'above {router}'}", True
     s = "s" if is_single else ""
+    each_time = " each time" if len(variants[0].times) > 1 else ""
     blanks = {
         "hosts": hosts,
         "links": links,
@@ -102,7 +103,7 @@ def _describe_fault(variants: Sequence[_Variant]) -> str:
         "s": s,
         "es": "es" if is_single else "",
         "at": at,
-        "during": f"{since} for {length}" if length else since,
+        "during": f"{since} for {length}{each_time}" if length else since,
         "restart": f", and restart{s} {length} later" if length else "",
         "period_s": f"{SLOW_PERIOD_S:g}",
         "changes": _describe_weather(variants),
@@ -131,10 +132,10 @@ def _describe_start(variants: Sequence[_Variant], infected: str) -> tuple[str, s
     unit = "round {}" if first.at_s is None else "{} s"
     repeats = zip(*(each.times for each in variants), strict=True)
     moments = [unit.format(_format_numbers(times)) for times in repeats]
-    if len(moments) > _MAX_VALUES:
+    if len(moments) > _MAX_VALUES or len({*moments}) < len(moments):
         often = f"{len(moments)} times between {moments[0]} and {moments[-1]}"
         return often, often
-    return f"at {' and at '.join(moments)}", f"from {' and from '.join(moments)}"
+    return f"at {join_words(moments)}", f"from {join_words(moments)}"
 
 
 def _name_targets(variants: Sequence[_Variant]) -> tuple[str, bool]:

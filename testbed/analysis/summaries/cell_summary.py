@@ -202,6 +202,8 @@ def _bounds_by_cell(tables: RunTables) -> dict[int, list[dict[str, Any]]]:
                 "verdict": verdict.verdict,
                 "measured": float(verdict.measured) if has_figure else None,
                 "share": None if detail["metric"] in OF_MEAN else verdict.predicted,
+                "limits": detail["limits"],
+                "runs": detail["runs"] if has_figure else 0,
             }
             by_cell.setdefault(detail["cell"], []).append(entry)
     return by_cell

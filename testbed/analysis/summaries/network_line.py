@@ -11,6 +11,7 @@ from numpy import format_float_positional
 
 from testbed.analysis.queries import cell_conditions, networks
 from testbed.analysis.queries.cell_conditions import ENGINES_WITHOUT_NETWORK, from_cell
+from testbed.analysis.summaries import _fault_line
 from testbed.analysis.summaries._hierarchy_line import hierarchy_lines, name_cores
 from testbed.analysis.summaries._long_note import LongNote
 from testbed.experiment._path_ranges import (
@@ -42,21 +43,22 @@ def of_runs(tables: Sequence[RunTables]) -> list[str]:
 
 def of_cells(cells: Iterable[Mapping[str, Any]], engine: str = "") -> list[str]:
     """A line for each topology of a manifest's cells, with ranges over all its cells. Further
-    lines name its core and groups, and what a script's network has lost."""
-    if engine in ENGINES_WITHOUT_NETWORK:
-        return ["network: none, because a model of rounds has no routers, delays or rates"]
+    lines name its core and groups, and what a script's network has lost. The line on the
+    faults comes first."""
     cells, by_topology = [*cells], defaultdict(list)
+    has_faults = any(cell.get("faults") for cell in cells)
+    lines = _fault_line.describe_cells([*map(from_cell, cells)]) if has_faults else []
+    if engine in ENGINES_WITHOUT_NETWORK:
+        return [*lines, "network: none, because a model of rounds has no routers, delays or rates"]
     for cell in cells:
         by_topology[cell["topology"]].append(cell)
-    lines: list[str] = []
     for name, own in by_topology.items():
         distinct = {
             (cell.get("network"), cell["nodes"], cell["loss_ratio"], repr(cell["parameters"])): cell
             for cell in own
         }
-        faults = ", without its faults" if any(cell.get("faults") for cell in own) else ""
         graphs = [*map(_graph, distinct.values())]
-        lines.append(_describe(name + faults, graphs))
+        lines.append(_describe(name, graphs))
         if name != "two_subnets" or own[0].get("network"):  # the lecture's network needs none
             lines += hierarchy_lines(
                 (name, graph, cell.get("counting_returns"))

@@ -76,8 +76,10 @@ def judge(tables: RunTables) -> list[Verdict]:
             if not judged:
                 why = f"only {baseline} ran, for comparison; `testbed run` judges your program"
                 finding = replace(finding, measured=None, blocks=(why,), doubts=())
+            runs_judged = finding.measured.trials if isinstance(finding.measured, Proportion) else 0
             details = tuple(
                 {"cell": int(cell), "metric": bound.metric, "hosts": bound.hosts}
+                | {"limits": bound.limits, "runs": runs_judged}
                 for cell in arm.rows["cell"][arm.rows["nodes"] == nodes].unique()
             )
             verdicts += decide([replace(finding, details=details)], {})

@@ -363,7 +363,7 @@ KINDS: dict[str, Kind] = {
         needs=("sets",),
         together=True,
         spares_source=False,
-        words="{hosts} {is} cut off from the others, {during}",
+        words="{hosts} {is} cut off from the rest, {during}",
     ),
     "heal": Kind(("join",), _AT_ONCE, lifts=True, together=True, words="all partitions heal {at}"),
     "loss": Kind(

@@ -80,10 +80,7 @@ def _html(
         "notebook.html",
         answer=answer,
         laws=_law_verdicts.make_blocks(answer.laws),
-        effects=[
-            _effects_table.tabulate(each, answer.closing, _effects_table.MAX_CELLS)
-            for each in answer.tables
-        ],
+        effects=[_effects_table.tabulate(each, _effects_table.MAX_CELLS) for each in answer.tables],
         tables=tables,
         remarks=remarks,
         picture=picture,

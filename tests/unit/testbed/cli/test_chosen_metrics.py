@@ -147,7 +147,7 @@ def test_costs_of_saturated_runs_are_compared_only_at_equal_lengths(command) -> 
     compare = "compare push topology_aware --run core_load --metric traffic"
     reason = "the costs are of saturated runs of different lengths"
     screen = command(f"{simulate} rounds={{push=5,default=900}}")
-    assert f"Not comparable: {reason}" in screen and "×" not in screen
+    assert f"no factor where {reason}" in screen and "×" not in screen
     compared = command(compare)
     assert reason in compared and "higher" not in compared
     assert reason not in command(f"{simulate} rounds=5")

@@ -24,11 +24,11 @@ def grid(name: str = "pull", residue: float = 0) -> list[dict]:
     ]
 
 
-def printed(rows: list[dict], width: int = 80) -> list[str]:
+def printed(rows: list[dict], width: int = 80, details: bool = False) -> list[str]:
     console = Terminal()
     console.width = width
     with console.capture() as capture:
-        _effects_table.show(console, _answer.make_answer(rows))
+        _effects_table.show(console, _answer.make_answer(rows), details=details)
     return capture.get().splitlines()
 
 
@@ -94,7 +94,7 @@ def test_one_baseline_serves_all_rows() -> None:
         e["comparison"] for e in _answer.make_answer(rows).effects
     }
     assert "vs pull" not in " ".join(words(rows))
-    assert any(line.startswith("pull 0% 3.0±0.2 ×0.75") for line in words(rows))
+    assert any(line.startswith("pull 0% 100% 3.0±0.2 ×0.75") for line in words(rows))
 
 
 def test_the_change_along_sizes_is_their_law() -> None:
@@ -119,7 +119,7 @@ def test_a_factor_without_a_test_is_not_said_to_be_chance() -> None:
     single["rounds_to_all"] |= {"low": None, "high": None}
     assert "( ) may be chance" in words([push, near])
     assert "( ) has no test" in words([push, single])
-    assert "( ) has no test or may be chance" in words([push, near, single])
+    assert "( ) may be chance, or has no test" in words([push, near, single])
 
 
 def test_queued_bytes_are_named_for_a_cell_that_the_headline_leaves_out() -> None:
@@ -134,7 +134,7 @@ def test_an_unfair_comparison_has_a_footnote_and_no_factor() -> None:
     total, partial = (row(name, 9, 0.2, traffic=8) for name in ("push", "pull"))
     text = " ".join(words([total, partial | {"cost_until": "until the runs ended"}]))
     assert "pull 8.0±0.2*" in text and "×" not in text
-    assert text.count("Not comparable: the count ended after push had stopped") == 1
+    assert text.endswith("until the runs ended; a partial cost has no factor against a total")
 
 
 def test_of_many_cells_the_terminal_has_the_largest_size_and_the_page_all() -> None:
@@ -148,6 +148,7 @@ def test_of_many_cells_the_terminal_has_the_largest_size_and_the_page_all() -> N
 
 def test_each_bound_has_a_column_also_without_verdicts_as_in_a_sweep() -> None:
     bound = {"bound": "rounds_to_half at most 2", "metric": "rounds_to_half", "hosts": None}
+    bound["limits"] = "at most 2"
     rows = [
         row(name, 9, 0.2, rounds_to_all=4, rounds_to_half=half)
         | {"bounds": [bound | {"verdict": verdict}]}
@@ -155,29 +156,63 @@ def test_each_bound_has_a_column_also_without_verdicts_as_in_a_sweep() -> None:
     ]
     assert {"push 4.0±0.2 1 kept", "pull 4.0±0.2 (×1.0) 3 broken"} < {*words(rows)}
     assert words(rows[:1])[-1] == "means: rounds to half 1"
-    assert '"rounds to half" has the bound rounds_to_half at most 2' in " ".join(words(rows))
+    assert "protocol mean vs push mean bound: at most 2" in words(rows)
 
 
 @pytest.mark.parametrize(
-    ("measured", "share", "text"),
+    ("verdict", "measured", "share", "text"),
     [
-        (43 / 60, 0.95, "72%"),
-        (0.948, 0.95, "94.8%"),
-        (0.9996, 0.95, "99.96%"),
-        (0.95, 0.95, "95%"),
-        (12.5, None, "12.5"),
+        (REFUTED, 2 / 14, 0.8, "broken by 12 of 14 runs"),
+        (REFUTED, 0, 0.8, "broken by 14 of 14 runs"),
+        (SUPPORTED, 1, 0.8, "kept by 14 of 14 runs"),
+        (INCONCLUSIVE, 12 / 14, 0.8, "open, 12 of 14 runs in bound"),
+        (REFUTED, 12.5, None, "broken by a mean of 12.5"),
     ],
 )
-def test_the_column_of_a_bound_has_the_figure_that_decided(measured, share, text) -> None:
+def test_the_word_and_the_number_of_a_bound_agree(verdict, measured, share, text) -> None:
     bound = {"bound": "b at most 2", "metric": "rounds_to_all", "hosts": None, "share": share}
     rows = [
-        timed("push", 4, bounds=[bound | {"verdict": REFUTED, "measured": measured}]),
+        timed("push", 4, bounds=[bound | {"verdict": verdict, "measured": measured, "runs": 14}]),
         timed("pull", 8, bounds=[bound | {"verdict": INCONCLUSIVE, "measured": None}]),
     ]
-    assert {f"push 4.0±0.2 {text} broken", "pull 8.0±0.2 ×2.0 open"} < {*words(rows)}
+    assert {f"push 4.0±0.2 {text}", "pull 8.0±0.2 ×2.0 open"} < {*words(rows)}
     if share:
-        assert words(rows)[-1] == "95% of the runs must keep the bound b at most 2."
-        assert words(rows[:1])[-1] == f"b at most 2: {text} of the runs kept it; 95% must"
+        assert words(rows)[-1] == "† 80% of the runs must keep the bound"
+        assert f"b at most 2: {text}; 80% must keep it" in words(rows[:1])
+
+
+def test_missed_hosts_are_the_first_column_and_their_cause_is_a_footnote() -> None:
+    failed = row("pull", 9, residue=0.25, died_out=1 / 3, rounds_to_all=None)
+    assert printed([timed("push", 4), failed]) == [
+        "          hosts reached  rounds to all",
+        "protocol           mean           mean",
+        "push               100%        4.0±0.2",
+        "pull                75%              -",
+        "",
+        "Means of 9 runs with 8 hosts, with 95% intervals.",
+        "-   hosts missed;",
+        "    the multicast stopped spreading in 3 of 9 runs",
+    ]
+    lines = words([timed("push", 4), failed, failed | {"protocol": "tree"}])
+    assert lines[-1] == "the multicast stopped spreading in 6 of all 27 runs"
+
+
+def test_a_caveat_on_a_figure_that_is_not_shown_needs_details() -> None:
+    caveat = "time to all includes a delivery after a restart in 2 of 18 runs"
+    rows = [
+        row(name, 9, rounds_to_all=4, last_hop=3) | {"runs_with_second_delivery": 1}
+        for name in ("push", "pull")
+    ]
+    assert words(rows)[0] == "rounds to all†" and f"† the {caveat}" in words(rows)
+    chosen = [each | {"chosen_metrics": ["last_hop"]} for each in rows]
+    assert caveat not in " ".join(words(chosen))
+    assert f"The {caveat}." in printed(chosen, details=True)
+
+
+def test_a_late_fault_stays_on_the_screen() -> None:
+    late = {"fault_kinds": ["kill"], "late_faults": {"after_end": {"kill": 9}}}
+    lines = printed([timed(name, 4, **late) for name in ("push", "pull")])
+    assert "18 of 18 runs ended before the fault kill took effect." in lines
 
 
 def test_each_mark_has_a_line() -> None:
@@ -202,7 +237,7 @@ def test_a_single_cell_says_once_when_its_counts_ended() -> None:
 def test_a_bound_on_a_metric_that_the_runs_lack_is_explained() -> None:
     bound = {"bound": "atomicity at least 1", "metric": "atomicity", "hosts": None}
     rows = [timed(name, 4, bounds=[bound | {"verdict": INCONCLUSIVE}]) for name in ("push", "pull")]
-    assert "These runs have no atomicity." in " ".join(words(rows))
+    assert "† these runs have no atomicity" in " ".join(words(rows))
 
 
 def test_a_page_has_the_interval_of_each_factor() -> None:

@@ -41,10 +41,10 @@ SENTENCES = {
     "the links of 2 random hosts are down for 50% of every 0.4 s, from 1 s": Fault(
         "flap", at_s=1, nodes=2, share=0.5, period_s=0.4
     ),
-    "the hosts of s1 are cut off from the others, from the start for 10 rounds": Fault(
+    "the hosts of s1 are cut off from the rest, from the start for 10 rounds": Fault(
         "partition", at_round=0, for_rounds=10, sets=("s1",)
     ),
-    "h1, and 2 random hosts each are cut off from the others, from 1 s": Fault(
+    "h1, and 2 random hosts each are cut off from the rest, from 1 s": Fault(
         "partition", at_s=1, sets=((0,), 2)
     ),
     "all partitions heal at round 5": Fault("heal", at_round=5),
@@ -83,7 +83,7 @@ def test_values_that_differ_between_cells_are_alternatives() -> None:
 
 def test_a_repeated_fault_is_said_once() -> None:
     faults = [Fault("kill", at_s=second, nodes=1) for second in range(1, 11)]
-    assert describe(faults[:2]) == "1 random host crashes at 1 s and at 2 s"
+    assert describe(faults[:2]) == "1 random host crashes at 1 s and 2 s"
     assert describe(faults) == "1 random host crashes 10 times between 1 s and 10 s"
 
 

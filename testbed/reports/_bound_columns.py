@@ -1,0 +1,80 @@
+"""The verdict on a bound in each cell, with the count that decided: "broken by 6 of 14 runs"."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+from testbed.analysis import metrics
+from testbed.analysis.summaries import _cheapest, figures
+from testbed.analysis.summaries._row import Row
+from testbed.analysis.verdicts.verdict import REFUTED, SUPPORTED, VERIFIED
+from testbed.reports import text_tables
+from testbed.reports._table_layout import Heading
+from testbed.reports.text_tables import Column
+
+_WORDS = {SUPPORTED: "kept", VERIFIED: "kept", REFUTED: "broken"}
+
+
+def name_verdict(bound: Mapping[str, Any]) -> str:
+    """Whether a cell's bound is "kept", "broken" or "open"."""
+    return _WORDS.get(bound["verdict"], "open")
+
+
+def make_headings(rows: Sequence[Row], stated: Collection[str]) -> Iterator[Heading]:
+    """The columns of each bound. They include the means, unless their metric is `stated`."""
+    by_metric = {each.metric: each for each in _cheapest.bound_figures(rows)}
+    bounds = [{each["metric"]: each for each in row.get("bounds", ())} for row in rows]
+    for metric, bound in {k: each for own in bounds for k, each in own.items()}.items():
+        figure = by_metric.get(metric)
+        texts = [_format_verdict(own[metric]) if metric in own else "" for own in bounds]
+        texts = [f" {text}".ljust(1 + max(map(len, texts))) for text in texts]  # words, not figures
+        note = _state_share(bound) if bound.get("share") else ""
+        if not figure and all(own.get(metric, {}).get("measured") is None for own in bounds):
+            note = f"these runs have no {metric}"
+        if figure and metric not in stated and "limits" in bound:
+            means = text_tables.of_figure(figure, rows, narrow=True)
+            limits = bound["limits"]
+            if figure.factor != 1:  # the means are in ms or kB
+                unit = metrics.load(metric).UNIT
+                limits += " s" if unit == "seconds" else f" {unit}"
+            columns = [replace(means, head="mean"), Column(f"bound: {limits}", texts, note=note)]
+            yield Heading(means.head, columns, subjects=(metric,))
+        else:
+            yield Heading(bound["bound"], [Column("bound", texts, note=note)], subjects=(metric,))
+
+
+def describe_verdicts(row: Row) -> Iterator[str]:
+    """The same as lines, for a single cell."""
+    for bound in row.get("bounds", ()):
+        if bound.get("runs"):
+            yield f"{bound['bound']}: {_format_verdict(bound)}; {_percent(bound)} must keep it"
+
+
+def describe_means(row: Row) -> Iterator[str]:
+    """A line with the means that the bounds of a single cell are about."""
+    columns = (text_tables.of_figure(each, [row]) for each in _cheapest.bound_figures([row]))
+    if means := ", ".join(f"{each.head} {each.cells[0]}" for each in columns if each.cells[0]):
+        yield f"means: {means}"
+
+
+def _format_verdict(bound: Mapping[str, Any]) -> str:
+    word, measured, runs = name_verdict(bound), bound.get("measured"), bound.get("runs")
+    is_open = bound["verdict"] not in _WORDS
+    if measured is not None and not bound["share"]:
+        return f"{word} {'at' if is_open else 'by'} a mean of {figures.number(measured, 3)}"
+    if measured is None or not runs:
+        return word
+    kept = round(measured * runs)
+    count = runs - kept if bound["verdict"] == REFUTED else kept
+    share = f"{count:,} of {runs:,} {'runs' if runs > 1 else 'run'}"
+    return f"open, {share} in bound" if is_open else f"{word} by {share}"
+
+
+def _state_share(bound: Mapping[str, Any]) -> str:
+    return f"{_percent(bound)} of the runs must keep the bound"
+
+
+def _percent(bound: Mapping[str, Any]) -> str:
+    return f"{100 * bound['share']:.10g}%"
