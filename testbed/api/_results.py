@@ -83,7 +83,7 @@ class _Stored:
         """Writes one HTML page with verdicts, plots and epidemics to play, and returns its path.
 
         The default is `report.html` in `run_dir`. A file `NAME.gif` gets an animation instead, and
-        `NAME.csv` the table. `metrics` replace the table's columns.
+        `NAME.csv`, `.md`, `.tex` or `.txt` the table. `metrics` replace the table's columns.
         """
         from testbed.api import _arguments
         from testbed.reports import html

@@ -12,10 +12,11 @@ The screen of an experiment is made in this order:
 A validation has `_validation_screen` instead, and `live` shows the epidemic while it runs.
 `_law_verdicts` stand above the table, with the `_law_commands` that would decide open ones.
 
-Files: `_table_csv` (the table for a spreadsheet), `plots/` (one plot a file; `redraw` draws them
-again, `sweep_plot` those of a sweep, and `_map_layout` places routers), `html/` (pages), `junit`
-(for CI systems) and `docs/` (the generated pages of the manual).
+Files: `_table_csv` (the table for a spreadsheet), `_table_files` (the screen as text, or in the
+`_table_formats` Markdown and LaTeX), `plots/` (one plot a file; `redraw` draws them again,
+`sweep_plot` those of a sweep, and `_map_layout` places routers), `html/` (pages), `junit` (for CI
+systems) and `docs/` (the generated pages of the manual).
 
-Stored results are read by `_trials` (a sweep) and `_run_verdicts`, which asks `_doubted_loads`.
+Stored results are read by `_stored_rows`, `_trials` (a sweep) and `_run_verdicts`.
 Python programs get `frames` (DataFrames) and `figures` (the plots as matplotlib figures).
 """

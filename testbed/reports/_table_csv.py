@@ -9,7 +9,6 @@ from __future__ import annotations
 import csv
 import io
 import math
-import warnings
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -24,18 +23,15 @@ from testbed.analysis.summaries import (
     _measures,
     _remarks,
     _results,
-    _row,
     _settings,
-    cell_summary,
     figures,
 )
 from testbed.analysis.summaries._measures import Measure
 from testbed.analysis.summaries._row import Row
 from testbed.analysis.summaries.figures import Figures, Mean
-from testbed.errors import Notice
 from testbed.experiment.files import spreadsheet
-from testbed.records import atomic_files, run_directory
-from testbed.reports import _bound_columns, _trials, redraw
+from testbed.records import atomic_files
+from testbed.reports import _bound_columns, _stored_rows
 
 FILE = "table.csv"
 
@@ -50,28 +46,9 @@ def store(folder: Path, rows: Sequence[Row], swept: Sequence[str] = ()) -> None:
 def of_stored(folder: Path, chosen: Sequence[str] = ()) -> str:
     """The table of a stored result or sweep, or the tables of a validation's experiments one below
     the other. The `chosen` metrics replace the stored choice. A warning names missing ones."""
-    points: list[dict[str, Any]] = []
-    if (folder / run_directory.SWEEP).is_file():
-        trials = _trials.load(folder, chosen)
-        points, tables = [each.point for each in trials], [each.tables for each in trials]
-    else:
-        stored = redraw.tables_of(folder)
-        tables = [_chosen.with_choice(each, chosen) if chosen else each for each in stored]
-    summaries = [*map(cell_summary.rows, tables)]
-    rows = [row for summary in summaries for row in summary]
-    for text in _chosen.describe_missing(rows, ()):
-        warnings.warn(f"warning: {text}", Notice, stacklevel=1)
-    if points:
-        rows = [_row.merge(p, row) for p, own in zip(points, summaries, strict=True) for row in own]
-        return _format([*_list_records(rows, [*points[0]])])
-    if redraw.judged(folder) == [folder]:
-        return _format([*_list_records(rows)])
+    stored = _stored_rows.load(folder, chosen)
     return _format(
-        [
-            {"experiment": each.manifest["experiment"]["name"], "evidence": each.evidence} | record
-            for each, summary in zip(tables, summaries, strict=True)
-            for record in _list_records(summary)
-        ]
+        [each.origin | r for each in stored for r in _list_records(each.rows, each.swept)]
     )
 
 

@@ -130,7 +130,8 @@ def plot(
     "--output",
     type=UserPathType(path_type=Path, dir_okay=False),
     metavar="FILE",
-    help="Write the page to this file; to NAME.csv, the table; to NAME.gif, the epidemic as a "
+    help="Write the page to this file; to NAME.csv, .md, .tex or .txt, the table; "
+    "to NAME.gif, the epidemic as a "
     "moving picture for slides. [default: report.html in the run directory]",
 )
 @metric_option("Show this metric in place of the result's columns")

@@ -29,7 +29,7 @@ _OTHER_FORMAT = re.compile(
 def write(run_dir: Path, file: Path | None = None, metrics: Sequence[str] = ()) -> Path:
     """Writes the report of a run directory to a file, by default into that directory. Returns its
     path. A file that ends in .gif gets the first epidemics as a moving picture, and one that ends
-    in .csv the table. `metrics` replace the stored choice of columns.
+    in .csv, .md, .tex or .txt the table. `metrics` replace the stored choice of columns.
 
     Raises `UsageError` for another format or an unknown metric, `RunError` for a run that cannot be
     read, and `ResultsError` if the disk is full.
@@ -41,13 +41,19 @@ def write(run_dir: Path, file: Path | None = None, metrics: Sequence[str] = ()) 
         from testbed.reports import _table_csv
 
         return _put(file, _table_csv.of_stored(run_dir, metrics))
+    if file.suffix.lower() in (".md", ".tex", ".txt"):
+        from testbed.reports import _table_files
+
+        return _put(file, _table_files.format_stored(run_dir, file.suffix.lower(), metrics))
     if file.suffix.lower() == ".gif":
         from testbed.reports.html import content, gif
 
         if metrics:
             raise UsageError(f"{file}: a moving picture shows no metrics; leave them out")
         return _put(file, gif.picture(content.of(run_dir)[0]))
-    _refuse_other_format(file, ".html for the page, .csv for the table or .gif for the epidemic")
+    _refuse_other_format(
+        file, ".html for the page, .gif for the epidemic, or .csv, .md, .tex or .txt for the table"
+    )
     return _put(file, text(run_dir, metrics))
 
 

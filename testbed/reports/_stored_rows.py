@@ -1,0 +1,45 @@
+"""Reads the summary of a stored result, for the files that `testbed report` makes of its table."""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+from testbed.analysis.summaries import _chosen, _row, cell_summary
+from testbed.analysis.summaries._row import Row
+from testbed.errors import Notice
+from testbed.records import run_directory
+from testbed.records.tables import RunTables
+from testbed.reports import _trials, redraw
+
+
+class StoredRows(NamedTuple):
+    """The rows of one experiment or sweep."""
+
+    rows: Sequence[Row]
+    tables: Sequence[RunTables]
+    swept: Sequence[str]
+    origin: dict[str, str]
+    """In a validation, the experiment's name and its evidence; otherwise empty."""
+
+
+def load(folder: Path, chosen: Sequence[str] = ()) -> list[StoredRows]:
+    """A validation has one entry for each of its experiments. The `chosen` metrics replace the
+    stored choice, and a warning names missing ones."""
+    found = []
+    if (folder / run_directory.SWEEP).is_file():
+        trials = _trials.load(folder, chosen)
+        rows = [_row.merge(t.point, row) for t in trials for row in cell_summary.rows(t.tables)]
+        found.append(StoredRows(rows, [each.tables for each in trials], [*trials[0].point], {}))
+    else:
+        is_validation = redraw.judged(folder) != [folder]
+        for stored in redraw.tables_of(folder):
+            tables = _chosen.with_choice(stored, chosen) if chosen else stored
+            name = tables.manifest["experiment"]["name"]
+            origin = {"experiment": name, "evidence": tables.evidence} if is_validation else {}
+            found.append(StoredRows(cell_summary.rows(tables), [tables], (), origin))
+    for text in _chosen.describe_missing([row for each in found for row in each.rows], ()):
+        warnings.warn(f"warning: {text}", Notice, stacklevel=1)
+    return found

@@ -1,0 +1,88 @@
+"""The screen of a stored result as a file: verdicts, table, footnotes, faults and network.
+
+A file has all cells, also if the terminal shows only some.
+"""
+
+from __future__ import annotations
+
+import io
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+
+from testbed.analysis.summaries import _answer, _long_note, _settings, network_line
+from testbed.analysis.summaries._answer import Answer
+from testbed.reports import (
+    _clock_lines,
+    _effects_table,
+    _law_verdicts,
+    _stored_rows,
+    _table_formats,
+    _verdict_lines,
+    text_tables,
+)
+from testbed.reports._run_verdicts import read_verdicts
+from testbed.reports._stored_rows import StoredRows
+from testbed.reports._table_layout import Texts
+from testbed.reports.terminal import Terminal
+
+_MARKUPS = {".md": _table_formats.format_markdown, ".tex": _table_formats.format_latex}
+_WIDTH = 80
+"""Of a text file, which must not depend on the terminal in which it was made."""
+
+
+def format_stored(folder: Path, suffix: str, chosen: Sequence[str] = ()) -> str:
+    """Returns the text of a file that ends in .md, .tex or .txt. The `chosen` metrics replace the
+    stored choice."""
+    texts = []
+    for stored in _stored_rows.load(folder, chosen):
+        verdicts = () if stored.swept or stored.origin else read_verdicts(folder)
+        answer = _answer.make_answer(stored.rows, verdicts, stored.swept)
+        if suffix in _MARKUPS:
+            texts.append(_MARKUPS[suffix]([*filter(None, _list_parts(answer, stored))]))
+        else:
+            texts.append(_print_screen(answer, stored))
+    return "\n".join(texts)
+
+
+def _list_parts(answer: Answer, stored: StoredRows) -> Iterator[Texts | str]:
+    """A single cell is a table with one row here."""
+    yield ", ".join(stored.origin.values())
+    for block in _law_verdicts.make_blocks(answer.laws):
+        yield block.title
+        yield from (f"{line.name}: {line.word}, {line.text}" for line in block.lines)
+    if answer.tables or not answer.single_cells:
+        yield from _effects_table.list_opening(answer)
+    yield from map(_effects_table.tabulate, [*answer.tables, *answer.single_cells])
+    yield _settings.fixed_line(stored.rows, stored.swept)
+    yield from (*answer.remarks, *_list_warnings(stored), *_list_conditions(stored))
+
+
+def _print_screen(answer: Answer, stored: StoredRows) -> str:
+    console = Terminal()
+    console.file, console.size = io.StringIO(), (_WIDTH, console.height)
+    console.is_jupyter = False  # or a notebook would show the text
+    console.record = True  # its export has no colours
+    if stored.origin:
+        console.say(", ".join(stored.origin.values()))
+    _law_verdicts.show(console, answer.laws)
+    _effects_table.show(console, answer, max_cells=None)
+    if line := _settings.fixed_line(stored.rows, stored.swept):
+        console.say(line, indent=2)
+    for line in (*answer.remarks, *_list_warnings(stored)):
+        console.say(line, indent=_effects_table.INDENT)
+    console.line()
+    for line in _list_conditions(stored):
+        console.say(line, indent=_verdict_lines.INDENT)
+    return console.export_text()
+
+
+def _list_warnings(stored: StoredRows) -> list[str]:
+    healths = [tables.health for tables in stored.tables]
+    reasons = (f"not healthy: {reason}" for health in healths for reason in health["reasons"])
+    remarks = (text for health in healths for text in text_tables.health_remarks(health))
+    return [*dict.fromkeys([*reasons, *remarks])]
+
+
+def _list_conditions(stored: StoredRows) -> list[str]:
+    tables = stored.tables
+    return [*_long_note.shorten(network_line.of_runs(tables)), *_clock_lines.of_runs(tables)]

@@ -1,0 +1,127 @@
+"""The screen's table as Markdown or LaTeX, for a report that is handed in.
+
+A document is a list of tables and paragraphs. All their texts are escaped, so a user's name never
+becomes markup.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Sequence
+
+from testbed.reports import _table_layout
+from testbed.reports._table_layout import Heading, Texts
+from testbed.reports.text_tables import Column
+
+Document = Sequence[Texts | str]
+
+_MARKUP = re.compile(r"[\\`*\[\]<>|&~$#^@]|(?<![^\W_])_|_(?![^\W_])|^[-+]")
+"""An underscore inside a word is no markup."""
+_LATEX_SIGNS = str.maketrans(
+    {sign: f"\\{sign}" for sign in "{}$&#_%"}
+    | {sign: f"{{{sign}}}" for sign in "[]*`"}  # after a line break, [ and * are its arguments
+    | {"\\": r"\textbackslash{}", "^": r"\textasciicircum{}", "~": r"\textasciitilde{}"}
+    | {"<": "$<$", ">": "$>$", "|": "$|$", '"': r"\texttt{\char34}"}
+    | {"±": r"$\pm$", "×": r"$\times$", "†": r"$\dagger$", "‡": r"$\ddagger$"}
+)
+_PAGE_WIDTH, _PAGE_ROWS = 82, 45
+"""So many characters and rows of small print fit a page of LaTeX's class `article`."""
+
+
+def format_markdown(document: Document) -> str:
+    """Returns pipe tables, as GitHub and pandoc read them. They have one row of heads."""
+    paragraphs = []
+    for part in document:
+        if isinstance(part, Texts):
+            paragraphs.append("\n".join(_draw_pipe_table(part)))
+        paragraphs += map(_escape_markdown, part.notes if isinstance(part, Texts) else [part])
+    return "\n\n".join(paragraphs) + "\n"
+
+
+def _draw_pipe_table(table: Texts) -> Iterator[str]:
+    columns = [[key.head, *key.cells] for key in table.keys]
+    for heading in table.headings:
+        first, *others = heading.columns
+        columns.append([f"{heading.title} {first.head}", *first.cells])
+        columns += [[column.head, *column.cells] for column in others]
+    padded = []
+    for at, column in enumerate(columns):
+        head, *cells = texts = [*map(_escape_markdown, column)]
+        width = max(3, *map(len, texts))
+        align = str.rjust if at else str.ljust
+        padded.append([align(text, width) for text in (head, align(":", width, "-"), *cells)])
+    return (f"| {' | '.join(row)} |" for row in zip(*padded, strict=True))
+
+
+def _escape_markdown(text: str) -> str:
+    return _MARKUP.sub(r"\\\g<0>", " ".join(text.split()))
+
+
+def format_latex(document: Document) -> str:
+    """Returns a fragment for `\\input`. It is no float, so it also fits into the user's own."""
+    lines = [
+        r"% Needs \usepackage{booktabs}. Include this file with \input.",
+        r"\begin{flushleft}\footnotesize\setlength{\tabcolsep}{3pt}",
+    ]
+    for part in document:
+        if isinstance(part, Texts):
+            for start in range(0, len(part.keys[0].cells), _PAGE_ROWS):
+                for headings in _split_headings(part):
+                    lines += _draw_tabular(part.keys, headings, slice(start, start + _PAGE_ROWS))
+        notes = part.notes if isinstance(part, Texts) else [part]
+        lines += (rf"{_escape_latex(note)}\par" for note in notes)
+    return "\n".join([*lines, r"\end{flushleft}", ""])
+
+
+def _split_headings(table: Texts) -> list[list[Heading]]:
+    """Divides the headings into blocks that fit the width of a page."""
+    blocks: list[list[Heading]] = [[]]
+    room = _PAGE_WIDTH - sum(key.least + 1 for key in table.keys)
+    for heading in table.headings:
+        if blocks[-1] and sum(_measure(each) + 1 for each in (*blocks[-1], heading)) > room:
+            blocks.append([])
+        blocks[-1].append(heading)
+    return blocks
+
+
+def _measure(heading: Heading) -> int:
+    """Returns the width of a heading in characters."""
+    figures = sum(column.least + 1 for column in heading.columns) - 1
+    return max([figures, *map(len, heading.title.split())])
+
+
+def _draw_tabular(keys: Sequence[Column], headings: Sequence[Heading], rows: slice) -> list[str]:
+    columns, titles, rules = [*keys], [""] * len(keys), ""
+    for heading in headings:
+        first, title = len(columns) + 1, _stack(heading.title, _measure(heading))
+        columns += heading.columns
+        titles.append(rf"\multicolumn{{{len(heading.columns)}}}{{r}}{{{title}}}")
+        if heading.title:
+            rules += rf"\cmidrule(l){{{first}-{len(columns)}}}"
+    body = zip(*(map(_escape_latex, column.cells[rows]) for column in columns), strict=True)
+    return [
+        rf"\medskip\begin{{tabular}}{{l{'r' * (len(columns) - 1)}}}",
+        r"\toprule",
+        f"{_join_row(titles)} {rules}",
+        _join_row(_stack(column.head, column.least) for column in columns),
+        r"\midrule",
+        *map(_join_row, body),
+        r"\bottomrule",
+        r"\end{tabular}\par\smallskip",
+    ]
+
+
+def _join_row(texts: Iterable[str]) -> str:
+    return " & ".join(texts) + r" \\"
+
+
+def _stack(text: str, width: int) -> str:
+    """Returns a head that is wrapped to this width."""
+    lines = [*map(_escape_latex, _table_layout.wrap(text, max(1, width)))]
+    body = r"\\".join(lines)
+    return rf"\begin{{tabular}}[b]{{@{{}}r@{{}}}}{body}\end{{tabular}}" if lines[1:] else body
+
+
+def _escape_latex(text: str) -> str:
+    escaped = " ".join(text.split()).translate(_LATEX_SIGNS)
+    return re.sub("-(?=-)", "-{}", escaped)  # two hyphens would become a dash
