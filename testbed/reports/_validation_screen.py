@@ -34,14 +34,14 @@ REASONS = 2
 """The most reasons for one claim. The page and `--details` have all."""
 
 
-class Line(NamedTuple):
+class ScreenLine(NamedTuple):
     text: str
     style: str = ""
     indent: int = MARGIN
     """For the rest of a line that is too long."""
 
 
-BLANK = Line("")
+BLANK = ScreenLine("")
 _ON_HOSTS = "on N emulated hosts: real packets through Linux routers"
 _SKIPPING = "on N emulated hosts: real packets, but computed times (clock = skip)"
 _SIMULATED = "in simulation: the protocols' code, without a real network"
@@ -52,10 +52,10 @@ _MODELLED = "Only a model of the protocol shows these: the figures are not from 
 
 def lines(
     verdicts: Sequence[Verdict], *, explain_not_run: bool, beside: Sequence[str] = ()
-) -> list[Line]:
+) -> list[ScreenLine]:
     """The lines between the headline and the notes, which are the texts `beside`. `explain_not_run`
     adds the reason for each claim that was not run."""
-    room = HEIGHT - sum(_height(Line(text, indent=0)) for text in beside)
+    room = HEIGHT - sum(_height(ScreenLine(text, indent=0)) for text in beside)
     standings = _registry.standings(verdicts)
     failed = [each for each in standings if each.failed]
     passed = [each for each in standings if each.held and not each.failed]
@@ -71,7 +71,7 @@ def lines(
     is_short = len(standings) <= wording.NAMED
     last = [
         *_unjudged_findings(standings),
-        *map(Line, outside_assumptions(verdicts)),
+        *map(ScreenLine, outside_assumptions(verdicts)),
         *_not_run(not_run, explain=explain_not_run or is_short),
     ]
     for only_named in range(4):
@@ -92,14 +92,14 @@ def lines(
     return screen
 
 
-def _close_gaps(screen: list[Line], room: int) -> list[Line]:
+def _close_gaps(screen: list[ScreenLine], room: int) -> list[ScreenLine]:
     """Removes blank lines, the last one first, until the screen has at most `room` lines."""
     excess = max(0, sum(map(_height, screen)) - room)
     gaps = [index for index, line in enumerate(screen) if line == BLANK][::-1][:excess]
     return [line for index, line in enumerate(screen) if index not in gaps]
 
 
-def claim_lines(verdicts: Sequence[Verdict]) -> Iterator[Line]:
+def claim_lines(verdicts: Sequence[Verdict]) -> Iterator[ScreenLine]:
     """For an experiment: a line for each claim that its runs have judged, and the reasons."""
     for standing in _registry.standings(verdicts):
         shows_growth = not standing.one_size and any(row.shown for row in standing.rows)
@@ -109,12 +109,14 @@ def claim_lines(verdicts: Sequence[Verdict]) -> Iterator[Line]:
             or shows_growth
             or _claim_lines.other_constants(standing)
         ):
-            yield Line(_claim_lines.sentence(standing, brief=True), _style(standing), indent=4)
+            yield ScreenLine(
+                _claim_lines.sentence(standing, brief=True), _style(standing), indent=4
+            )
             details = _claim_lines.details(standing)
             remedy = _claim_lines.remedy(standing, of_validation=False)
             if remedy and not any(remedy in text for text in details):
                 details.append(remedy)
-            yield from (Line(f"  {text}", indent=4) for text in details)
+            yield from (ScreenLine(f"  {text}", indent=4) for text in details)
 
 
 def outside_assumptions(verdicts: Sequence[Verdict]) -> Iterator[str]:
@@ -169,11 +171,11 @@ def _label(standing: Standing, text: str) -> str:
     return f"  {standing.id} ".ljust(MARGIN) + text
 
 
-def _indented(texts: Sequence[str]) -> Iterator[Line]:
-    return (Line(" " * MARGIN + text) for text in texts)
+def _indented(texts: Sequence[str]) -> Iterator[ScreenLine]:
+    return (ScreenLine(" " * MARGIN + text) for text in texts)
 
 
-def _height(line: Line) -> int:
+def _height(line: ScreenLine) -> int:
     return len(textwrap.wrap(line.text, 80, subsequent_indent=" " * line.indent)) or 1
 
 
@@ -187,20 +189,20 @@ def _style(standing: Standing) -> str:
     return "red" if standing.failed[0].verdict == REFUTED else "yellow"
 
 
-def _heading(where: str, held: Sequence[Standing], *, counted: bool) -> Iterator[Line]:
+def _heading(where: str, held: Sequence[Standing], *, counted: bool) -> Iterator[ScreenLine]:
     if held:
         count = f"{len(held)} {'hold' if len(held) > 1 else 'holds'}"
         yield BLANK
-        yield Line(f"{count if counted else 'These hold'} {where}", "bold green")
+        yield ScreenLine(f"{count if counted else 'These hold'} {where}", "bold green")
 
 
-def _held(held: Sequence[Standing], *, named: bool, details: bool) -> Iterator[Line]:
+def _held(held: Sequence[Standing], *, named: bool, details: bool) -> Iterator[ScreenLine]:
     """Tables of the claims with a figure for each size, then a line for each other claim.
     If the claims are only `named`, they share a line. `details` adds what each finding showed."""
     if not held:
         return
     if named:
-        yield Line(_names(held), indent=2)
+        yield ScreenLine(_names(held), indent=2)
         return
     tables: dict[tuple[str, ...], list[str]] = {}
     others, findings = [], []
@@ -224,14 +226,14 @@ def _held(held: Sequence[Standing], *, named: bool, details: bool) -> Iterator[L
                 others.append(_label(each, text))
     for (quantity, fewest, *sizes), rows in tables.items():
         head = f"  {quantity.capitalize()}"
-        yield Line(_columns(head, [f"N = {fewest}", *sizes]), "bold")
-        yield from map(Line, dict.fromkeys(rows))
+        yield ScreenLine(_columns(head, [f"N = {fewest}", *sizes]), "bold")
+        yield from map(ScreenLine, dict.fromkeys(rows))
     if tables and others and not all(each.own for each in held):
-        yield Line("  Other claims", "bold")
-    yield from map(Line, others)
+        yield ScreenLine("  Other claims", "bold")
+    yield from map(ScreenLine, others)
     if findings:
-        yield Line("  What the runs showed", "bold")
-        yield from map(Line, findings)
+        yield ScreenLine("  What the runs showed", "bold")
+        yield from map(ScreenLine, findings)
 
 
 def _columns(label: str, figures: Sequence[str]) -> str:
@@ -241,7 +243,7 @@ def _columns(label: str, figures: Sequence[str]) -> str:
 
 def _in_part(
     standings: Sequence[Standing], modelled: Sequence[Standing], *, named: bool, counted: bool
-) -> Iterator[Line]:
+) -> Iterator[ScreenLine]:
     """The claims whose title was not judged as a whole, each with what was shown. The `modelled`
     ones come last."""
     if not standings:
@@ -251,31 +253,33 @@ def _in_part(
     yield BLANK
     if counted:
         count = f"{len(standings)} {'were' if len(standings) > 1 else 'was'}"
-        yield Line(f"{count} judged in part, and only this much is shown", "bold")
+        yield ScreenLine(f"{count} judged in part, and only this much is shown", "bold")
     elif of_code:
-        yield Line(_IN_PART, "bold")
+        yield ScreenLine(_IN_PART, "bold")
     if named and of_code:
-        yield Line(_names(of_code), indent=2)
+        yield ScreenLine(_names(of_code), indent=2)
     for each in () if named else of_code:
         texts = [*_claim_lines.shown_in_part(each)]
         if each.one_size:
             texts.append(_claim_lines.ONE_SIZE)
-        yield Line(_label(each, (f"your {each.own}: " if each.own else "") + "; ".join(texts)))
+        yield ScreenLine(
+            _label(each, (f"your {each.own}: " if each.own else "") + "; ".join(texts))
+        )
         yield from _indented(_claim_lines.other_constants(each))
     if of_model:
-        yield Line(f"  {_MODELLED}" if counted or of_code else _MODELLED, "bold")
+        yield ScreenLine(f"  {_MODELLED}" if counted or of_code else _MODELLED, "bold")
         yield from _held(of_model, named=named, details=False)
 
 
-def _unjudged_findings(standings: Sequence[Standing]) -> Iterator[Line]:
+def _unjudged_findings(standings: Sequence[Standing]) -> Iterator[ScreenLine]:
     """What runs showed although no part of their claim could be judged."""
     for each in standings:
         if not (each.held or each.failed):
             for text in (*_claim_lines.shown_in_part(each), *_claim_lines.other_constants(each)):
-                yield Line(f"{each.id}: {text}")
+                yield ScreenLine(f"{each.id}: {text}")
 
 
-def _failed(failed: Sequence[Standing], *, named: bool) -> Iterator[Line]:
+def _failed(failed: Sequence[Standing], *, named: bool) -> Iterator[ScreenLine]:
     """The claims that are refuted or open. Claims with the same reasons share them, as when the
     machine was too busy for all. If they are only `named`, only the first one has its reasons."""
     if not failed:
@@ -284,25 +288,27 @@ def _failed(failed: Sequence[Standing], *, named: bool) -> Iterator[Line]:
     for each in failed:
         alike.setdefault(_reasons(each), []).append(each)
     yield BLANK
-    yield Line("These are refuted or open", "bold")
+    yield ScreenLine("These are refuted or open", "bold")
     if named:
         for status in dict.fromkeys(map(_status, failed)):
             group = [each for each in failed if _status(each) == status]
-            yield Line(f"{_names(group)}: {status}", "yellow", indent=2)
+            yield ScreenLine(f"{_names(group)}: {status}", "yellow", indent=2)
         first, *others = alike.items()
-        yield Line(f"{_names(first[1][:1])}: {'; '.join(first[0])}")
+        yield ScreenLine(f"{_names(first[1][:1])}: {'; '.join(first[0])}")
         if others:
-            yield Line("  The page and --details have the reasons for the others.")
+            yield ScreenLine("  The page and --details have the reasons for the others.")
     for reasons, group in () if named else alike.items():
         for each in group:
-            yield Line(_label(each, f"{_status(each)}: {_claim_lines.title(each)}"), _style(each))
+            yield ScreenLine(
+                _label(each, f"{_status(each)}: {_claim_lines.title(each)}"), _style(each)
+            )
         yield from _indented(reasons)
     remedies: dict[str, dict[str, None]] = {}
     for each in failed:
         if remedy := _claim_lines.remedy(each):
             remedies.setdefault(remedy, {})[each.id] = None
     for remedy, names in remedies.items():
-        yield Line(f"  {', '.join(names)}: {remedy}", indent=2)
+        yield ScreenLine(f"  {', '.join(names)}: {remedy}", indent=2)
 
 
 def _status(standing: Standing) -> str:
@@ -322,13 +328,13 @@ def _reasons(standing: Standing) -> tuple[str, ...]:
     )
 
 
-def _not_run(standings: Sequence[Standing], *, explain: bool) -> Iterator[Line]:
+def _not_run(standings: Sequence[Standing], *, explain: bool) -> Iterator[ScreenLine]:
     names = {
         each.id: f"{each.id} ({claims.files([each.id])[0].replace('_', ' ')})" for each in standings
     }
     if explain:
         rows = (row for each in standings for row in each.rows)
         reasons = (f"{names[row.claim]}: {reason}" for row in rows for reason in row.reasons)
-        yield from map(Line, dict.fromkeys(reasons))
+        yield from map(ScreenLine, dict.fromkeys(reasons))
     elif names:
-        yield Line(f"Not run: {', '.join(names.values())}.")
+        yield ScreenLine(f"Not run: {', '.join(names.values())}.")

@@ -10,7 +10,7 @@ from testbed.analysis.summaries import _claim_lines, wording
 from testbed.analysis.verdicts import _standing
 from testbed.analysis.verdicts._standing import Standing
 from testbed.analysis.verdicts.verdict import BOUND, INCONCLUSIVE, Verdict
-from testbed.reports._validation_screen import Line
+from testbed.reports._validation_screen import ScreenLine
 
 INDENT = len("results: ")
 """The width of the labels at the end of the output."""
@@ -23,7 +23,7 @@ _DECIDED = {
 """The standings that get a line of their own, with its colour."""
 
 
-def of_bounds(bounds: Sequence[Verdict]) -> Iterator[Line]:
+def of_bounds(bounds: Sequence[Verdict]) -> Iterator[ScreenLine]:
     """A line on the open bounds that only lack runs. It has their remedy, if they share it."""
     undecided = [row for row in bounds if row.verdict == INCONCLUSIVE and not row.blocked]
     if undecided:
@@ -32,10 +32,10 @@ def of_bounds(bounds: Sequence[Verdict]) -> Iterator[Line]:
         # The warnings above this line name the open bounds that runs would not decide.
         more = " more" if any(row.verdict == INCONCLUSIVE and row.blocked for row in bounds) else ""
         count = f"{len(undecided)}{more} {'are' if len(undecided) > 1 else 'is'}"
-        yield Line(f"bounds:  {count} open; {why}", indent=INDENT)
+        yield ScreenLine(f"bounds:  {count} open; {why}", indent=INDENT)
 
 
-def of_claims(verdicts: Sequence[Verdict]) -> Iterator[Line]:
+def of_claims(verdicts: Sequence[Verdict]) -> Iterator[ScreenLine]:
     """A line for each claim that holds or is refuted, and one for all others."""
     standings = _registry.standings([row for row in verdicts if row.claim != BOUND])
     lines = [
@@ -48,7 +48,7 @@ def of_claims(verdicts: Sequence[Verdict]) -> Iterator[Line]:
     for at, (text, style) in enumerate(lines, 1):
         if at == len(lines) and not all(each.holds for each in standings):
             text += f"; {_point_to_details()}"
-        yield Line(("claims:" if at == 1 else "").ljust(INDENT) + text, style, INDENT)
+        yield ScreenLine(("claims:" if at == 1 else "").ljust(INDENT) + text, style, INDENT)
 
 
 def _sum_up(standings: Sequence[Standing]) -> str:
