@@ -11,6 +11,8 @@ from pathlib import Path
 
 from testbed.analysis.summaries import _answer, _long_note, _settings, network_line
 from testbed.analysis.summaries._answer import Answer
+from testbed.analysis.summaries._claimed_laws import is_law
+from testbed.analysis.verdicts.verdict import BOUND, Verdict
 from testbed.reports import (
     _clock_lines,
     _effects_table,
@@ -37,14 +39,17 @@ def format_stored(folder: Path, suffix: str, chosen: Sequence[str] = ()) -> str:
     for stored in _stored_rows.load(folder, chosen):
         verdicts = () if stored.swept or stored.origin else read_verdicts(folder)
         answer = _answer.make_answer(stored.rows, verdicts, stored.swept)
+        warnings = [*answer.remarks, *_list_warnings(stored, verdicts)]
         if suffix in _MARKUPS:
-            texts.append(_MARKUPS[suffix]([*filter(None, _list_parts(answer, stored))]))
+            texts.append(_MARKUPS[suffix]([*filter(None, _list_parts(answer, stored, warnings))]))
         else:
-            texts.append(_print_screen(answer, stored))
+            texts.append(_print_screen(answer, stored, warnings))
     return "\n".join(texts)
 
 
-def _list_parts(answer: Answer, stored: StoredRows) -> Iterator[Texts | str]:
+def _list_parts(
+    answer: Answer, stored: StoredRows, warnings: Sequence[str]
+) -> Iterator[Texts | str]:
     """A single cell is a table with one row here."""
     yield ", ".join(stored.origin.values())
     for block in _law_verdicts.make_blocks(answer.laws):
@@ -54,10 +59,10 @@ def _list_parts(answer: Answer, stored: StoredRows) -> Iterator[Texts | str]:
         yield from _effects_table.list_opening(answer)
     yield from map(_effects_table.tabulate, [*answer.tables, *answer.single_cells])
     yield _settings.fixed_line(stored.rows, stored.swept)
-    yield from (*answer.remarks, *_list_warnings(stored), *_list_conditions(stored))
+    yield from (*warnings, *_list_conditions(stored))
 
 
-def _print_screen(answer: Answer, stored: StoredRows) -> str:
+def _print_screen(answer: Answer, stored: StoredRows, warnings: Sequence[str]) -> str:
     console = Terminal()
     console.file, console.size = io.StringIO(), (_WIDTH, console.height)
     console.is_jupyter = False  # or a notebook would show the text
@@ -68,7 +73,7 @@ def _print_screen(answer: Answer, stored: StoredRows) -> str:
     _effects_table.show(console, answer, max_cells=None)
     if line := _settings.fixed_line(stored.rows, stored.swept):
         console.say(line, indent=2)
-    for line in (*answer.remarks, *_list_warnings(stored)):
+    for line in warnings:
         console.say(line, indent=_effects_table.INDENT)
     console.line()
     for line in _list_conditions(stored):
@@ -76,11 +81,12 @@ def _print_screen(answer: Answer, stored: StoredRows) -> str:
     return console.export_text()
 
 
-def _list_warnings(stored: StoredRows) -> list[str]:
+def _list_warnings(stored: StoredRows, verdicts: Sequence[Verdict]) -> list[str]:
     healths = [tables.health for tables in stored.tables]
     reasons = (f"not healthy: {reason}" for health in healths for reason in health["reasons"])
     remarks = (text for health in healths for text in text_tables.health_remarks(health))
-    return [*dict.fromkeys([*reasons, *remarks])]
+    bounds = [each for each in verdicts if each.claim == BOUND and not is_law(each)]
+    return [*dict.fromkeys([*reasons, *remarks, *_verdict_lines.warn_of_bounds(bounds)])]
 
 
 def _list_conditions(stored: StoredRows) -> list[str]:

@@ -42,7 +42,7 @@ def _draw_pipe_table(table: Texts) -> Iterator[str]:
     columns = [[key.head, *key.cells] for key in table.keys]
     for heading in table.headings:
         first, *others = heading.columns
-        columns.append([f"{heading.title} {first.head}", *first.cells])
+        columns.append([heading.title or first.head, *first.cells])
         columns += [[column.head, *column.cells] for column in others]
     padded = []
     for at, column in enumerate(columns):

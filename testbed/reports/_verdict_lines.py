@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping, Sequence
 
 from testbed import _spelling
 from testbed.analysis.claims import _registry
+from testbed.analysis.queries import _costs
 from testbed.analysis.summaries import _claim_lines, wording
 from testbed.analysis.verdicts import _standing
 from testbed.analysis.verdicts._standing import Standing
-from testbed.analysis.verdicts.verdict import BOUND, INCONCLUSIVE, Verdict
+from testbed.analysis.verdicts.verdict import BOUND, INCONCLUSIVE, NOT_RUN, Verdict
 from testbed.reports._validation_screen import ScreenLine
 
 INDENT = len("results: ")
@@ -49,6 +51,41 @@ def of_claims(verdicts: Sequence[Verdict]) -> Iterator[ScreenLine]:
         if at == len(lines) and not all(each.holds for each in standings):
             text += f"; {_point_to_details()}"
         yield ScreenLine(("claims:" if at == 1 else "").ljust(INDENT) + text, style, INDENT)
+
+
+def warn_of_bounds(bounds: Sequence[Verdict]) -> Iterator[str]:
+    """Yields why bounds have no figure, and what their figures leave out."""
+    return group_reasons(bounds, bounds, _list_warnings)
+
+
+def group_reasons(
+    rows: Sequence[Verdict],
+    among: Sequence[Verdict],
+    reasons_of: Callable[[Verdict], Sequence[str]],
+) -> Iterator[str]:
+    """Yields each reason once, after the names of the verdicts that have it."""
+    verdicts_by_reason: dict[str, dict[str, str]] = {}
+    for row in rows:
+        for reason in reasons_of(row):
+            verdicts_by_reason.setdefault(reason, {})[wording.name(row, among)] = row.claim
+    for reason, claim_by_name in verdicts_by_reason.items():
+        yield f"{', '.join(_list_verdict_names(claim_by_name))}: {reason}"
+
+
+def _list_warnings(bound: Verdict) -> Sequence[str]:
+    """Returns why a bound has no figure, and what its figure leaves out. The answer has already
+    said until when a cost was counted."""
+    notes = (note for note in bound.notes if not note.startswith(_costs.COUNTED))
+    return (*(bound.reasons if bound.blocked or bound.verdict == NOT_RUN else ()), *notes)
+
+
+def _list_verdict_names(claim_by_name: Mapping[str, str]) -> list[str]:
+    """Returns the names of verdicts for a message. If there are more than four, returns the ids of
+    their claims and the number of bounds instead, to keep the message short."""
+    if len(claim_by_name) <= 4:
+        return list(claim_by_name)
+    counts = Counter(claim_by_name.values())
+    return [f"{counts[claim]} of the bounds" if claim == BOUND else claim for claim in counts]
 
 
 def _sum_up(standings: Sequence[Standing]) -> str:

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import math
 import re
-from collections import Counter
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
@@ -15,7 +14,6 @@ from rich.box import SIMPLE_HEAD
 from rich.table import Table
 
 from testbed.analysis.claims import _registry
-from testbed.analysis.queries import _costs
 from testbed.analysis.summaries import (
     _answer,
     _claim_lines,
@@ -185,7 +183,7 @@ class Outcome:
         for reason in self._describe_health():
             console.say(f"not healthy: {reason}", style="yellow", indent=2)
         bounds = [row for row in self.bounds if not is_law(row)]
-        warnings = _group_reasons(bounds, bounds, _list_warnings)
+        warnings = _verdict_lines.warn_of_bounds(bounds)
         for text in (*text_tables.health_remarks(self.health), *warnings):
             console.say(text, indent=_effects_table.INDENT)
         console.line()
@@ -229,7 +227,7 @@ class Outcome:
                 columns = text_tables.of_verdicts(title, rows)
                 console.print(text_tables.table(columns, console.width, STYLE))
         explained_rows = shown_rows if self.brief else self.bounds
-        for text in _group_reasons(explained_rows, shown_rows, _list_reasons):
+        for text in _verdict_lines.group_reasons(explained_rows, shown_rows, _list_reasons):
             console.say(text)
         for line in () if self.brief else _validation_screen.claim_lines(shown_rows):
             console.say(line.text, style=line.style, indent=line.indent)
@@ -237,31 +235,10 @@ class Outcome:
             console.say(text)
 
 
-def _group_reasons(
-    rows: Sequence[Verdict],
-    among: Sequence[Verdict],
-    reasons_of: Callable[[Verdict], Sequence[str]],
-) -> Iterator[str]:
-    """Yields each reason once, after the names of the verdicts that have it."""
-    verdicts_by_reason: dict[str, dict[str, str]] = {}
-    for row in rows:
-        for reason in reasons_of(row):
-            verdicts_by_reason.setdefault(reason, {})[wording.name(row, among)] = row.claim
-    for reason, claim_by_name in verdicts_by_reason.items():
-        yield f"{', '.join(_list_verdict_names(claim_by_name))}: {reason}"
-
-
 def _list_reasons(row: Verdict) -> Sequence[str]:
     """Returns the reasons for a verdict. Those of a broken bound include its notes."""
     bound_notes = row.notes if row.claim == BOUND and row.verdict != REFUTED else ()
     return () if row.assumption else (*row.reasons, *bound_notes)
-
-
-def _list_warnings(bound: Verdict) -> Sequence[str]:
-    """Returns why a bound has no figure, and what its figure leaves out. The answer has already
-    said until when a cost was counted."""
-    notes = (note for note in bound.notes if not note.startswith(_costs.COUNTED))
-    return (*(bound.reasons if bound.blocked or bound.verdict == NOT_RUN else ()), *notes)
 
 
 def _is_informative(row: Verdict) -> bool:
@@ -286,12 +263,3 @@ def _drop_repeated_checks(rows: Sequence[Verdict]) -> list[Verdict]:
         key = (row.part, str(row.conditions), row.measured) if row.check else index
         row_by_key.setdefault(key, row)
     return list(row_by_key.values())
-
-
-def _list_verdict_names(claim_by_name: Mapping[str, str]) -> list[str]:
-    """Returns the names of verdicts for a message. If there are more than four, returns the ids of
-    their claims and the number of bounds instead, to keep the message short."""
-    if len(claim_by_name) <= 4:
-        return list(claim_by_name)
-    counts = Counter(claim_by_name.values())
-    return [f"{counts[claim]} of the bounds" if claim == BOUND else claim for claim in counts]

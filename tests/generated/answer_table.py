@@ -97,7 +97,7 @@ def check_causes(screen: Screen, cells: Sequence[Cell]) -> None:
     """A footnote counts no more failed runs than the table has."""
     runs = [run for cell in cells for run in cell.runs]
     failed = sum(bool(run.hosts["missed"]) for run in runs)
-    for count, total in re.findall(r"stopped spreading in (\d+) of all (\d+) runs", screen.text):
+    for count, total in re.findall(r"spreading early in (\d+) of all (\d+) runs", screen.text):
         require(int(count) <= failed and int(total) == len(runs), f"{failed} of {len(runs)} failed")
 
 

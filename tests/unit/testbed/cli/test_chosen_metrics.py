@@ -209,7 +209,7 @@ def test_a_shipped_table_begins_with_its_subject(name, asked, subject, means) ->
 
 def test_missed_hosts_leave_the_time_to_half(command) -> None:
     screen = command("simulate reliability --set nodes=32 --repeats 10 --seed 1 --no-plots")
-    assert "missed hosts in" in screen and "died out" not in screen
+    assert "stopped spreading early in" in screen and "died out" not in screen
     table = rows("results/reliability/latest/table.csv")
     assert all(row["rounds_to_half_mean"] for row in table)
     assert (table[-1]["rounds_to_all_mean"], table[-1]["rounds_to_all_note"]) == (

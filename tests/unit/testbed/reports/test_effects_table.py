@@ -191,10 +191,10 @@ def test_missed_hosts_are_the_first_column_and_their_cause_is_a_footnote() -> No
         "",
         "Means of 9 runs with 8 hosts, with 95% intervals.",
         "-   hosts missed;",
-        "    the multicast stopped spreading in 3 of 9 runs",
+        "    for pull, the multicast stopped spreading early in 3 of 9 runs",
     ]
     lines = words([timed("push", 4), failed, failed | {"protocol": "tree"}])
-    assert lines[-1] == "the multicast stopped spreading in 6 of all 27 runs"
+    assert lines[-1] == "the multicast stopped spreading early in 6 of all 27 runs"
 
 
 def test_a_caveat_on_a_figure_that_is_not_shown_needs_details() -> None:
