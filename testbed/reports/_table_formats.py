@@ -11,7 +11,6 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from testbed.reports import _table_layout
 from testbed.reports._table_layout import Heading, Texts
-from testbed.reports.text_tables import Column
 
 Document = Sequence[Texts | str]
 
@@ -67,7 +66,7 @@ def format_latex(document: Document) -> str:
         if isinstance(part, Texts):
             for start in range(0, len(part.keys[0].cells), _PAGE_ROWS):
                 for headings in _split_headings(part):
-                    lines += _draw_tabular(part.keys, headings, slice(start, start + _PAGE_ROWS))
+                    lines += _draw_tabular(part, headings, start)
         notes = part.notes if isinstance(part, Texts) else [part]
         lines += (rf"{_escape_latex(note)}\par" for note in notes)
     return "\n".join([*lines, r"\end{flushleft}", ""])
@@ -90,7 +89,9 @@ def _measure(heading: Heading) -> int:
     return max([figures, *map(len, heading.title.split())])
 
 
-def _draw_tabular(keys: Sequence[Column], headings: Sequence[Heading], rows: slice) -> list[str]:
+def _draw_tabular(table: Texts, headings: Sequence[Heading], start: int) -> list[str]:
+    """Returns one block, with a page of rows from the index `start`."""
+    keys, page = table.keys, slice(start, start + _PAGE_ROWS)
     columns, titles, rules = [*keys], [""] * len(keys), ""
     for heading in headings:
         first, title = len(columns) + 1, _stack(heading.title, _measure(heading))
@@ -98,12 +99,17 @@ def _draw_tabular(keys: Sequence[Column], headings: Sequence[Heading], rows: sli
         titles.append(rf"\multicolumn{{{len(heading.columns)}}}{{r}}{{{title}}}")
         if heading.title:
             rules += rf"\cmidrule(l){{{first}-{len(columns)}}}"
-    body = zip(*(map(_escape_latex, column.cells[rows]) for column in columns), strict=True)
+    rows = zip(*(map(_escape_latex, column.cells[page]) for column in columns), strict=True)
+    body = (
+        row
+        for at, row in enumerate(rows, start)
+        if at not in table.changes or any(row[len(keys) :])
+    )
     return [
         rf"\medskip\begin{{tabular}}{{l{'r' * (len(columns) - 1)}}}",
         r"\toprule",
         f"{_join_row(titles)} {rules}",
-        _join_row(_stack(column.head, column.least) for column in columns),
+        _join_row(_stack(column.head, max(column.least, len("vs push"))) for column in columns),
         r"\midrule",
         *map(_join_row, body),
         r"\bottomrule",
