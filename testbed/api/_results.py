@@ -530,7 +530,7 @@ def _experiment(
 
     tables = run_directory.load(folder)
     tables = tables if metrics is None else _chosen.with_choice(tables, metrics)
-    notes = notes or (*_fault_line.describe_runs([tables]), *_clock_lines.of_runs([tables]))
+    notes = notes or (*_clock_lines.of_runs([tables]), *_fault_line.describe_runs([tables]))
     return Result(folder, tables, _verdicts(folder), [*map(dict, cell_summary.rows(tables))], notes)
 
 
@@ -549,7 +549,7 @@ def _sweep(folder: Path, notes: Sequence[str]) -> Sweep:
     metrics = _trials.chosen_metrics(folder)
     trials = [_experiment(path, metrics=metrics) for _, path in finished]
     tables = [each.tables for each in trials]
-    notes = notes or [*_fault_line.describe_runs(tables), *_clock_lines.of_runs(tables)]
+    notes = notes or [*_clock_lines.of_runs(tables), *_fault_line.describe_runs(tables)]
     if len(trials) < planned:
         notes = (f"unfinished: {len(trials)} of {planned} trials are complete", *notes)
     unhealthy = _unhealthy(each.tables.health for each in trials)
