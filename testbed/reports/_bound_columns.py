@@ -25,15 +25,18 @@ def name_verdict(bound: Mapping[str, Any]) -> str:
 def make_headings(rows: Sequence[Row], stated: Collection[str]) -> Iterator[Heading]:
     """The columns of each bound. They include the means, unless their metric is `stated`."""
     by_metric = {each.metric: each for each in _cheapest.bound_figures(rows)}
-    bounds = [{each["metric"]: each for each in row.get("bounds", ())} for row in rows]
-    for metric, bound in {k: each for own in bounds for k, each in own.items()}.items():
+    bounds = [{each["bound"]: each for each in row.get("bounds", ())} for row in rows]
+    stated = {*stated}
+    for name, bound in {k: each for own in bounds for k, each in own.items()}.items():
+        metric = bound["metric"]
         figure = by_metric.get(metric)
-        texts = [_format_verdict(own[metric]) if metric in own else "" for own in bounds]
+        texts = [_format_verdict(own[name]) if name in own else "" for own in bounds]
         texts = [f" {text}".ljust(1 + max(map(len, texts))) for text in texts]  # words, not figures
         note = _state_share(bound) if bound.get("share") else ""
-        if not figure and all(own.get(metric, {}).get("measured") is None for own in bounds):
+        if not figure and all(own.get(name, {}).get("measured") is None for own in bounds):
             note = f"these runs have no {metric}"
         if figure and metric not in stated and "limits" in bound:
+            stated.add(metric)
             means = text_tables.of_figure(figure, rows, narrow=True)
             limits = bound["limits"]
             if figure.factor != 1:  # the means are in ms or kB
@@ -42,7 +45,7 @@ def make_headings(rows: Sequence[Row], stated: Collection[str]) -> Iterator[Head
             columns = [replace(means, head="mean"), Column(f"bound: {limits}", texts, note=note)]
             yield Heading(means.head, columns, subjects=(metric,))
         else:
-            yield Heading(bound["bound"], [Column("bound", texts, note=note)], subjects=(metric,))
+            yield Heading(name, [Column("bound", texts, note=note)], subjects=(metric,))
 
 
 def describe_verdicts(row: Row) -> Iterator[str]:

@@ -181,6 +181,15 @@ def test_the_word_and_the_number_of_a_bound_agree(verdict, measured, share, text
         assert f"b at most 2: {text}; 80% must keep it" in words(rows[:1])
 
 
+def test_two_bounds_on_one_metric_have_a_column_each() -> None:
+    bounds = [
+        {"bound": f"at most {most}", "metric": "rounds_to_all", "hosts": None, "verdict": verdict}
+        for most, verdict in ((2, REFUTED), (9, SUPPORTED))
+    ]
+    rows = [timed(name, 4, bounds=bounds) for name in ("push", "pull")]
+    assert "push 4.0±0.2 broken kept" in words(rows)
+
+
 def test_missed_hosts_are_the_first_column_and_their_cause_is_a_footnote() -> None:
     failed = row("pull", 9, residue=0.25, died_out=1 / 3, rounds_to_all=None)
     assert printed([timed("push", 4), failed]) == [
