@@ -56,7 +56,9 @@ def test_the_table_the_overview_and_the_file_have_the_chosen_metrics(command) ->
     assert columns(folder / "table.csv") == ["rounds_to_all", "most_sends"]
     central, _, push, _ = table = rows(folder / "table.csv")
     assert [row["most_sends_mean"] for row in table[:2]] == ["15", "63"]
-    assert not central["most_sends_note"] and "until the last host" in push["most_sends_note"]
+    mismatch = "some cells are not comparable: one is a total and one is not"
+    assert central["most_sends_note"] == mismatch
+    assert "until the last host" in push["most_sends_note"]
     drawn = (folder / "plots/overview.csv").read_text()
     assert "most_sends" in drawn and "core_packets" not in drawn
 
