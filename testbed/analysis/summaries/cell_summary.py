@@ -126,7 +126,9 @@ def _compute_rows(tables: RunTables) -> list[Row]:
             (batches, "batch"),
         ):
             metric_names = [name for name in metrics_by_level[level] if name in table]
-            run_numbers = np.asarray(table.get("run" if level == "run" else "first_run", ()))
+            # The batches of older results do not name their runs, so each stands alone.
+            unnamed = -1 - np.arange(len(table))
+            run_numbers = np.asarray(table.get("run" if level == "run" else "first_run", unnamed))
             for name, column in zip(
                 metric_names, table[metric_names].to_numpy(float).T, strict=True
             ):
