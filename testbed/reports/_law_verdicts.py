@@ -13,8 +13,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 from testbed.analysis.summaries import _claimed_laws, wording
-from testbed.analysis.summaries._answer import capitalize
 from testbed.analysis.summaries._axes import group
+from testbed.analysis.summaries._settings import capitalize
 from testbed.analysis.verdicts.verdict import INCONCLUSIVE, REFUTED, Verdict
 from testbed.errors import UsageError
 from testbed.records import run_directory

@@ -365,3 +365,8 @@ def _drop_chosen_for_programs(settings: Sequence[dict[str, Any]]) -> None:
     for name in {*_CHOSEN_FOR_PROGRAMS} - {*varied_by_protocol(programs)}:
         for own in programs:
             own.pop(name, None)
+
+
+def capitalize(text: str) -> str:
+    """Names that are no words, such as `push_pull` and `srm`, keep their first letter."""
+    return text if re.match(r"\w*_|[^\Waeiouy]{2,}\b", text) else text[0].upper() + text[1:]

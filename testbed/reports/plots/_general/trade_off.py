@@ -22,7 +22,7 @@ from matplotlib.lines import Line2D
 from testbed._spelling import option
 from testbed.analysis import metrics
 from testbed.analysis.summaries import _equal_terms, _loads, _pareto, figures
-from testbed.analysis.summaries._settings import join_words
+from testbed.analysis.summaries._settings import capitalize, join_words
 from testbed.errors import UsageError
 from testbed.reports.plots import _frame, _style
 from testbed.reports.plots._general import drawing, labels, layout, marks, point_names, scales
@@ -254,7 +254,7 @@ class TradeOffPlot(drawing.Plot):
             name.startswith(("core_", "between_groups_", "busiest_router_"))
             for name in self.layout.y
         ):
-            yield from (f"Load: {note}." for note in _loads.notes(rows))
+            yield from (f"{capitalize(note)}." for note in _loads.notes(rows))
         unplaced = {
             cell
             for panel in self.grid.values()
