@@ -74,6 +74,8 @@ def _merge_repeats(cell: Conditions) -> Iterator[_Variant]:
 
 def _describe_fault(variants: Sequence[_Variant]) -> str:
     first = variants[0].fault
+    if not first.field_texts:  # tables without a manifest have only the kind
+        return first.kind
     values = {
         name: _format_numbers([getattr(each.fault, name) for each in variants], name in _SHARES)
         for name in DOMAINS
@@ -108,7 +110,7 @@ def _describe_fault(variants: Sequence[_Variant]) -> str:
         "period_s": f"{SLOW_PERIOD_S:g}",
         "changes": _describe_weather(variants),
     }
-    text = first.record.words.format_map(dict.fromkeys(DOMAINS, "?") | blanks | values)
+    text = first.record.words.format_map(blanks | values)
     if first.reroute_s is not None:
         text += f", with new routes after {values['reroute_s']} s"
     return text

@@ -81,6 +81,10 @@ def test_values_that_differ_between_cells_are_alternatives() -> None:
     assert describe(cells[0]) == describe([]) == ""
 
 
+def test_a_fault_of_which_only_the_kind_is_known_gets_no_hosts_or_time() -> None:
+    assert describe([Fault("kill"), Fault("loss")]) == "kill; loss"
+
+
 def test_a_repeated_fault_is_said_once() -> None:
     faults = [Fault("kill", at_s=second, nodes=1) for second in range(1, 11)]
     assert describe(faults[:2]) == "1 random host crashes at 1 s and 2 s"
