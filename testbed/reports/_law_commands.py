@@ -18,7 +18,7 @@ from testbed.analysis.summaries._law_remedies import (
     with_all_sizes,
 )
 from testbed.analysis.summaries._row import Row
-from testbed.experiment._sources import FOLDER, PLACEHOLDER
+from testbed.experiment._sources import FOLDER, PLACEHOLDER, file_digest
 
 
 def write_command(
@@ -38,13 +38,14 @@ def write_command(
         call = f"testbed.{verb}({name!r}, {format_keywords(arguments)})"
         return f"{change.action}: {_spelling.either(command, call)}"
     words = ["testbed", verb, name]
+    settings = with_all_sizes(change, rows, always=len(steps) > 1) | results
     if steps[0]["variant"] != "default":
         words.append(f"--{steps[0]['variant']}")
     for option, key in (("--protocol", "protocols"), ("--set", "settings"), ("--expect", "expect")):
         values = dict.fromkeys(value for step in steps for value in step.get(key, ()))
         for value in [change.claim] if change.claim and key == "expect" else values:
-            words += [option, _locate(value, run_dir, manifest)]
-    settings = with_all_sizes(change, rows, always=len(steps) > 1) | results
+            if key != "settings" or value.partition("=")[0] not in settings:
+                words += [option, _locate(value, run_dir, manifest)]
     if steps[0]["repeats"] and not change.experiment:
         settings.setdefault("repeats", steps[0]["repeats"])
     if engine != "event":
@@ -63,6 +64,8 @@ def shorten(path: Path) -> str:
 def _locate(text: str, run_dir: Path, manifest: Mapping[str, Any]) -> str:
     """Replaces the placeholder in a stored argument by the user's file, or else by its copy."""
     before, found, name = text.partition(f"{PLACEHOLDER}/")
-    if not found or name not in manifest["originals"]:
+    originals = manifest["originals"]
+    original = Path(originals.get(name) or Path(originals.get(".", "."), name))
+    if not (found and file_digest(original) == manifest["sources"].get(name, "unknown")):
         return text.replace(PLACEHOLDER, shorten(run_dir / FOLDER))
-    return before + os.path.join(".", shorten(Path(manifest["originals"][name])))
+    return before + os.path.join(".", shorten(original))

@@ -208,7 +208,7 @@ class Outcome:
             yield f"{len(reasons) - len(shown)} more, in health.json"
 
     def _show_verdict_tables(self, console: Terminal) -> None:
-        shown_rows = self._shown_verdicts
+        shown_rows = [row for row in self._shown_verdicts if not is_law(row)]
         open_claims = [] if self.brief or self.shows_open else wording.undecided_claims(shown_rows)
         decided_rows = [
             row for row in shown_rows if row.claim == BOUND or row.claim not in open_claims
@@ -226,7 +226,7 @@ class Outcome:
             if rows:
                 columns = text_tables.of_verdicts(title, rows)
                 console.print(text_tables.table(columns, console.width, STYLE))
-        explained_rows = shown_rows if self.brief else self.bounds
+        explained_rows = [row for row in shown_rows if self.brief or row.claim == BOUND]
         for text in _verdict_lines.group_reasons(explained_rows, shown_rows, _list_reasons):
             console.say(text)
         for line in () if self.brief else _validation_screen.claim_lines(shown_rows):

@@ -161,8 +161,8 @@ def test_sizes_may_come_from_the_subnets(folder):
 def test_each_bound_on_one_metric_is_shown(folder, capsys):
     result = simulate(nodes=[4, 8], expect=["traffic >= 99", "traffic <= 77"])
     result.show()
-    screen = capsys.readouterr().out.partition("\n\n")[2]
-    assert screen.count("broken") >= 2 and screen.count("open") >= 2
+    screen = capsys.readouterr().out
+    assert screen.count("broken by 5 of 5") == screen.count("open, 5 of 5") == 2
     table = result.report("table.csv").read_text()
     assert "traffic at least 99" in table and "traffic at most 77" in table
 
