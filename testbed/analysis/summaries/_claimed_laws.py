@@ -151,6 +151,8 @@ def _find_obstacles(rows: Sequence[Row], entries: Sequence[dict[str, Any]]) -> I
             yield _Obstacle(f"runs {where} missed over a tenth of the hosts")
         if math.isinf(measure.value(row)) and traits(metric).is_infinite_if_missed:
             yield _Obstacle(f"runs {where} missed hosts; claim a law for rounds_to_half")
+        if metric not in row:
+            yield _Obstacle(f"runs {where} have no {metric}; choose another size")
         if not measure.applies(row):
             yield _Obstacle(f"{where}: {measure.obstacle(row) or 'hosts missed'}")
     for timer in filter(None, (entry["unfired_timer"] for entry in entries)):
