@@ -33,6 +33,9 @@ _MIN_RANDOM_ROUNDS = 5
 """A faster timer with random intervals soon forgets its phase, so any length of a run suits it."""
 _MAX_FIXED_PERIODS = 3
 """Roles may give one timer a few periods. With more, each node is taken to have drawn its own."""
+_PACE_GAP = 1.8
+"""Mean intervals with this factor between them belong to different timers. Chance seldom leaves
+such a gap, but levels of a hierarchy often double their periods."""
 _SAMPLED_NODES = 8
 """So many nodes of a large cell are tried with their true views."""
 
@@ -78,7 +81,9 @@ def _watch_timers(setup: Setup) -> dict[tuple[str, int], Timer]:
     return {
         (kind, rank): timer
         for kind, series in _WatchedGroup(setup, seed=0).find_recurring().items()
-        for rank, timer in enumerate(_summarise(series, setup.round_s))
+        for rank, timer in enumerate(
+            timer for alike in _group_by_pace(series) for timer in _summarise(alike, setup.round_s)
+        )
     }
 
 
@@ -104,6 +109,17 @@ class _Series:
         last = self.list_intervals()[-(_MAX_FIRINGS // 4) :]
         return last[0] if len(last) > 1 and len({*last}) == 1 else None
 
+    def compute_period(self) -> float:
+        return self.find_fixed_period() or fmean(self.list_intervals())
+
+    def merge_cycles(self) -> _Series:
+        """Keeps one firing of each cycle if the intervals repeat, as 1, 59, 1, 59 do."""
+        intervals = self.list_intervals()
+        for length in range(1, len(self.times_s) // _WATCHED_FIRINGS + 1):
+            if intervals[length:] == intervals[:-length]:
+                return replace(self, times_s=self.times_s[length - 1 :: length])
+        return self
+
     def is_backing_off(self) -> bool:
         return all(a < b for a, b in pairwise(self.list_intervals()[-(_MAX_FIRINGS // 2) :]))
 
@@ -113,6 +129,18 @@ class _Series:
             return False
         period_s = fmean(intervals)
         return now_s - self.times_s[-1] <= period_s <= 2 * self.max_delay_s
+
+
+def _group_by_pace(series: Sequence[_Series]) -> list[list[_Series]]:
+    """Divides the series of one kind, with the slowest first. In one mean, the many firings of a
+    fast timer would hide a slow one."""
+    ordered = sorted(series, key=_Series.compute_period, reverse=True)
+    groups = [ordered[:1]]
+    for slower, faster in pairwise(ordered):
+        if slower.compute_period() > _PACE_GAP * faster.compute_period():
+            groups.append([])
+        groups[-1].append(faster)
+    return groups
 
 
 def _summarise(series: Sequence[_Series], round_s: float) -> Iterator[Timer]:
@@ -131,6 +159,8 @@ def _summarise(series: Sequence[_Series], round_s: float) -> Iterator[Timer]:
     if period_s >= _MIN_RANDOM_ROUNDS * round_s:
         # The count must begin and end midway between two firings, or it misses the late ones.
         warm_up_s = fmean(each.times_s[0] for each in series) - period_s / 2
+        if warm_up_s < -period_s / 4:  # it first fires at the start
+            warm_up_s += period_s
         yield Timer(series[0].name, round(period_s, 6), round(max(0.0, warm_up_s), 6))
 
 
@@ -171,7 +201,7 @@ class _WatchedGroup(_dry_run.Group):
                 is_endless = series.recurs_at(series.times_s[-1]) and not series.is_backing_off()
                 found = series if is_endless else None
             if found:
-                recurring[_strip_numbers(series.name)].append(found)
+                recurring[_strip_numbers(series.name)].append(found.merge_cycles())
         return recurring
 
     def _run_rounds(self) -> None:

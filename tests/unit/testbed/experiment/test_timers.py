@@ -81,6 +81,14 @@ SCHEDULES = {
         {"start": 'SetTimer("20", 20), SetTimer("30", 30)', "timer": after("int(name)", "name")},
         [30, 20],
     ),
+    "one for each level": (
+        {
+            "start": "*(SetTimer(str(s), s) for s in (1, 4, 16, 64))",
+            "timer": after("int(name)", "name"),
+        },
+        [64, 16, 4, 1],
+    ),
+    "bursts": ({"timer": after("(1 if self.fired % 4 else 97)")}, [100]),
     "on one host": ({"start": f"*[{after(30)}] * (self.view.me == 2)"}, [30]),
     "postponed once": ({"start": after(5), "round": f"*[{after(90)}] * (k == 1)"}, [30]),
     "set by a round": (
@@ -102,13 +110,19 @@ def test_only_recurring_timers_count(tmp_path: Path, code, periods_s) -> None:
     assert [timer.period_s for timer in load(tmp_path, code).timers] == periods_s
 
 
+def test_a_fast_random_timer_hides_no_slow_one_of_its_name(tmp_path: Path) -> None:
+    code = every("(1 if self.view.me else 70) * self.rng.uniform(0.9, 1.1)")
+    assert [timer.period_s for timer in load(tmp_path, code).timers] == [pytest.approx(70, rel=0.1)]
+
+
 def test_a_period_may_grow_with_the_group(tmp_path: Path) -> None:
     (timer,) = load(tmp_path, every("len(self.view.everyone) / 2"), "nodes=128").timers
     assert timer.period_s == 64
 
 
-def test_random_intervals_are_counted_from_midway_between_two_firings(tmp_path: Path) -> None:
-    cell = load(tmp_path, every("self.rng.uniform(27, 33)"))
+@pytest.mark.parametrize("start", [{}, {"start": after(0)}])
+def test_random_intervals_are_counted_from_midway_between_two_firings(tmp_path, start) -> None:
+    cell = load(tmp_path, every("self.rng.uniform(27, 33)") | start)
     assert cell.run.warmup_rounds == pytest.approx(30, abs=6)
     assert _saturation.plan_runs(cell, 1)[1] == pytest.approx(120, abs=3)
 
