@@ -77,8 +77,12 @@ class Horizon:
         is_source_safe = has_dead_targets and all(fault.policy == "excluded" for fault in kills)
         if 0 < done <= dead and not is_source_safe:
             return False  # all nodes that had the multicast may be dead
-        losses = cell.losses()
-        return (has_dead_targets or bool(losses)) and max(losses, default=0) < 1
+        if losses := cell.losses():
+            return max(losses) < 1
+        # A contact needs two living hosts. A longer standstill than that explains has another
+        # cause, such as a dead leader, and would cost minutes in real time.
+        pace = (1 - dead / cell.nodes) ** 2
+        return has_dead_targets and self._rounds * pace < cell.run.horizon_rounds
 
     def _rounds_to_ns(self, rounds: float) -> int:
         return int((self._cell.run.sending_s() + rounds * self._round_s) * 1e9)

@@ -62,9 +62,9 @@ A horizon that you give is kept. If you give none, or a table of horizons leaves
 doubles from 40 up to 640 rounds while the multicast still spreads: if a further node got everything
 in the second half of the time so far, if nodes gossip forever under loss or among randomly killed
 hosts, or if a protocol that stops by itself has not stopped yet. `max_horizon_rounds` sets another
-limit. The horizon does not grow under faults that continue past it, such as churn.
-A run that is stopped at its horizon is
-`censored`.
+limit. Dead hosts alone let it double until it is 40 / (share of living hosts)² rounds: 160 if half
+are dead. The horizon does not grow under faults that continue past it, such as churn. A run that is
+stopped at its horizon is `censored`.
 
 {_settings(RunSettings)}
 Some settings are not for every engine. If you change one, the others refuse it or warn.

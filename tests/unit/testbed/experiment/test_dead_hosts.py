@@ -144,6 +144,19 @@ def test_the_horizon_grows_while_the_source_tries_dead_hosts(tmp_path, setting, 
     assert [horizon.check(1, state) for _ in range(2)] == [True, grows]
 
 
+@pytest.mark.parametrize(
+    ("dead", "loss", "rounds"), [(0.125, 0, 80), (0.5, 0, 160), (0.75, 0, 640), (0.125, 0.1, 640)]
+)
+def test_a_standstill_lasts_as_long_as_dead_hosts_explain_it(dead, loss, rounds) -> None:
+    (cell,) = cells("latency", f"dead_ratio={dead}", f"loss_ratio={loss}")
+    timeline, horizon = draw(cell)[0], Horizon(cell, 1.0)
+    state = State(cell.nodes, timeline)
+    state.apply(*timeline.steps)
+    while horizon.check(1, state):
+        pass
+    assert horizon.end_ns == rounds * 1e9
+
+
 def test_a_manifest_without_it_has_no_such_key() -> None:
     assert "dead_ratio" not in experiment.load("half_the_nodes_die").manifest()["cells"][0]
 
