@@ -14,6 +14,7 @@ import numpy as np
 
 from testbed.analysis.queries import _host_clock, _missed_hosts, program_runs
 from testbed.analysis.verdicts import _larger_sizes, _one_size, target_check, verdict
+from testbed.analysis.verdicts._shared_faults import count_draws
 from testbed.analysis.verdicts._standing import Standing, decide_standing
 from testbed.analysis.verdicts.claim import ALL, Claim
 from testbed.analysis.verdicts.model_samples import ModelSampler
@@ -164,14 +165,14 @@ def on_runs(
                 blocks=(*unchecked(own, each.own), *each.blocks),
                 doubts=(*failures(others, each.own), *each.doubts),
             )
-            for each in named
+            for each in count_draws(named, own)
         ]
     if missing:
         findings = [
             f if f.runs or f.assumption else replace(f, blocks=(), skipped=because)
             for f in findings
         ]
-    return _about_replacement(findings, stand_in or {})
+    return count_draws(_about_replacement(findings, stand_in or {}), own)
 
 
 def _with_missed_pattern(finding: verdict.Finding, tables: Sequence[RunTables]) -> verdict.Finding:
@@ -279,7 +280,8 @@ def _judge_programs(
     from testbed.analysis.claims import _programs  # which imports claims
 
     findings = _programs.findings(tables, program, claim)
-    return [replace(_with_missed_pattern(each, tables), own=program) for each in findings]
+    named = [replace(_with_missed_pattern(each, tables), own=program) for each in findings]
+    return count_draws(named, tables)
 
 
 def on_samples(

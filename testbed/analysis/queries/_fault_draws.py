@@ -36,6 +36,12 @@ def count_shared(tables: RunTables, runs: Iterable[int]) -> int:
     return draws if draws < len(labels) else 0
 
 
+def describe_shortage(runs: int, draws: int) -> str:
+    """Says why these runs decide nothing, and what would."""
+    shared = f"{draws} draws" if draws > 1 else "one draw"
+    return f"the {runs} runs had only {shared} of their faults; set concurrent = 1"
+
+
 _cache: WeakKeyDictionary[RunTables, dict[int, int]] = WeakKeyDictionary()
 
 

@@ -6,5 +6,6 @@ simulators, `target_check` tests that nodes chose their targets as a claim assum
 judges the `[expect]` table of an experiment. The other files serve single claims.
 
 `_load_samples` decides whether a claim may take rounds instead of runs as the samples of a load. It
-also has the doubts about a load that claims and bounds share.
+also has the doubts about a load that claims and bounds share. `_shared_faults` decides whether it
+may take runs instead of draws of random faults.
 """

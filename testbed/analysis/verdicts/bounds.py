@@ -143,8 +143,7 @@ def _finding(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
     is_decided = blocks or min(p_support, p_refute) <= ALPHA
     doubts: tuple[str, ...] = () if is_decided else (_remedy(kept, bound.share),)
     if doubts and draws:
-        shared = f"{draws} draws" if draws > 1 else "one draw"
-        doubts = (f"the {trials} runs had only {shared} of their faults; set concurrent = 1",)
+        doubts = (_fault_draws.describe_shortage(trials, draws),)
     if bound.metric == _PEAK and conditions.run.kind == "saturated":
         # Later rounds may have a higher peak, but they cannot undo the one that was seen.
         batches = _load_samples.with_trend(tables, _select_batches(cell, tables), _PEAK)

@@ -9,7 +9,7 @@ import scipy.stats
 
 import testbed
 from testbed import experiment
-from testbed.analysis import metrics
+from testbed.analysis import claims, metrics
 from testbed.analysis.queries import _fault_draws
 from testbed.analysis.stats._clustered import ClusteredProportion
 from testbed.analysis.stats.estimates import Proportion
@@ -147,3 +147,15 @@ def test_an_older_result_keeps_no_bound_by_shared_faults_and_has_no_repeat(tmp_p
     loaded = experiment.load(str(tmp_path / "case.toml"), settings=["concurrent=24"])
     with pytest.warns(Notice, match="fewer runs now share a draw"):
         StoredResult(old.run_dir, manifest).as_repeat(loaded, "simulated")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("parent", "trials"), [("Push", 24), ("TopologyAware", 4)])
+def test_a_claim_counts_draws_unless_the_targets_are_uniform(tmp_path, parent, trials) -> None:
+    path, module = tmp_path / "mine.py", "push" if parent == "Push" else "topology_aware"
+    path.write_text(f"from agents.protocols.{module} import {parent}\nclass Mine({parent}): ...")
+    settings = {"nodes": 16, "dead_ratio": 0.5, "horizon_rounds": 60}
+    tables = simulate_with_batches_of_real_time(tmp_path, 6, protocol=str(path), **settings).tables
+    reach, *_ = claims.on_runs("C6", [tables], {"push": "mine"})
+    assert reach.p_support == pytest.approx(0.95**trials)
+    assert ("only 4 draws" in str(reach.blocks)) == (trials == 4)

@@ -1,0 +1,64 @@
+"""Counts draws of random faults in place of runs, if a claim judges a replacement.
+
+Claims count runs, because it does not matter which hosts die if targets are uniform. A program or
+a user's protocol may have special hosts. At worst, all runs of a draw then have the same result.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from dataclasses import replace
+
+from testbed.analysis.queries import _fault_draws
+from testbed.analysis.stats._clustered import estimate_share
+from testbed.analysis.stats.estimates import Estimate, Proportion, margin_p_values
+from testbed.analysis.verdicts import target_check
+from testbed.analysis.verdicts.verdict import ALPHA, Finding
+from testbed.records.tables import RunTables
+
+
+def count_draws(findings: Sequence[Finding], tables: Sequence[RunTables]) -> list[Finding]:
+    """Widens the findings on each replacement that has not passed the check of its targets."""
+    passed = {
+        (each.own, each.evidence)
+        for each in findings
+        if each.part == target_check.CHECK and each.p_support <= ALPHA < each.p_refute
+    }
+    return [
+        _widen(each, *_count_runs_and_draws(each, tables))
+        if each.own and each.conditions.get("faults") and (each.own, each.evidence) not in passed
+        else each
+        for each in findings
+    ]
+
+
+def _count_runs_and_draws(finding: Finding, tables: Sequence[RunTables]) -> tuple[int, int]:
+    draws = []
+    for directory, each in enumerate(tables):
+        if each.evidence == finding.evidence:
+            runs = each.runs[each.runs["protocol"] == finding.conditions["protocol"]]
+            runs = runs[(runs["faults"] != "") & ~runs["voided"].astype(bool)]
+            draws += [(directory, label) for label in _fault_draws.label_runs(each, runs["run"])]
+    return len(draws), len({*draws})
+
+
+def _widen(finding: Finding, runs: int, draws: int) -> Finding:
+    measured, margin = finding.measured, finding.margin
+    if draws == runs or finding.blocks or finding.skipped:
+        return finding
+    blocks = (_fault_draws.describe_shortage(runs, draws),)
+    if measured is None or margin is None or draws == 1:
+        return replace(finding, blocks=blocks)
+    if isinstance(measured, Proportion):
+        clusters = math.ceil(measured.trials * draws / runs)
+        measured = estimate_share(measured.successes, measured.trials, clusters)
+    else:
+        error = measured.se * math.sqrt(runs / draws)
+        measured = Estimate(measured.value, error, min(measured.df, draws - 1))
+    # The finding's own p-values may include further tests, such as one for each size.
+    p_support, p_refute = map(
+        max, margin_p_values(measured, margin), (finding.p_support, finding.p_refute)
+    )
+    widened = replace(finding, measured=measured, p_support=p_support, p_refute=p_refute)
+    return widened if min(p_support, p_refute) <= ALPHA else replace(widened, blocks=blocks)
