@@ -213,7 +213,8 @@ def _record_event(reader: str, read: str, event: str, arguments: tuple[Any, ...]
     elif event == "glob.glob/2":
         _record_glob(reader, os.fsdecode(arguments[2] or ""), typed)
     else:
-        _record_glob(reader, typed, "**/" * event.endswith("rglob") + os.fsdecode(arguments[1]))
+        prefix = "**/" if event.endswith("rglob") else ""
+        _record_glob(reader, typed, prefix + os.fsdecode(arguments[1]))
 
 
 def _record_glob(reader: str, root: str, pattern: str) -> None:

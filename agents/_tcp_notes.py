@@ -9,4 +9,4 @@ UNITS = ("packets", "bytes")
 
 def name(direction: str, unit: str, *, data: bool = False) -> str:
     """For example `tcp_tx_bytes`. With `data`, only the packets of messages with data count."""
-    return f"tcp_{direction}_{'data_' * data}{unit}"
+    return f"tcp_{direction}_{'data_' if data else ''}{unit}"

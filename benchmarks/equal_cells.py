@@ -44,7 +44,7 @@ def main() -> int:
 
 
 def show(name: str, tally: Tally) -> None:
-    remark = ", with a remark" * bool(tally.with_remark)
+    remark = ", with a remark" if tally.with_remark else ""
     print(
         f"{name:32} an effect in {tally.with_effect} of {tally.experiments}, the truth in "
         f"{tally.covering} of {tally.intervals} intervals{remark}",

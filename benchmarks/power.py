@@ -37,7 +37,8 @@ def main() -> None:
     parser.add_argument("--replace", action="append", default=[], metavar="OLD=NEW")
     parser.add_argument("--keep", type=Path, help="a folder for the verdicts; known seeds are read")
     given = parser.parse_args()
-    asked = [*given.claims, *["--quick"] * given.quick, *(f"--replace={r}" for r in given.replace)]
+    quick = ["--quick"] if given.quick else []
+    asked = [*given.claims, *quick, *(f"--replace={r}" for r in given.replace)]
     seeds = range(given.seed, given.seed + given.validations)
     print(report({seed: validate(asked, seed, given.keep) for seed in seeds}))
 

@@ -58,7 +58,8 @@ def append_to(remedy: str) -> str:
     variables = [*map(shlex.quote, list_kept_variables())]
     if _has_own_programs() and any(map(_MAY_NAME_PROGRAM.search, words)):
         variables.append('"PATH=$PATH"')
-    return " ".join([f"{remedy}: sudo", *["env"] * bool(variables), *variables, shlex.join(words)])
+    env = ["env", *variables] if variables else []
+    return " ".join([f"{remedy}: sudo", *env, shlex.join(words)])
 
 
 def _has_own_programs() -> bool:

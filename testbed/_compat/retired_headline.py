@@ -118,7 +118,7 @@ class Alternative:
     def hosts(self) -> str:
         # A run only has to reach the hosts that are up and connected at its end.
         kinds = self.row["faults"].split()
-        left = "survivors of " if "kill" in kinds else "honest nodes of " * ("drop" in kinds)
+        left = "survivors of " if "kill" in kinds else "honest nodes of " if "drop" in kinds else ""
         return f"{left}{self.row['nodes']:,} hosts"
 
     def beats(self, other: Alternative) -> bool:

@@ -64,7 +64,7 @@ def draw(gossips: Sequence[HasSeries]) -> Figure:
             axes.yaxis.set_major_locator(MaxNLocator(6, integer=True))
             _label(axes, marks[label])
         says = "How each rumor spread" if _REACH in names else "The failure detector's convictions"
-        _style.title(figure, "", says + ", and the core's load" * (_LOAD in names))
+        _style.title(figure, "", says + (", and the core's load" if _LOAD in names else ""))
         _captions.legend(figure, figure.axes, [(line, label) for label, line in lines.items()])
     vars(figure)["_repr_png_"] = partial(figures.png, figure)
     return figure
@@ -98,7 +98,7 @@ def _label(axes: Any, marks: Sequence[tuple[float, str, str]]) -> None:
         axes.text(
             group[-1][0] + axes.get_xlim()[1] / 100,
             0.02,
-            "; ".join(words[:3] + ["..."] * (len(words) > 3)),
+            "; ".join([*words[:3], "..."] if len(words) > 3 else words),
             transform=axes.get_xaxis_transform(),
             rotation=90,
             ha="left",

@@ -146,12 +146,12 @@ def _import(name: str, value: Any) -> str:
                 f"agents cannot import the module {value.__name__}; "
                 f"write `from {value.__name__} import ...`"
             )
-        return f"import {value.__name__}" + f" as {name}" * (name != value.__name__)
+        return f"import {value.__name__}" + (f" as {name}" if name != value.__name__ else "")
     own = getattr(value, "__name__", name)
     for module in (getattr(value, "__module__", None), "agents.api", "typing"):
         for known in (own, name) if module and _is_library(module) else ():
             if getattr(sys.modules.get(str(module)), known, None) is value:
-                return f"from {module} import {known}" + f" as {name}" * (name != known)
+                return f"from {module} import {known}" + (f" as {name}" if name != known else "")
     raise UsageError(
         f"it uses {name}, of the type {type(value).__name__}, which cannot be written as source; "
         "make it inside the class, use numbers, strings, lists and dicts"

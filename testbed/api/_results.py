@@ -33,7 +33,7 @@ _BRIEF = 160
 
 def _shorten(headline: str) -> str:
     rest, cut, _ = headline[_BRIEF:].partition(". ")
-    return headline[:_BRIEF] + rest + ". ..." * bool(cut)
+    return headline[:_BRIEF] + rest + (". ..." if cut else "")
 
 
 def _effects_frame(answer: Answer) -> pd.DataFrame:
@@ -502,7 +502,7 @@ class Comparison:
 
 
 def _count(number: int, noun: str) -> str:
-    return f"{number:,} {noun}{'s' * (number != 1)}"
+    return f"{number:,} {noun}{'s' if number != 1 else ''}"
 
 
 def read(folder: Path, notes: Sequence[str] = ()) -> Result | Validation | Sweep:

@@ -397,7 +397,7 @@ def _find_private(files: Iterable[Path], script: Path) -> dict[Path, str]:
     """Returns why each of a script's files must not be copied; "" if it may."""
     return {
         file: why_private(file, _list_folders(script))
-        or TOO_LARGE * (file.stat().st_size > text.MOST_BYTES)
+        or (TOO_LARGE if file.stat().st_size > text.MOST_BYTES else "")
         for file in files
     }
 

@@ -254,7 +254,7 @@ def _warn_if_moved(user: str, nodes: Iterable[int], graph: Graph) -> None:
 
     if moved := [node for node in nodes if graph.ungrouped_nodes[node] != node]:
         node, now = moved[0], graph.ungrouped_nodes.index(moved[0])
-        others = f"; {len(moved) - 1} more of its nodes have moved" * (len(moved) > 1)
+        others = f"; {len(moved) - 1} more of its nodes have moved" if len(moved) > 1 else ""
         _warn(
             f"{user}: the groups of {graph.name} change the numbers of its nodes. "
             f"Node {node} is {place(node)}, and {place(now)} is node {now}{others}. "

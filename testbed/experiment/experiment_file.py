@@ -302,8 +302,8 @@ class Document:
             sweep = _spelling.either(f"`testbed sweep --over {key}=...`", "testbed.sweep")
             raise UsageError(
                 f"{self.source}: [run] {key} = {value}: {len(value)} values for {len(sizes)}"
-                f" size{'s' * (len(sizes) != 1)}; give one for each of nodes = {sizes}, or vary it"
-                f" with {sweep}"
+                f" size{'s' if len(sizes) != 1 else ''}; give one for each of nodes = {sizes},"
+                f" or vary it with {sweep}"
             )
         return BySize(zip(sizes, value, strict=True))
 

@@ -116,7 +116,7 @@ def _describe_printed_output(run_dir: Path) -> Iterator[str]:
         with path.open("rb") as file:
             line_count = sum(1 for _ in file)
         log_path = path.relative_to(run_dir)
-        lines = f"{line_count:,} line{'s' * (line_count != 1)}"
+        lines = f"{line_count:,} line{'s' if line_count != 1 else ''}"
         yield f"the protocols printed {lines}: {log_path} in the results"
 
 
@@ -126,7 +126,7 @@ def _describe_program_counts(tables: RunTables) -> Iterator[str]:
         if counts := boot.get("counts"):
             totals = ", ".join(f"{count:,} {name}" for name, count in counts.items())
             if late_runs := boot.get("discarded_runs"):
-                plural = "s" * (late_runs > 1)
+                plural = "s" if late_runs > 1 else ""
                 totals += f"; this includes {late_runs} late run{plural} that had to be repeated"
             yield f"network {boot['boot']}, {boot['nodes']} nodes: {totals}"
 

@@ -136,7 +136,8 @@ def describe_copies(manifest: Mapping[str, Any]) -> Iterator[str]:
 
 def _list_some(names: Sequence[str]) -> str:
     rest = len(names) - _MAX_LISTED
-    return ", ".join(names[:_MAX_LISTED]) + f" and {rest} more in the manifest" * (rest > 0)
+    more = f" and {rest} more in the manifest" if rest > 0 else ""
+    return ", ".join(names[:_MAX_LISTED]) + more
 
 
 def _rewrite_command_line(typed: Sequence[str], sources: Sources) -> Iterator[str]:

@@ -64,7 +64,8 @@ def describe_change(name: str, old: Listing, new: Listing) -> str:
     if old["digest"] == new["digest"]:
         return ""
     now = "others" if old["files"] == new["files"] else new["files"]
-    return f"{name} matched {old['files']} file{'s' * (old['files'] != 1)} and matches {now} here"
+    files = "file" if old["files"] == 1 else "files"
+    return f"{name} matched {old['files']} {files} and matches {now} here"
 
 
 def make_working_copy(stored_dir: Path, manifest: Mapping[str, Any], results: Path) -> Path:

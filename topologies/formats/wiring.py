@@ -114,7 +114,7 @@ def usable(wiring: Wiring, spanning_tree: bool = True) -> tuple[Any, list[str]]:
         if place in used:
             _add_used_link(net, wire, place)
         elif net.has_edge(*wire.nodes) or {*wire.nodes} in joined or wire.a.node == wire.b.node:
-            left[f"parallel links {'that no route uses ' * bool(used)}({{}})"].append(wire.name)
+            left[f"parallel links {'that no route uses ' if used else ''}({{}})"].append(wire.name)
         elif spanning_tree and place in loops:
             remedy = "topology.loops=shortest_paths uses them"
             left[f"links that the spanning tree blocks ({{}}: {remedy})"].append(wire.name)
@@ -196,7 +196,8 @@ def _keep_one_link(net: Any, ordered: Any) -> list[str]:
             removed.append(net[node][other]["wire"].name)
             net.remove_edge(node, other)
         net.remove_nodes_from(net.nodes - main - {node})
-        multihomed += [node] * (len(kept) > 1)
+        if len(kept) > 1:
+            multihomed.append(node)
     _add_switches(net, multihomed)
     return removed
 

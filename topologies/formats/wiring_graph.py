@@ -463,4 +463,5 @@ def _found(net: Any) -> Iterator[str]:
             values = [value * scale for each in links for value in each if value]
             span = " to ".join(dict.fromkeys(f"{each:g}" for each in (min(values), max(values))))
             one_way = " (one way)" if len(values) == len(links) else ""
-            yield f"{words.format(span)} on {len(links):,} link{'s' * (len(links) > 1)}{one_way}"
+            noun = "links" if len(links) > 1 else "link"
+            yield f"{words.format(span)} on {len(links):,} {noun}{one_way}"

@@ -22,7 +22,8 @@ def find_transit_rings(graph: nx.Graph, with_hosts: Routers) -> list[Routers]:
     for mesh in _find_meshes(graph):
         exits = find_exits(graph, mesh)
         if _is_ring(graph, mesh):
-            rings += [mesh] * (len(exits) > 1)
+            if len(exits) > 1:
+                rings.append(mesh)
         elif _is_ring_of_mesh(graph, upper := exits | (mesh - with_hosts), mesh):
             rings.append(upper)
     return rings

@@ -49,7 +49,7 @@ def describe_topo(
     for each in declared:
         if each.kind in (each.VAR_POSITIONAL, each.VAR_KEYWORD):
             continue
-        name, kind = PREFIX * (each.name in taken) + each.name, type(each.default)
+        name, kind = (PREFIX if each.name in taken else "") + each.name, type(each.default)
         if kind in (int, float, str, tuple):
             default = each.default if has_defaults and name == each.name else None
             make = {int: NumberParameter, tuple: UntypedParameter}.get(kind, Parameter)

@@ -45,6 +45,6 @@ class Programs(SharedProcesses):
         self._command = _launcher.command("testbed.emulator.programs.driver")
         self._command += ["--program", program.source]
         self._command += ["--hosts", str(table), "--control", str(control), "--trace", str(trace)]
-        self._command += ["--payload-bytes", str(payload_bytes), *["--pipe"] * pipe]
+        self._command += ["--payload-bytes", str(payload_bytes), *(["--pipe"] if pipe else [])]
         self._command += ["--options", json.dumps(dict(options)), "--seed", str(seed), "--number"]
         self._begin(1)

@@ -176,7 +176,8 @@ class Diagnosis:
             sure = Certainty.LIKELY if has_read else Certainty.UNLESS_SLOW
             reports_members = not {"joined", "failed"}.isdisjoint(self._program.patterns)
             only_members = reports_members and not self._program.promises_deliveries
-            cause = Cause(f"{source.name} {UNREAD}" + f"; {ONLY_MEMBERS}" * only_members, sure)
+            hint = f"; {ONLY_MEMBERS}" if only_members else ""
+            cause = Cause(f"{source.name} {UNREAD}{hint}", sure)
         if not cause and awaited in self._runs.unnamed(source.number):
             sure = Certainty.LIKELY if self._runs.has_names else Certainty.UNLESS_SLOW
             cause = Cause(f"{source.name} {source.without_id()}", sure)

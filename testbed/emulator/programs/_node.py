@@ -378,7 +378,8 @@ class HostProgram:
             if not (self.known or self.unknown_name):
                 return f"it knows 0 of {others} others (pattern joined; {self._nearest('joined')})"
             hint = f" ({self.unknown_name!r} is no host's name or address; see hostnames)"
-            return f"it knows {len(self.known)} of {others} others" + hint * bool(self.unknown_name)
+            known = f"it knows {len(self.known)} of {others} others"
+            return known + hint if self.unknown_name else known
         if "ready" in self.program.patterns:
             return f"no line of its output matches the pattern ready ({self._nearest('ready')})"
         closed = ", ".join(map(str, self.closed_ports()))

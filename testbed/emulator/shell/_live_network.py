@@ -56,7 +56,8 @@ def read_for_gossip(net: network.Network, has_cycles: bool) -> Wiring:
     reader = _Reader(net, _MOST_TRACED if has_cycles else _MOST_SAMPLED)
     with impaired_links.changing:
         wiring = reader.wiring()
-    remarks = reader.remarks([_FIREWALL, _MULTIPATH, _SOME_PACKETS, *[_UNTRACED] * has_cycles])
+    untraced = [_UNTRACED] if has_cycles else []
+    remarks = reader.remarks([_FIREWALL, _MULTIPATH, _SOME_PACKETS, *untraced])
     return replace(wiring, left_out=remarks)
 
 

@@ -97,7 +97,7 @@ class PathTracer(ExitStack):
             (address.ip.packed, owner if owner in devices else devices[0], owner in devices)
             for owner, addresses in self._addresses(intf.node).items()
             for address in addresses
-        ] + [(_ANY_ADDRESS, devices[0], False)] * (intf in self._proxies)
+        ] + ([(_ANY_ADDRESS, devices[0], False)] if intf in self._proxies else [])
 
     def _flood(self, sender: Any, device: int) -> Mapping[bytes, _Neighbour]:
         """The neighbours that an ARP request from a device reaches, by their addresses."""

@@ -141,7 +141,7 @@ def _options(netem: Netem) -> tuple[str, dict[str, Any]]:
         overheads = dict.fromkeys(("packetoverhead", "cellsize", "celloverhead"), 0)
         options["rate"] = {"rate": bytes_per_s, **overheads}
     gap = int(what.reorder_ratio > 0)
-    return text + " gap 1" * gap, options | {"ecn": False, "gap": gap}
+    return text + (" gap 1" if gap else ""), options | {"ecn": False, "gap": gap}
 
 
 def _time(ms: float) -> str:

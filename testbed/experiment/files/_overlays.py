@@ -80,9 +80,8 @@ def _describe(path: Path, edges: list[tuple[str, str]]) -> None:
     graph = nx.from_edgelist(edges)
     parts = nx.number_connected_components(graph)
     split = f", in {parts:,} parts that are not connected" if parts > 1 else ""
-    size = (
-        f"{len(graph):,} nodes and {len(graph.edges):,} edge{'s' * (len(graph.edges) != 1)}{split}"
-    )
+    edges = "edge" if len(graph.edges) == 1 else "edges"
+    size = f"{len(graph):,} nodes and {len(graph.edges):,} {edges}{split}"
     warnings.warn(f"{path.name}: an overlay of {size}", Notice, stacklevel=1)
 
 

@@ -51,9 +51,13 @@ def choose(description: Path) -> tuple[set[Path], str]:
         for path in first[:_NAMED]
     )
     more = f" and {len(left) - _NAMED} more" if len(left) > _NAMED else ""
-    remedies = ["if it needs one, add a line `# {here}/NAME` to that file"] * (left != {*private})
-    remedies += ["put a private file on the machine yourself, and give its path"] * bool(private)
-    remedies += ["`chmod o+rX` lets a file or folder be sent"] * (UNREADABLE in private.values())
+    remedies = []
+    if left != {*private}:
+        remedies.append("if it needs one, add a line `# {here}/NAME` to that file")
+    if private:
+        remedies.append("put a private file on the machine yourself, and give its path")
+    if UNREADABLE in private.values():
+        remedies.append("`chmod o+rX` lets a file or folder be sent")
     return sent, f"{description.name} is sent without {names}{more}; {'; '.join(remedies)}"
 
 

@@ -167,8 +167,8 @@ def _show_schedules(report: Report) -> None:
 def _describe_schedule(schedule: Schedule) -> str:
     """Its group and its faults. `--json` has all its values."""
     nodes, multicasts = schedule.nodes, len(schedule.multicasts)
-    parts = [f"{nodes} hosts" + f" in {schedule.subnets} subnets" * (schedule.subnets > 1)]
-    parts.append(f"{multicasts} multicast{'s' * (multicasts != 1)}")
+    parts = [f"{nodes} hosts" + (f" in {schedule.subnets} subnets" if schedule.subnets > 1 else "")]
+    parts.append(f"{multicasts} multicast{'s' if multicasts != 1 else ''}")
     shares = {"loss": schedule.loss_ratio, "duplicates": schedule.duplicate_ratio}
     parts += [f"{share:.0%} {name}" for name, share in shares.items() if share]
     times = {"delays of": schedule.delay_s, "timers late by": schedule.late_s}

@@ -132,7 +132,9 @@ def run(asked: Conditions, seed: int, repeat: int = 0) -> Multicast:
 def _dead(asked: Conditions, source: int, rng: Random) -> frozenset[int]:
     others = [node for node in range(asked.nodes) if node != source]
     dead = rng.sample(others, min(len(others), round(asked.dead_ratio * asked.nodes)))
-    return frozenset([*dead, *[(source + 1) % asked.nodes] * asked.child_dies])
+    if asked.child_dies:
+        dead.append((source + 1) % asked.nodes)
+    return frozenset(dead)
 
 
 def _epidemic(network: Network, seen: Watched, dead: frozenset[int], *, whole: bool) -> Epidemic:

@@ -248,7 +248,8 @@ async def read_block(reader: asyncio.StreamReader) -> bytes | None:
 def block(data: bytes) -> bytes:
     """Lines as they are sent: with dots doubled, and a single one at the end."""
     lines = data.removesuffix(b"\r\n").split(b"\r\n") if data else []
-    return b"".join(b"." * line.startswith(b".") + line + b"\r\n" for line in lines) + b".\r\n"
+    stuffed = (b"." + line if line.startswith(b".") else line for line in lines)
+    return b"".join(line + b"\r\n" for line in stuffed) + b".\r\n"
 
 
 class Client:
