@@ -118,7 +118,7 @@ class Probes:
 
     def __init__(self, net: Network, graph: Graph, timeline: Timeline) -> None:
         self._names = [host.name for host in graph.hosts]
-        self._sockets = [_opened(net, host.name) for host in graph.hosts]
+        self._sockets = [_open_socket(net, host.name) for host in graph.hosts]
         side = timeline.sides[0][0]
         other = frozenset(range(graph.nodes)) - side
         self._ways = [
@@ -190,7 +190,7 @@ def _await_turns(there: int) -> None:
         turns += len(done)
 
 
-def _opened(net: Network, name: str) -> socket.socket:
+def _open_socket(net: Network, name: str) -> socket.socket:
     with in_netns(net.get(name).netns):
         udp = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
     udp.setsockopt(socket.SOL_SOCKET, SO_TIMESTAMPNS, 1)

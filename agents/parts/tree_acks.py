@@ -80,7 +80,9 @@ class Acks:
         done: list[Action] = []
         settled = [id] if isinstance(message, TreeAck) else []
         if self.gathers:
-            settled += [each for each in self._of(branch, sender) if each.sequence < below]
+            settled += [
+                each for each in self._list_unacked(branch, sender) if each.sequence < below
+            ]
             if not settled and self.outstanding.expects(sender, id):
                 levels = self.trees.levels_below(branch.origin, sender)
                 done.append(self.outstanding.received(sender, id, now, levels))
@@ -104,11 +106,11 @@ class Acks:
         """Forgets a child that has another parent now."""
         if not self.gathers:
             return []
-        return self._settle(branch, child, self._of(branch, child), now)
+        return self._settle(branch, child, self._list_unacked(branch, child), now)
 
     def _lose(self, branch: TreeState, child: NodeId, last: MessageId, now: float) -> list[Action]:
         """Gives up a child. Its own children get the multicasts that it did not acknowledge."""
-        missed = sorted({last, *self._of(branch, child)})
+        missed = sorted({last, *self._list_unacked(branch, child)})
         if not self.gathers or branch.children.pop(child, None) is None:
             return []
         done: list[Action] = []
@@ -147,7 +149,7 @@ class Acks:
         parent = branch.parent
         return [] if parent is None else [_ack(branch, parent, id)]
 
-    def _of(self, branch: TreeState, to: NodeId) -> list[MessageId]:
+    def _list_unacked(self, branch: TreeState, to: NodeId) -> list[MessageId]:
         return [id for id in self.outstanding.of(to) if id.origin == branch.origin]
 
     def _trips(self, branch: TreeState, to: NodeId) -> float:

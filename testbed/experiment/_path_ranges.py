@@ -56,7 +56,7 @@ class _Extremes:
             branches[subnet.router] += self._of_hosts(graph.span(subnet.name))
         for router in sorted(graph.routers, key=lambda router: -router.level):
             if own := branches[router.name]:
-                yield from self._between(own)
+                yield from self._join_branches(own)
                 if link := graph.link_above(router.name):
                     up, down = map(pick, zip(*own, strict=True))
                     onward = join(up, self._amount(link.up)), join(down, self._amount(link.down))
@@ -96,14 +96,14 @@ class _Extremes:
 
     def _within_subnets(self) -> Iterator[float]:
         for subnet in self._graph.subnets:
-            yield from self._between(self._of_hosts(self._graph.span(subnet.name)))
+            yield from self._join_branches(self._of_hosts(self._graph.span(subnet.name)))
 
     def _of_hosts(self, nodes: Iterable[int]) -> list[tuple[float, float]]:
         """The amounts out of hosts and into them. Two hosts stand for all equal ones."""
         kinds = Counter((self._send[node], self._receive[node]) for node in nodes)
         return [kind for kind, hosts in kinds.items() for _ in range(min(hosts, 2))]
 
-    def _between(self, branches: list[tuple[float, float]]) -> Iterator[float]:
+    def _join_branches(self, branches: list[tuple[float, float]]) -> Iterator[float]:
         """Up one branch of a router, and down another one."""
         best_up, best_down = branches[0]
         for up, down in branches[1:]:

@@ -101,7 +101,7 @@ def seed_of(folder: Path, plan: Mapping[str, Any], seed: int | None) -> int:
     plan, others = _as_read(plan), []
     place = folder / plan["experiment"]["name"]
     for path in newest_first(place):
-        with may_end(path), _opened(path) as run:
+        with may_end(path), _open_checkpoints(path) as run:
             if not (other := _differences(run.header, plan)) and seed in (None, run.header["seed"]):
                 return int(run.header["seed"])
             differences = ", ".join(other) or _spelling.option("seed")
@@ -143,7 +143,7 @@ def may_end(path: Path) -> Iterator[None]:
 
 def load(path: Path) -> RunTables:
     """The tables of the finished runs. The health says that the run is unfinished."""
-    with _opened(path) as run:
+    with _open_checkpoints(path) as run:
         if not len(run):
             raise RunError(f"{path}: no cell is finished yet; wait for the first one")
         tables = {name: run.table(name) for name in COLUMNS}
@@ -182,7 +182,7 @@ def progress(run: Checkpoints) -> str:
 
 def cells(path: Path) -> tuple[int, int]:
     """How many cells of a run are complete, and how many there are."""
-    with _opened(path) as run:
+    with _open_checkpoints(path) as run:
         return _cells(run)
 
 
@@ -196,12 +196,12 @@ def resume_hint(path: Path, moved: Path | None = None) -> str:
     options = _spelling.option("resume", True)
     if moved:
         options += _spelling.either(" ", ", ") + _spelling.option("results", moved)
-    with _opened(path) as run:
+    with _open_checkpoints(path) as run:
         return f"{progress(run)}; the same {_spelling.command_or_call()} with {options} continues"
 
 
 @contextmanager
-def _opened(path: Path) -> Iterator[Checkpoints]:
+def _open_checkpoints(path: Path) -> Iterator[Checkpoints]:
     """The parts of an unfinished run, to read them. Raises `RunError` if the plan is damaged."""
     with closing(Checkpoints(path, reads=True)) as run:
         schema_checks.manifest(run.header, path / LINES, FORMAT)

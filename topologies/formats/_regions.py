@@ -31,7 +31,7 @@ def join(mesh: Mesh, ways: Ways, notes: list[str], *, shortest: bool) -> Mesh:
     other regions replaces an entry of `ways`, as it does in Shadow."""
     names = [router.name for router in mesh.routers]
     _limits.check_regions(len(names))
-    paths = _between(names, ways, notes, shortest)
+    paths = _find_paths(names, ways, notes, shortest)
     inner = _within(names, ways, notes)
     # A path to another region has a host's link at each end, so it cannot be better than those.
     half_ms = {name: impairment.delay_ms / 2 for name, impairment in inner.items()}
@@ -68,7 +68,7 @@ def join(mesh: Mesh, ways: Ways, notes: list[str], *, shortest: bool) -> Mesh:
     return replace(mesh, edges=edges, sites=sites, routing="direct")
 
 
-def _between(names: list[str], ways: Ways, notes: list[str], shortest: bool) -> Ways:
+def _find_paths(names: list[str], ways: Ways, notes: list[str], shortest: bool) -> Ways:
     graph = nx.DiGraph()
     graph.add_weighted_edges_from(
         (*ends, round(each.delay_ms * 1e6)) for ends, each in ways.items()

@@ -107,7 +107,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     findings = [
         *_almost_all(ALMOST, high),
         *proportions.findings(
-            *(CLAIM, HUMPS, _with(gossip, p=MIDDLE, copies=0), _between),
+            *(CLAIM, HUMPS, _with(gossip, p=MIDDLE, copies=0), _is_between_humps),
             predicted=0.0,
             unit=f"share of the runs that reach {FEW:.0%} to {MOST:.0%} of the nodes",
         ),
@@ -147,7 +147,7 @@ def _almost_all(part: str, arms: Sequence[Arm]) -> list[Finding]:
     )
 
 
-def _between(runs: pd.DataFrame) -> pd.Series[bool]:
+def _is_between_humps(runs: pd.DataFrame) -> pd.Series[bool]:
     return runs["reach"].between(FEW, MOST)
 
 

@@ -29,7 +29,7 @@ _MAY_FOLLOW_SIZE = ("network", *(each.name for each in fields(RunSettings)))
 
 
 @dataclass(frozen=True)
-class _Cell:
+class _DirectoryCell:
     """A cell of one of the run directories."""
 
     directory: int
@@ -63,7 +63,7 @@ def named(
     `among`. `variant` is empty if there is only one. `beside` names conditions that the plot shows
     in another way, such as sizes.
     """
-    groups: dict[Any, list[_Cell]] = {}
+    groups: dict[Any, list[_DirectoryCell]] = {}
     for directory, (one, frame) in enumerate(zip(tables, frames, strict=True)):
         conditions = cell_conditions.of(one)
         for index, group in dict(zip(frame["cell"], frame[among], strict=True)).items():
@@ -73,7 +73,7 @@ def named(
                 for cell in conditions.values()
                 if (cell.protocol, cell.topology) == (own.protocol, own.topology)
             ]
-            groups.setdefault(group, []).append(_Cell(directory, index, own, siblings))
+            groups.setdefault(group, []).append(_DirectoryCell(directory, index, own, siblings))
     names = {
         (cell.directory, cell.index): name
         for cells in groups.values()
@@ -90,7 +90,7 @@ def of(frame: pd.DataFrame, arm: tuple[str, str]) -> pd.DataFrame:
     return frame[(frame["protocol"] == arm[0]) & (frame["variant"] == arm[1])]
 
 
-def _name_cells(cells: Sequence[_Cell], beside: Collection[str]) -> list[str]:
+def _name_cells(cells: Sequence[_DirectoryCell], beside: Collection[str]) -> list[str]:
     """How long runs were watched, and whether a fault spares the source, mostly follow from other
     settings. They are named only if two names would be equal without them."""
     differing = _find_differences(cells, beside)
@@ -111,7 +111,9 @@ def _describe(differing: Mapping[str, Sequence[Any]], position: int) -> str:
     return _settings.phrases({name: own[name] for name in own if own[name] not in (None, "")})
 
 
-def _find_differences(cells: Sequence[_Cell], beside: Collection[str]) -> dict[str, list[Any]]:
+def _find_differences(
+    cells: Sequence[_DirectoryCell], beside: Collection[str]
+) -> dict[str, list[Any]]:
     """The settings that make variants, with the value of each cell."""
     conditions = [cell.conditions for cell in cells]
     parameters = {name for each in conditions for name in each.parameters}

@@ -127,7 +127,7 @@ class Client:
         forgotten = len(self._listed) - (len(listed) - len(new))
         if forgotten != self._forgotten:
             self._runs.note(self._node, FORGOTTEN, forgotten - self._forgotten, now_ns)
-        readable_ns = _between(self._answered, read)
+        readable_ns = _estimate_readable_ns(self._answered, read)
         self._forgotten, self._answered = forgotten, read
         for value in filter(self._ids.__contains__, new):
             self._listed.add(value)
@@ -146,7 +146,7 @@ class Client:
         return self._requests
 
 
-def _between(missed: _Read, current: _Read) -> int:
+def _estimate_readable_ns(missed: _Read, current: _Read) -> int:
     """Estimates when a value became readable between two reads: the mean time of the node's inputs
     between them, which is exact for a single one. Without inputs it is the time of the second."""
     inputs = current.inputs - missed.inputs

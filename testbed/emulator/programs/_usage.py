@@ -43,7 +43,7 @@ class Usage(NamedTuple):
         return total / 1024
 
 
-def of(first: int) -> Usage:
+def measure(first: int) -> Usage:
     """Returns the usage of all descendants of this process, without the process itself. Reading all
     of /proc would take 20 ms with 128 hosts, and make their timers late.
     """

@@ -419,7 +419,7 @@ class Driver:
             node.state.usage = None
             return
         before = node.state.usage
-        usage = node.state.usage = _usage.of(node.life.pid)
+        usage = node.state.usage = _usage.measure(node.life.pid)
         if not usage.pids:
             return
         if usage.resident_mb > self.program.memory_mb:

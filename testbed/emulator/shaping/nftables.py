@@ -153,7 +153,7 @@ class _Draw(NamedTuple):
     """For the hash of the ticket; 0 for a random number."""
 
     @classmethod
-    def of(cls, port: Port, hashed: bool) -> _Draw:
+    def choose(cls, port: Port, hashed: bool) -> _Draw:
         below = threshold(port.impairment.loss_ratio)
         if not hashed or below >= MODULUS:
             return cls(below, 0)
@@ -188,7 +188,7 @@ def _table_text(place: Place, ports: Sequence[Port], hashed: bool) -> str:
     if not ports:
         return start + "}\n"
     devices = ", ".join(f'"{port.device}"' for port in ports)
-    draws = {port.device: _Draw.of(port, hashed) for port in ports}
+    draws = {port.device: _Draw.choose(port, hashed) for port in ports}
     jumps = ", ".join(f'"{device}" : goto {draw.chain}' for device, draw in draws.items())
     lines = [
         f"set lost_udp {{ type ifname; counter; elements = {{ {devices} }}; }}",

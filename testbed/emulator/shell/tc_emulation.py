@@ -256,10 +256,10 @@ class Device:
 
     def without_placeholders(self, listing: str) -> str:
         """The output of `tc qdisc show`, with netem in place of its placeholders."""
-        interface = self._emulated()
+        interface = self._find_emulated_interface()
         return _tc_listing.with_netems(listing, interface) if interface else listing
 
-    def _emulated(self) -> _tc_listing.Interface | None:
+    def _find_emulated_interface(self) -> _tc_listing.Interface | None:
         """This interface, if its cable stands for netem queues."""
         if not self._cable:
             return None

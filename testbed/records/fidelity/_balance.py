@@ -74,7 +74,7 @@ class Unexplained:
     why: str
 
     @classmethod
-    def of(cls, balance: Balance) -> Unexplained:
+    def find_in(cls, balance: Balance) -> Unexplained:
         packets, why = balance.unexplained, balance.worded()
         if packets < 0:
             why += "; does another program send UDP here?"

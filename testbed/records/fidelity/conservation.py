@@ -52,7 +52,7 @@ def imbalances(
     the program of each node was killed.
     """
     return [
-        Unexplained.of(balance)
+        Unexplained.find_in(balance)
         for balance in balances(graph, terms, agents, kills)
         if balance.unexplained
     ]

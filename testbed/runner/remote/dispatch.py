@@ -64,7 +64,7 @@ def run(
     lost.
     """
     name = f"{datetime.now(UTC).strftime('%Y%m%dT%H%M%S')}-{secrets.token_hex(4)}"
-    line = _Line(machine)
+    line = _Reconnector(machine)
     job = Job(experiment, secrets.randbits(32) if seed is None else seed, tuple(command))
     data = job_archive.pack(job)
     line()  # a Ctrl-C during the login has nothing to end
@@ -83,7 +83,7 @@ def run(
         line.close()
 
 
-def _resumable(line: _Line, data: bytes, any_seed: bool, is_random: bool) -> str:
+def _resumable(line: _Reconnector, data: bytes, any_seed: bool, is_random: bool) -> str:
     """The name of the newest job there that equals the job in an archive. Raises `UsageError`."""
     with tarfile.open(fileobj=io.BytesIO(data)) as archive:
         about = archive.extractfile(job_archive.ABOUT)
@@ -107,7 +107,7 @@ def _resumable(line: _Line, data: bytes, any_seed: bool, is_random: bool) -> str
     raise UsageError(f"--resume: no {run} is unfinished; start without --resume")
 
 
-def _end(line: _Line, name: str, cause: BaseException) -> None:
+def _end(line: _Reconnector, name: str, cause: BaseException) -> None:
     """Ends a job. If it has results, they stay there, and a note at the `cause` says so."""
     if line.ask("end", name, "keep")["kept"]:
         kept = f"finished runs are kept on {line.machine.name}"
@@ -120,7 +120,7 @@ def fetch(machine: Machine, folder: Path, progress: Progress) -> list[Path]:
     Of a failed run, only finished cells stay on the remote machine. If all runs have failed, raises
     a `RemoteError` with the reason.
     """
-    line = _Line(machine)
+    line = _Reconnector(machine)
     fetched, failures = [], []
     try:
         for job in line.ask("look")["jobs"]:
@@ -149,7 +149,7 @@ def stop(machine: Machine) -> int:
     return len(running)
 
 
-class _Line:
+class _Reconnector:
     """A connection that is made again if it breaks."""
 
     def __init__(self, machine: Machine) -> None:
@@ -198,7 +198,7 @@ class _Line:
             time.sleep(_PAUSE_S)
 
 
-def follow(line: _Line, name: str, folder: Path, progress: Progress) -> Path:
+def follow(line: _Reconnector, name: str, folder: Path, progress: Progress) -> Path:
     """Shows the log of a job until the job ends, and fetches its run. Raises `RemoteError` if the
     job has failed."""
     log = _Log(progress)

@@ -300,7 +300,7 @@ class _Running:
 
     def _work(self, trial: Trial) -> dict[str, Any]:
         """Runs one trial in the worker's process."""
-        carry_out = _simulated if self.plan.evidence == SIMULATED else _emulated
+        carry_out = _simulate_trial if self.plan.evidence == SIMULATED else _emulate_trial
         return self._examined(trial, carry_out(trial, self.place))
 
     def _examined(self, _: Trial, path: Path) -> dict[str, Any]:
@@ -361,7 +361,7 @@ def _spoilt(path: Path) -> tuple[bool, pd.DataFrame]:
     return health.void_only_for_lateness(schema_checks.document(path / "health.json"), runs), runs
 
 
-def _simulated(trial: Trial, place: Path) -> Path:
+def _simulate_trial(trial: Trial, place: Path) -> Path:
     return simulation.simulate(
         allow_encoding(trial.experiment),
         seed=trial.seed,
@@ -371,7 +371,7 @@ def _simulated(trial: Trial, place: Path) -> Path:
     )
 
 
-def _emulated(trial: Trial, place: Path) -> Path:
+def _emulate_trial(trial: Trial, place: Path) -> Path:
     return emulation.emulate_in_lab(
         allow_encoding(trial.experiment),
         seed=trial.seed,

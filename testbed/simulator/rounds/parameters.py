@@ -51,21 +51,21 @@ class EpidemicParameters:
             raise UsageError(
                 f"unknown protocol: {self.protocol}; {suggest_names(self.protocol, PROTOCOLS)}"
             )
-        self._between("nodes", 2, 2**40)
-        self._between("fan_out", 1, 2**16 if self.replacement else self.nodes - 1)
-        self._between("loss_ratio", 0.0, 1.0)
-        self._between("legs", 1, 2)
-        self._between("crashed", 0, self.nodes - 1)
-        self._between("crash_ratio", 0.0, 1.0)
-        self._between("sources", 1, self.alive)
-        self._between("max_rounds", 1, LAST_ROUND)
+        self._check_range("nodes", 2, 2**40)
+        self._check_range("fan_out", 1, 2**16 if self.replacement else self.nodes - 1)
+        self._check_range("loss_ratio", 0.0, 1.0)
+        self._check_range("legs", 1, 2)
+        self._check_range("crashed", 0, self.nodes - 1)
+        self._check_range("crash_ratio", 0.0, 1.0)
+        self._check_range("sources", 1, self.alive)
+        self._check_range("max_rounds", 1, LAST_ROUND)
         if self.own_rounds is not None:
             if self.protocol != "push":
                 raise UsageError(
                     f"own_rounds = {self.own_rounds}: this limit applies only to the protocol "
                     "push; remove it"
                 )
-            self._between("own_rounds", 1, LAST_ROUND)
+            self._check_range("own_rounds", 1, LAST_ROUND)
         endless = self.own_rounds is None and not self.crash_ratio and self.alive > self.sources
         if self.loss_ratio == 1.0 and endless and self.max_rounds == LAST_ROUND:
             raise UsageError("loss_ratio = 1: the run would never end; set max_rounds")
@@ -88,7 +88,7 @@ class EpidemicParameters:
         """The probability that a pull from a gossiping node is answered."""
         return (1.0 - self.loss_ratio) ** self.legs
 
-    def _between(self, name: str, low: float, high: float) -> None:
+    def _check_range(self, name: str, low: float, high: float) -> None:
         value = getattr(self, name)
         if not low <= value <= high:  # false for nan too
             raise UsageError(f"{name} = {value} is not within {low}..{high}")

@@ -23,7 +23,7 @@ from testbed.teaching.checker._histories import (
     Scenario,
     Step,
 )
-from testbed.teaching.checker._replay import Effect, Replayer
+from testbed.teaching.checker._replay import ActionSummary, Replayer
 from testbed.teaching.checker.findings import Finding
 from testbed.teaching.checker.task import Task
 
@@ -38,8 +38,8 @@ class Difference(NamedTuple):
 
     kind: str
     history: History
-    mine: Counter[Effect]
-    expected: Counter[Effect]
+    mine: Counter[ActionSummary]
+    expected: Counter[ActionSummary]
     error: str = ""
 
 
@@ -64,9 +64,9 @@ def test(task: Task) -> Iterator[Finding]:
 def _first_difference(
     scenario: Scenario, solution: Replayer, model: Replayer, history: History
 ) -> Difference | None:
-    def counted(effects: list[Effect], me: int) -> Counter[Effect]:
+    def counted(effects: list[ActionSummary], me: int) -> Counter[ActionSummary]:
         return Counter(
-            Effect(each.what, "a random host", each.id, each.body)
+            ActionSummary(each.what, "a random host", each.id, each.body)
             if each.what == scenario.drawn and each.host != me and each.host in range(history.nodes)
             else each
             for each in effects
@@ -158,13 +158,13 @@ def _step(step: Step, first: int, last: int) -> str:
     return f"gets {_message(step)} from host {step.sender}{again}"
 
 
-def _effects(effects: Counter[Effect]) -> str:
+def _effects(effects: Counter[ActionSummary]) -> str:
     phrases = [_effect(each) + (f" {_times(n)}" if n > 1 else "") for each, n in effects.items()]
     more = f" and {len(phrases) - SHOWN} more" if len(phrases) > SHOWN else ""
     return ", ".join(phrases[:SHOWN]) + more or "does nothing"
 
 
-def _effect(effect: Effect) -> str:
+def _effect(effect: ActionSummary) -> str:
     if effect.what in (FAILED, JOINED):
         return f"reports host {effect.host} as {'dead' if effect.what == FAILED else 'back'}"
     if effect.what == "Deliver":
@@ -173,7 +173,7 @@ def _effect(effect: Effect) -> str:
     return f"sends {_message(effect)} to {to}"
 
 
-def _message(message: Step | Effect) -> str:
+def _message(message: Step | ActionSummary) -> str:
     body = f", body={message.body!r}" if message.body else ""
     return f"{message.what}({', '.join(map(str, message.id))}{body})"
 

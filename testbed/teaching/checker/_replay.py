@@ -19,7 +19,7 @@ from testbed.teaching.checker._histories import MULTICAST, ROUND, History, paylo
 from testbed.teaching.checker.task import Task
 
 
-class Effect(NamedTuple):
+class ActionSummary(NamedTuple):
     """An action, without the fields that no assignment fixes, such as the hop count."""
 
     what: str
@@ -46,7 +46,7 @@ class Replayer:
         classes = [each for each in vars(module).values() if isinstance(each, type)]
         return [c for c in classes if issubclass(c, Protocol) and c.__module__ == name][-1]
 
-    def replay(self, history: History) -> Iterator[list[Effect]]:
+    def replay(self, history: History) -> Iterator[list[ActionSummary]]:
         """The effects of each step. Raises whatever the protocol raises."""
         protocol = self._protocol()
         classes = dict(zip(self.names, protocol.MESSAGES, strict=True))
@@ -69,16 +69,18 @@ class Replayer:
             yield [effect for action in actions if (effect := _effect(action, names))]
 
 
-def _effect(action: Action, names: dict[type, str]) -> Effect | None:
+def _effect(action: Action, names: dict[type, str]) -> ActionSummary | None:
     if isinstance(action, (Send, Broadcast)):
         message, to = action.message, getattr(action, "to", "its subnet")
         # The ids in a question may have any order.
         body = message.body if message.DATA else b",".join(sorted(message.body.split(b",")))
-        return Effect(names[type(message)], to, (message.origin, message.sequence), bytes(body))
+        return ActionSummary(
+            names[type(message)], to, (message.origin, message.sequence), bytes(body)
+        )
     if isinstance(action, Deliver):
-        return Effect("Deliver", id=tuple(action.id))
+        return ActionSummary("Deliver", id=tuple(action.id))
     if isinstance(action, Note) and action.kind in (FAILED, JOINED):
-        return Effect(action.kind, int(action.value))
+        return ActionSummary(action.kind, int(action.value))
     if not isinstance(action, Action):
         raise TypeError(f"{action!r} is not an action")
     return None

@@ -102,12 +102,12 @@ class Chapter:
 def _mean(value: Callable[[Multicast], float | None]) -> Callable[..., float | None]:
     """The mean over runs; None if one run has no number."""
 
-    def of(runs: Sequence[Multicast]) -> float | None:
+    def average(runs: Sequence[Multicast]) -> float | None:
         numbers = [value(run) for run in runs]
         known = [number for number in numbers if number is not None]
         return fmean(known) if len(known) == len(numbers) else None
 
-    return of
+    return average
 
 
 def _predicted(runs: Sequence[Multicast]) -> float:

@@ -75,7 +75,7 @@ def test_it_cools_down_for_as_many_rounds_as_the_limit_and_is_silent() -> None:
     assert made.hot == {}
 
 
-def test_who_hears_from_c_is_in_c_for_whole_rounds() -> None:
+def test_a_rumor_received_in_state_c_cools_for_whole_rounds() -> None:
     made = MedianCounter(2, 30)
     made.start(ID, COOLING)
     for _ in range(2):

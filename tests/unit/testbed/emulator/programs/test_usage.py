@@ -15,7 +15,7 @@ def test_a_process_of_a_process_counts_and_the_first_does_not() -> None:
     command = [sys.executable, "-c", parent]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as first:
         assert first.stdout is not None and first.stdout.readline() == b"full\n"
-        usage = _usage.of(first.pid)
+        usage = _usage.measure(first.pid)
         first.communicate(b"\n")
     assert len(usage.pids) == 1 and usage.resident_mb > 47
-    assert _usage.of(first.pid).pids == ()
+    assert _usage.measure(first.pid).pids == ()

@@ -55,13 +55,13 @@ def test_whole_trials_are_neither_done_again_nor_counted_twice(
     monkeypatch.setattr(provenance, "code_hash", lambda *_: "this")
     monkeypatch.setattr(entry, "Workers", Here)
     simulated: list[int] = []
-    simulate = entry._simulated
+    simulate = entry._simulate_trial
 
     def counted(trial: Trial, place: Path) -> Path:
         simulated.append(trial.index)
         return simulate(trial, place)
 
-    monkeypatch.setattr(entry, "_simulated", counted)
+    monkeypatch.setattr(entry, "_simulate_trial", counted)
     settings = ("nodes=4", "protocol=push")
     plan = sweep.prepare("latency", ("fan_out=1,2",), simulated=True, settings=settings, repeats=1)
     folder = tmp_path / "results"

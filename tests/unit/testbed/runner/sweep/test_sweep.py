@@ -149,7 +149,7 @@ def test_a_trial_that_fails_ends_the_sweep_with_its_error(
     def fail(trial: Trial, place: Path) -> Path:
         raise TestbedError("the disk is full")
 
-    monkeypatch.setattr(entry, "_simulated", fail)
+    monkeypatch.setattr(entry, "_simulate_trial", fail)
     with pytest.raises(TestbedError, match="the disk is full"):
         swept(tmp_path, workers=2)
 
@@ -157,7 +157,7 @@ def test_a_trial_that_fails_ends_the_sweep_with_its_error(
 def test_a_trial_that_is_killed_is_said_to_be(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(entry, "_simulated", lambda *_: os.kill(os.getpid(), signal.SIGKILL))
+    monkeypatch.setattr(entry, "_simulate_trial", lambda *_: os.kill(os.getpid(), signal.SIGKILL))
     with pytest.raises(TestbedError, match=r"^trial \d \(fan_out = \d, .*SIGKILL; is memory short"):
         swept(tmp_path)
 
@@ -166,7 +166,7 @@ def emulated_as(monkeypatch: pytest.MonkeyPatch, reason: str) -> Plan:
     """A plan of trials "on hosts", each voided for that reason."""
 
     def emulated(trial: Trial, place: Path) -> Path:
-        path = entry._simulated(trial, place)
+        path = entry._simulate_trial(trial, place)
         void = {
             "voided": True,
             "reasons": reason,
@@ -178,7 +178,7 @@ def emulated_as(monkeypatch: pytest.MonkeyPatch, reason: str) -> Plan:
         (path / "health.json").write_text(json.dumps(state))
         return path
 
-    monkeypatch.setattr(entry, "_emulated", emulated)
+    monkeypatch.setattr(entry, "_emulate_trial", emulated)
     return planned(simulated=False)
 
 
@@ -206,7 +206,7 @@ def test_a_late_trial_that_a_kill_has_left_is_done_again(
 ) -> None:
     plan = emulated_as(monkeypatch, LATE)
     with plans.opened(plan, tmp_path) as place:
-        left = [entry._emulated(trial, place) for trial in plan.trials[:2]]
+        left = [entry._emulate_trial(trial, place) for trial in plan.trials[:2]]
     found = swept(tmp_path, emulated_as(monkeypatch, "h3 died"), workers=2)
     assert found.resumed == 0
     whole = [manifest.parent for manifest in run_directory.complete_runs(found.folder)]
@@ -238,7 +238,7 @@ def test_a_simulated_trial_is_never_late(tmp_path: Path, monkeypatch: pytest.Mon
     ("step", "words"),
     [
         ("_write", "full; finished trials are kept; the same command continues the sweep"),
-        ("_simulated", "full, or elsewhere"),
+        ("_simulate_trial", "full, or elsewhere"),
     ],
 )
 def test_another_folder_is_no_remedy_for_a_sweep_that_has_whole_trials(
