@@ -12,7 +12,9 @@ LAWS = (CONSTANT, LOG, "O(sqrt N)", LINEAR, "O(N log N)", "O(N^2)")
 MIN_SIZES, MIN_SPAN = 5, 16
 """The fewest sizes, and the least ratio of the largest to the smallest. With less, a step of a
 staircase looks like a faster law."""
-NEEDED_SIZES = f"{MIN_SIZES} sizes, the largest {MIN_SPAN} times the smallest"
+_MIN_STEP, _MIN_SPACED = 1.5, 4
+"""The least ratio of two sizes that both count, and the fewest such sizes. Every law predicts the
+mean at 256 hosts from that at 240."""
 MIN_LOG_HOSTS = 256
 """Up to 128 hosts, gossip on a grid, which takes sqrt N rounds, often passes for O(log N)."""
 
@@ -37,8 +39,26 @@ def parse(text: str) -> str:
     return "" if is_little_o else next(spelt, "")
 
 
+def space_out(sizes: Collection[int]) -> list[int]:
+    """Returns the sizes that count, from the smallest. Of two close ones, the larger counts."""
+    spaced: list[int] = []
+    for nodes in sorted(sizes, reverse=True):
+        if not spaced or _MIN_STEP * nodes <= spaced[0]:
+            spaced.insert(0, nodes)
+    return spaced
+
+
+def describe_lack(sizes: Collection[int]) -> str:
+    """Says what these sizes lack for a verdict; "" if they are enough."""
+    if len(sizes) < MIN_SIZES or max(sizes) < MIN_SPAN * min(sizes):
+        return f"a verdict needs {MIN_SIZES} sizes, the largest {MIN_SPAN} times the smallest"
+    if len(space_out(sizes)) < _MIN_SPACED:
+        return f"a verdict needs {_MIN_SPACED} sizes that are a factor of {_MIN_STEP} or more apart"
+    return ""
+
+
 def lacks_sizes(sizes: Collection[int]) -> bool:
-    return len(sizes) < MIN_SIZES or max(sizes) < MIN_SPAN * min(sizes)
+    return bool(describe_lack(sizes))
 
 
 def complete_sizes(sizes: Collection[int], law: str) -> list[int]:
@@ -49,7 +69,7 @@ def complete_sizes(sizes: Collection[int], law: str) -> list[int]:
         found.add(2 * max(found))
     while lacks_sizes(found):
         gaps = [2 * n for n in found if 4 * n <= min((m for m in found if m > n), default=0)]
-        if gaps and len(found) < MIN_SIZES:
+        if gaps and len(space_out(found)) < MIN_SIZES:
             found.add(min(gaps))
         else:
             found.add(min(found) // 2 if min(found) >= 16 else 2 * max(found))

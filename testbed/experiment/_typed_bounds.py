@@ -74,8 +74,8 @@ def check_sizes(experiment: Experiment, *, sweeps_sizes: bool = False) -> None:
                 f"with {remedy}, or use {_spelling.subcommand('run')} or "
                 f"{_spelling.subcommand('simulate')}"
             )
-        if protocol != experiment.baseline and _growth_laws.lacks_sizes(sizes):
+        if protocol != experiment.baseline and (lack := _growth_laws.describe_lack(sizes)):
             raise UsageError(
-                f"{bound}: a verdict needs {_growth_laws.NEEDED_SIZES}, but {protocol} has only "
+                f"{bound}: {lack}, but {protocol} has only "
                 f"{_spelling.join_words(map(str, sizes))} hosts; use {remedy}"
             )

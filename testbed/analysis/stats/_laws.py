@@ -20,13 +20,13 @@ import numpy as np
 from testbed.analysis.stats import _growth, estimates
 from testbed.analysis.stats._growth import MISFIT_ALPHA, TOLERANCE, Growth
 from testbed.analysis.stats.estimates import Estimate
+from testbed.experiment import _growth_laws
 from testbed.experiment._growth_laws import CONSTANT, LAWS, LINEAR, LOG, MIN_LOG_HOSTS, lacks_sizes
 
 Means = Mapping[int, Estimate]
 """Independent means, by the number of hosts."""
 
 HOLDS, REFUTED, OPEN = "holds", "refuted", "open"
-
 
 MIN_RUNS = 3
 """Of each size. Two runs are too often equal by chance."""
@@ -66,8 +66,9 @@ def judge(means: Means, law: str) -> Decision:
     usable = _select_usable(means)
     if lacks_sizes(usable) or max(usable) < max(means):
         return Decision(OPEN, reason="too few sizes have a mean above 0")
+    spaced = _select_spaced(usable)
     for each in LAWS[: LAWS.index(law) + 1]:
-        decision = _test(usable, each)
+        decision = _test(spaced, each)
         if each == law == LOG and decision.word != REFUTED and max(means) < MIN_LOG_HOSTS:
             return Decision(OPEN, reason="too few hosts to rule out sqrt N", hosts=MIN_LOG_HOSTS)
         if decision.word == HOLDS:
@@ -95,8 +96,8 @@ def name_for_table(means: Means, *, is_claimed: bool) -> str:
 
 
 def fit_line(means: Means, law: str) -> Callable[[float], float] | None:
-    """Returns the law's line through all sizes but the largest; None if these are too few."""
-    usable = _select_usable(means)
+    """Returns the law's line through the smaller sizes; None if these are too few."""
+    usable = _select_spaced(_select_usable(means))
     if len(usable) < _growth.MIN_SIZES:
         return None
     return lambda nodes: _predict(usable, law, nodes).value
@@ -111,6 +112,10 @@ def _select_usable(means: Means) -> Means:
         if mean.se < 1e-9 * mean.value and mean.df + 1 < _FEW_RUNS:
             usable[nodes] = replace(mean, se=error * mean.value)
     return usable
+
+
+def _select_spaced(means: Means) -> Means:
+    return {nodes: means[nodes] for nodes in _growth_laws.space_out(means)}
 
 
 def _test(means: Means, law: str) -> Decision:
@@ -195,6 +200,11 @@ def _keeps_rising(means: Means, law: str) -> bool:
             return False
         usual, factor, rivals = 0.0, _LEVELLING, earlier[1:]
     else:
+        # After a floor or a fall, as in max(32, N), any rise lies above the line. So the mean
+        # divided by f(N) must rise, too.
+        rise = estimates.ratio(values[-1], values[-2]).scaled(x[-2] / x[-1])
+        if earlier[0].p_above(0) >= _HOLD_ALPHA and rise.p_above(1 + TOLERANCE) >= _HOLD_ALPHA:
+            return False
         usual = (values[-3].value - values[0].value) / (x[-3] - x[0])
         factor, rivals = 1 + TOLERANCE, earlier
     gains = (estimates.combine([1, -factor], [last, each]) for each in rivals)

@@ -43,10 +43,6 @@ def is_law(verdict: Verdict) -> bool:
     return verdict.claim == BOUND and "sizes" in verdict.conditions
 
 
-def list_metrics(rows: Sequence[Row]) -> list[str]:
-    return _chosen.list_claimed(rows)
-
-
 def judge(
     rows: Sequence[Row], swept: Sequence[str] = (), advise: Advise = _law_remedies.describe
 ) -> list[Verdict]:
@@ -168,10 +164,10 @@ def _find_obstacles(rows: Sequence[Row], entries: Sequence[dict[str, Any]]) -> I
         yield _Obstacle(str(mismatch), same if mismatch == Mismatch.ROUND_LENGTHS else None)
     if len({*sizes}) < len(sizes):
         yield _Obstacle("several cells have the same size and settings")
-    if _growth_laws.lacks_sizes(sizes):
+    if lack := _growth_laws.describe_lack(sizes):
         enough = _growth_laws.complete_sizes(sizes, entries[0]["law"])
         more = Change("Add sizes", {"nodes": [n for n in enough if n not in sizes]})
-        yield _Obstacle(f"a verdict needs {_growth_laws.NEEDED_SIZES}", more)
+        yield _Obstacle(lack, more)
     for row in rows:
         mean = measure.figure.mean(row)
         if mean.samples < _laws.MIN_RUNS or not math.isfinite(mean.estimate.se):

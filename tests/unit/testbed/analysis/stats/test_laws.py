@@ -60,6 +60,30 @@ def test_a_rise_after_a_fall_is_not_constant():
     assert _laws.judge(make_means(lambda n: 80 / n + n / 60), "O(1)").word == "open"
 
 
+@pytest.mark.parametrize("sizes", [range(16, 257, 16), (16, 200, 220, 240, 256)])
+def test_close_sizes_do_not_make_a_step_constant(sizes):
+    depths = make_means(lambda n: ceil(log2(n) / 2), sizes)
+    assert _laws.judge(depths, "O(1)").word == "open"
+
+
+def test_a_size_just_below_the_largest_hides_no_excess():
+    means = make_means(lambda n: 500 + n * log(n), (8, 16, 32, 64, 250, 256))
+    assert _laws.judge(means, "O(N)").word == "refuted"
+
+
+@pytest.mark.parametrize(
+    ("curve", "sizes"),
+    [
+        (lambda n: max(32, n), SIZES),
+        (lambda n: ceil(n / 64), (16, 32, 64, 128, 256)),
+        (lambda n: 100 / n + n / 100, (16, 64, 256, 1024, 4096)),
+    ],
+)
+def test_a_rise_after_a_floor_or_a_fall_refutes_only_slower_laws(curve, sizes):
+    means = make_means(curve, sizes, 0.02)
+    assert [_laws.judge(means, law).word for law in ("O(sqrt N)", "O(N)")] == ["refuted", "open"]
+
+
 def test_the_line_ignores_the_largest_size():
     line = _laws.fit_line(make_means(lambda n: 99 if n == 256 else log2(n)), "O(log N)")
     assert line(256) == pytest.approx(8)
