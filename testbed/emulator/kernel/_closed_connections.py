@@ -6,6 +6,8 @@ bind their port. Source: sock_diag(7) and linux/inet_diag.h.
 
 from __future__ import annotations
 
+import platform
+import re
 import socket
 import struct
 from collections.abc import Container
@@ -15,8 +17,7 @@ from pathlib import Path
 from testbed.emulator.kernel.netlink import NetlinkError, NetlinkSocket, Request
 
 _NETLINK_SOCK_DIAG, _LIST, _DESTROY = 4, 20, 21
-_CLOSED_STATES = sum(1 << state for state in (4, 5, 6, 9, 11))
-"""FIN_WAIT1, FIN_WAIT2, TIME_WAIT, LAST_ACK and CLOSING."""
+_FIN_WAIT1, _FIN_WAIT2, _TIME_WAIT, _LAST_ACK, _CLOSING = (1 << n for n in (4, 5, 6, 9, 11))
 _REQUEST = struct.Struct("=BB2xI48s")
 """Family, protocol, states, and the id of a socket."""
 _ANSWER = struct.Struct("=4x48s16xI")
@@ -31,7 +32,7 @@ def forget(host: str, known_ports: Container[int]) -> None:
         return
     low, high = map(int, Path("/proc/sys/net/ipv4/ip_local_port_range").read_text().split())
     for family in socket.AF_INET, socket.AF_INET6:
-        selection = family, socket.IPPROTO_TCP, _CLOSED_STATES
+        selection = family, socket.IPPROTO_TCP, choose_states(platform.release())
         with suppress(NetlinkError), NetlinkSocket(host, _NETLINK_SOCK_DIAG) as channel:
             answers = channel.fetch(_LIST, _REQUEST.pack(*selection, b""), "list TCP sockets")
             for socket_id, inode in map(_ANSWER.unpack_from, answers):
@@ -40,6 +41,17 @@ def forget(host: str, known_ports: Container[int]) -> None:
                     body = _REQUEST.pack(*selection, socket_id)
                     with suppress(NetlinkError):  # it may have expired meanwhile
                         channel.ask([Request(_DESTROY, 0, body, "forget a TCP connection")])
+
+
+def choose_states(release: str) -> int:
+    """Returns the mask of the closed states in which this release of Linux may be asked to forget.
+
+    Before 6.11, a connection whose FIN is unacknowledged would only lose its send queue. Its timers
+    would stop, so it could hold its port for ever (Linux commit bac76cf89816).
+    """
+    if [*map(int, re.findall(r"\d+", release)[:2])] < [6, 11]:
+        return _FIN_WAIT2 | _TIME_WAIT
+    return _FIN_WAIT1 | _FIN_WAIT2 | _TIME_WAIT | _LAST_ACK | _CLOSING
 
 
 def _has_tcp_sockets() -> bool:
