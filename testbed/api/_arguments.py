@@ -204,6 +204,16 @@ _MOST_VALUES = 100_000
 """Of one setting; as many as a sweep may have trials."""
 
 
+def _find_load_error(asked: dict[str, Any], settings: Sequence[str]) -> str:
+    """Returns why the experiment is refused with these settings, or "" if it loads."""
+    try:
+        with warnings.catch_warnings(action="ignore"):  # the real call repeats them
+            loader.load(**asked | {"settings": settings}, reread=False)
+    except UsageError as error:
+        return str(error)
+    return ""
+
+
 class Arguments:
     """Converts the protocols, topologies and settings of one call."""
 
@@ -290,8 +300,9 @@ class Arguments:
             tables.grid["protocol"] = asked["protocols"] or tables.names("protocol")
             if name in (names := tables.find_users_names(settings)):
                 line = self._line(name, value)
-                with warnings.catch_warnings(action="ignore"):  # the real call repeats them
-                    loader.load(**asked | {"settings": [*settings, line]}, reread=False)
+                error = _find_load_error(asked, [*settings, line])
+                if error and error != _find_load_error(asked, settings):
+                    return None
                 names.warn(name, f'also give settings={{"{names.qualify(name)}": VALUE}}')
                 return asked | {"settings": [*asked["settings"], line]}
         return None
