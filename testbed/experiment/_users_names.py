@@ -25,6 +25,11 @@ FIRST_SETTINGS = (
     *("repeats", "concurrent", "datagrams_per_s", "payload_bytes"),
 )
 """The settings of the first version. This list never grows."""
+_FIRST_OPTIONS = (
+    *("fan_out", "retention", "c", "k_counter", "replacement", "direction", "feedback", "interest"),
+    *("connection_limit", "hunt_limit", "minimization", "depth", "subnets"),
+)
+"""What only some protocols and topologies of the first version had. This list never grows."""
 
 
 def chooses_owner(setting: str) -> bool:
@@ -39,12 +44,18 @@ class UsersNames:
         self._owners: dict[str, tuple[str, str]] = {}
         """The table and the file of each name. A protocol comes before a topology."""
         self._of_topos: set[str] = set()
+        self._kept_in_place = {*_FIRST_OPTIONS}
+        """The names whose other meaning is no later setting. Each means an option of the protocols
+        and topologies that were chosen before it."""
         for file in (name for name in protocols if name not in programs.known()):
             for option in describe(programs.load(file).protocol.Options):
                 self._owners.setdefault(option.name, ("protocol", file))
         for file in filter(topologies.is_file, networks):
+            common = {_dead_hosts.KEY, *(p.name for p in topologies.parameters("two_subnets"))}
             for parameter in topologies.parameters(file):
-                self._owners.setdefault(parameter.name, ("topology", file))
+                table, _ = self._owners.setdefault(parameter.name, ("topology", file))
+                if table == "protocol" and parameter.name not in common:
+                    self._kept_in_place.add(parameter.name)
                 if isinstance(parameter, UntypedParameter):
                     self._of_topos.add(parameter.name)
 
@@ -55,7 +66,7 @@ class UsersNames:
         """Moves the settings with a user's name behind those that choose the user's files. Full
         keys with such a name move too, so that the last value still wins."""
         keys = {setting: setting.partition("=")[0].strip() for setting in settings}
-        names = {key for key in keys.values() if key in self}
+        names = {key for key in keys.values() if key in self} - self._kept_in_place
         return sorted(settings, key=lambda setting: not names.isdisjoint(keys[setting].split(".")))
 
     def narrow(self, name: str, keys: Sequence[str]) -> list[str]:

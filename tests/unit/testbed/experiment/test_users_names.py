@@ -138,3 +138,21 @@ def test_a_keyword_keeps_a_value_that_the_option_refuses(plan, tmp_path: Path) -
     assert plan("simulate", protocols=file, metrics="traffic")["metrics"] == ("traffic",)
     with pytest.raises(UsageError, match="rounds_to_all"):
         plan("simulate", metrics="rounds_to_al")
+
+
+def test_a_keyword_means_the_option_although_only_the_swept_values_load(plan, tmp_path) -> None:
+    file = write_text_option(tmp_path, "protocol", "expect")
+    stream = {"sources": "2", "over": {"kind": ["stream"]}}  # no other kind takes two sources
+    with pytest.warns(Notice, match="expect means the option"):
+        assert "expect" not in plan("sweep", protocols=file, expect="acks", **stream)
+
+
+def test_a_name_that_is_no_later_setting_keeps_its_place(tmp_path: Path) -> None:
+    tree, mine = tmp_path / "tree.py", tmp_path / "mine.py"
+    tree.write_text(TOPOLOGY.replace('{name}: str = ""', "fan_out: int = 2, width: int = 2"))
+    mine.write_text(PROTOCOL.format(name="width"))
+    settings = ["nodes=8", "fan_out=3", f"topology={tree}"]
+    cell = experiment.load("latency", settings=settings).cells[0]
+    assert (cell.options["fan_out"], cell.parameters["fan_out"]) == (3, 2)
+    cell = experiment.load("latency", settings=[*settings, "width=5", f"protocol={mine}"]).cells[0]
+    assert (cell.options["width"], cell.parameters["width"]) == (1, 5)
