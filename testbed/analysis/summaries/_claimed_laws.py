@@ -21,8 +21,11 @@ from testbed.analysis.stats.estimates import Estimate
 from testbed.analysis.summaries import _chosen, _kinds, _law_remedies, _settings, figures, wording
 from testbed.analysis.summaries._axes import Grid, TableCell, group
 from testbed.analysis.summaries._comparability import ALIKE, Mismatch, find_mismatches
+from testbed.analysis.summaries._equal_terms import in_seconds
 from testbed.analysis.summaries._law_remedies import Change
+from testbed.analysis.summaries._loads import CROSSINGS
 from testbed.analysis.summaries._row import Row
+from testbed.analysis.summaries.cell_summary import at_once
 from testbed.analysis.verdicts import _curves
 from testbed.analysis.verdicts.verdict import BOUND, INCONCLUSIVE, Curve, Finding, Verdict, decide
 from testbed.experiment import _growth_laws
@@ -157,9 +160,14 @@ def _find_obstacles(rows: Sequence[Row], entries: Sequence[dict[str, Any]]) -> I
             "Let them run longer", {"linger_rounds": rounds, "horizon_rounds": 2 * rounds}
         )
         if entries[0]["during_spread"]:
-            change = Change("Measure the steady load", {}, "core_load", entries[0]["bound"])
+            claim = entries[0]["bound"].replace(CROSSINGS, figures.LOAD)  # core_load lacks it
+            change = Change("Measure the steady load", {}, "core_load", claim)
         yield _Obstacle(f"{timer}, and the runs ended before that", change)
-    for mismatch in find_mismatches(metric, rows, shown):
+    mismatches = [*find_mismatches(metric, rows, shown)]
+    is_in_rounds = traits(metric).kind == "time" and not in_seconds(metric)
+    if is_in_rounds and len({row["round_s"] for row in rows if at_once(row)}) > 1:
+        mismatches.append(Mismatch.ROUND_LENGTHS)  # the same time is fewer of the longer rounds
+    for mismatch in mismatches:
         same = Change("Use one length", {"round_s": max(row["round_s"] or 0 for row in rows)})
         yield _Obstacle(str(mismatch), same if mismatch == Mismatch.ROUND_LENGTHS else None)
     if len({*sizes}) < len(sizes):

@@ -180,7 +180,7 @@ def _compute_rows(tables: RunTables) -> list[Row]:
         row["duration_s"] = conditions.run.duration_s
         row |= _summarise_endings(tables, valid_runs, conditions)
         row["bounds"] = bound_verdicts.get(row["cell"], [])
-        if laws := [*_law_evidence.list_laws(tables, row["cell"])]:
+        if laws := [*_law_evidence.list_laws(tables, row["cell"], forwards_at_once=at_once(row))]:
             row["laws"] = laws
         row["missed_pattern"] = missed_patterns.get(row["cell"])
         if in_ms(row) and "receive_p99_s" in tables.runs:

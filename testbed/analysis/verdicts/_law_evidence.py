@@ -10,16 +10,19 @@ from collections.abc import Iterator
 from typing import Any
 
 from testbed.analysis import metrics
-from testbed.analysis.metrics._registry import traits
-from testbed.analysis.queries import _host_clock, _independent_runs, cell_conditions
+from testbed.analysis.metrics._registry import display, traits
+from testbed.analysis.queries import _host_clock, _independent_runs, cell_conditions, loads
 from testbed.analysis.verdicts import _load_samples
 from testbed.analysis.verdicts.selection import Arm, arm_rows
 from testbed.analysis.verdicts.user_protocols import unchecked
 from testbed.experiment._bound import Bound
 from testbed.records.tables import RunTables
 
+_INSTANT_HOPS = "it forwards at once, so a hop without delay takes no time; set access_delay_ms"
+_FULL_LINK = "a full link may have capped the load; raise its rate or queue, or round_s"
 
-def list_laws(tables: RunTables, cell: int) -> Iterator[dict[str, Any]]:
+
+def list_laws(tables: RunTables, cell: int, *, forwards_at_once: bool) -> Iterator[dict[str, Any]]:
     """Yields an entry for each claimed law. The baseline has none, unless nothing else ran."""
     experiment, conditions = tables.manifest.get("experiment", {}), cell_conditions.of(tables)[cell]
     laws = [Bound(**fields) for fields in experiment.get("expect", ()) if fields.get("grows")]
@@ -34,9 +37,11 @@ def list_laws(tables: RunTables, cell: int) -> Iterator[dict[str, Any]]:
     periods = [timer.period_rounds(runs["round_s"].min()) for timer in conditions.timers]
     for bound in laws:
         is_known = bound.metric in metrics.names()
-        is_counted = is_known and metrics.load(bound.metric).OF == "batch"
+        is_counted = is_known and (
+            metrics.load(bound.metric).OF == "batch" or display(bound.metric).cost
+        )
         metric_kind = traits(bound.metric).kind if is_known else ""
-        is_rate = metric_kind in ("rate", "peak")
+        is_rate = metric_kind in ("rate", "peak") or bound.metric == "core_crossings_per_round"
         entry: dict[str, Any] = {
             "bound": str(bound),
             "metric": bound.metric,
@@ -59,4 +64,22 @@ def list_laws(tables: RunTables, cell: int) -> Iterator[dict[str, Any]]:
             entry["doubts"] += _load_samples.doubts(batches)
         elif is_rate or is_counted:
             entry["unfired_timer"] = _independent_runs.find_unfired_timer(tables, cell)
+        if metric_kind == "time" and forwards_at_once and _has_instant_hops(conditions):
+            entry["blocks"].append(_INSTANT_HOPS)
+        if is_rate and conditions.has_queues and _may_fill_link(tables, cell):
+            entry["doubts"].append(_FULL_LINK)
         yield entry
+
+
+def _has_instant_hops(cell: cell_conditions.Conditions) -> bool:
+    """Even a chain of all hosts then takes no time, or only that of the machine's processors."""
+    return not (cell.delay_ms[0] or cell.run.check_ms or cell.has_queues)
+
+
+def _may_fill_link(tables: RunTables, cell: int) -> bool:
+    """Behind a full link, every load is constant. Without recorded sends, only the counters of the
+    links between routers show it."""
+    if use := cell_conditions.of(tables)[cell].link_use:
+        return use.busy_ratio >= 1 or use.may_overflow
+    links = (load for load in loads.by_cell(tables, "link") if load.cell == cell)
+    return any(load.backlog_bytes().any() for load in links)

@@ -137,6 +137,36 @@ def test_nothing_holds_by_unfit_runs(folder, keywords, reason, remedy):
     assert reason in verdict.reasons[0] and remedy in verdict.remedy
 
 
+def test_no_count_of_packets_holds_before_a_timer_has_fired(folder):
+    expect = ["core_crossings_per_round = O(N^2)", "most_sends = O(N^2)"]
+    load, cost = simulate(protocols=DATA / "sync30.py", retention="forever", expect=expect).verdicts
+    assert "core_load" in load.remedy and "linger_rounds" in cost.remedy
+
+
+def test_a_time_without_rounds_needs_delays_and_one_length_of_round(folder):
+    keywords = {"protocols": "centralized", "expect": "rounds_to_all = O(1)"}
+    [(word, reason)] = list_words(simulate(**keywords).verdicts)
+    assert word == "open" and "access_delay_ms" in reason
+    rows = deepcopy(simulate(access_delay_ms=1, **keywords).summary)
+    assert list_words(_claimed_laws.judge(rows)) == [("holds",)]
+    rows[-1]["round_s"] = 9
+    assert "round_s=9" in _claimed_laws.judge(rows)[0].remedy
+
+
+def test_a_full_link_does_not_make_a_load_constant(folder):
+    result = simulate(
+        "core_load",
+        protocols=["push", DATA / "gateway.py"],
+        nodes=[8, 16, 32, 64, 128],
+        rounds=20,
+        repeats=3,
+        core="rate_mbit=0.01",
+        expect="core_packets_per_round = O(1)",
+    )
+    (word, reason), gateway = list_words(result.verdicts)
+    assert (word, gateway) == ("open", ("holds",)) and "a full link" in reason
+
+
 def test_nothing_holds_by_void_runs(folder):
     Path("failing.py").write_text(
         "from agents.protocols.push import Push\n"
