@@ -99,6 +99,10 @@ def test_real_time_takes_ten_draws_of_faults_before_the_start(setting, repeats, 
     assert [len(batch.runs) for batch in drawn(only)] == sizes
 
 
+def test_failure_detection_has_enough_draws_for_intervals_in_real_time() -> None:
+    assert {len(drawn(each)) for each in experiment.load("failure_detection").cells} == {3}
+
+
 def test_a_validation_shares_faults_only_for_the_shipped_push() -> None:
     def count_draws(**stand_ins: str) -> set[int]:
         steps = _plans.make(["node_failure"], "quick", ["repeats=800"], stand_ins).steps
