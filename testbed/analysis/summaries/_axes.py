@@ -189,7 +189,7 @@ def _differ(cells: Sequence[TableCell], names: Iterable[str]) -> list[str]:
 def _name_value(name: str, value: Any) -> str:
     """`timing = free`. After "with" or "from", only faults are clear without their setting."""
     text = _settings.words(name, value)
-    return text if name == "faults" or text.startswith(name) else f"{name} = {text}"
+    return f"{name} = {text}" if name in _settings.SELF_EXPLAINING and name != "faults" else text
 
 
 def _describe_span(

@@ -14,6 +14,8 @@ from typing import Self
 GAPS, PARENTHESES, PARTIAL_COSTS, ROUND_LENGTH = "gaps", "parentheses", "partial", "round length"
 """Subjects that are no columns: the dashes of the cells that missed hosts, the factors that may be
 chance, the costs with a star, and the length of a round in the caption."""
+MISSING_LOADS = "missing loads"
+"""The loads of programs that could not be measured."""
 
 
 class Place(Enum):

@@ -39,7 +39,7 @@ def bound_figures(rows: Sequence[Row]) -> list[Figure]:
     found = []
     for metric, share in hosts.items():
         figure = figures.figure(metric)
-        head = figure.head.replace("reach", f"{100 * share:.10g}%") if share else figure.head
+        head = f"{figure.plural} to {100 * share:.10g}%" if share else figure.head
         found.append(replace(figure, head=head))
     return [figure for figure in found if any(figure.metric in row for row in rows)]
 

@@ -12,9 +12,8 @@ from typing import Any
 
 from testbed.analysis.queries.cell_conditions import Conditions
 
-NUMBERED = "no. "
-
-_DIGEST = re.compile(r"(^|\.\.\. )#[0-9a-f]{6}")
+_NUMBERED = "no. "
+_DIGEST = re.compile(r"(^|\.\.\. )(?P<digest>#[0-9a-f]{6}.*)")
 _FIELD = re.compile(r"([^\s,=]+)=([^\s,]+)")
 _MAX_CHARS = 40
 """A longer name would not fit below a tick, or above a panel."""
@@ -55,6 +54,15 @@ def find_varied_number(texts: Sequence[Any]) -> tuple[str, list[float]] | None:
     return (names.pop(), values) if len({*values}) == len({*texts}) else None
 
 
+def find_stand_in(value: Any) -> str:
+    """The digest or number that stands for a long value; "" for any other value."""
+    if not isinstance(value, str):
+        return ""
+    if match := _DIGEST.search(value):
+        return match["digest"]
+    return value if value.startswith(_NUMBERED) else ""
+
+
 def _has_digest(value: Any) -> bool:
     return isinstance(value, str) and bool(_DIGEST.search(value))
 
@@ -63,7 +71,7 @@ def _name_texts(texts: Sequence[Any]) -> list[str]:
     names = _describe_differences(texts)
     if len({*names}) == len(names) and all(0 < len(name) <= _MAX_CHARS for name in names):
         return names
-    return [f"{NUMBERED}{number}" for number in range(1, len(texts) + 1)]
+    return [f"{_NUMBERED}{number}" for number in range(1, len(texts) + 1)]
 
 
 def _describe_differences(texts: Sequence[Any]) -> list[str]:

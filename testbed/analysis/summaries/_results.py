@@ -199,7 +199,7 @@ def describe_no_load(topic: figures.Topic, rows: Sequence[Row]) -> str:
     to spare the core."""
     if all(_mean(figures.BUSIEST["router"], row) == 0 for row in rows):
         return "sent no packets through any router"
-    return topic.part.format("no", s="s").replace(" a round", "")
+    return f"sent no packets {topic._place}"
 
 
 def waits_for_first_round(row: Row) -> bool:

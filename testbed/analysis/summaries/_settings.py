@@ -40,7 +40,7 @@ _GRAPHS = ("network", "overlay")
 """Their values are digests, which change with the size, the loss and the topology's parameters."""
 _OF_RUN = {each.name for each in fields(RunSettings)}
 _PARTIAL_LOSSES = ("added loss", "loss per link")
-_SELF_EXPLAINING = ("topology", "timing", "faults")
+SELF_EXPLAINING = ("topology", "timing", "faults")
 _NUMERIC_FIELD = re.compile(r"(\w+)=(\d+(?:\.\d+)?)(?=[ ,;]|$)")
 
 
@@ -221,13 +221,12 @@ def words(name: str, value: Any, *, bare: bool = False) -> str:
         return f"loss {100 * value:.4g}%"
     if name == "faults" and not value:
         return "no faults"
-    text = value_words(value)
-    if "... #" in text:  # of a long value, the digest is enough
-        text = text[text.rindex("#") :]
-    if bare or name in _SELF_EXPLAINING:
+    stand_in = _long_values.find_stand_in(value)
+    text = stand_in or value_words(value)
+    if bare or name in SELF_EXPLAINING:
         return text
-    is_label = text.startswith(("#", _long_values.NUMBERED))
-    return f"{name} {text}" if "=" in text or is_label else f"{name} = {text}"
+    has_fields = "=" in str(value)
+    return f"{name} {text}" if stand_in or has_fields else f"{name} = {text}"
 
 
 def value_words(value: Any) -> str:

@@ -163,6 +163,8 @@ class Topic:
     """Of these, and of `times`, the first one counts that all rows have."""
     took: str = "in"
     """The words before the time of a single run."""
+    _place: str = ""
+    """Where a load was counted: "between groups"."""
 
 
 _RIGHT = "left the right data on {}"
@@ -303,7 +305,7 @@ def _load(rows: Sequence[Row]) -> Topic | None:
     }
     for metric, place in places.items():
         if all(metric in row for row in rows):
-            return Topic(metric, None, "", f"sent {{}} packet{{s}} a round {place}")
+            return Topic(metric, None, "", f"sent {{}} packet{{s}} a round {place}", _place=place)
     return None
 
 
