@@ -16,6 +16,7 @@ from typing import Any, NamedTuple
 from testbed._spelling import join_words
 from testbed.analysis.queries import cell_conditions
 from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.experiment import _dead_hosts
 from testbed.experiment.faults.kinds import DOMAINS, SLOW_PERIOD_S, Fault, Selector, after_source
 from testbed.records.tables import RunTables
 from topologies.graph import GraphError
@@ -34,6 +35,13 @@ class _Variant(NamedTuple):
     cell: Conditions
     fault: Fault
     times: tuple[float, ...]
+    is_dead_ratio: bool = False
+
+    @property
+    def spares_dead_hosts(self) -> bool:
+        """Whether its hosts are drawn from the hosts that `dead_ratio` has left."""
+        may_hit_dead = self.is_dead_ratio or self.fault.kind == "restart"
+        return bool(self.cell.dead_ratio) and not may_hit_dead
 
 
 def describe_runs(tables: Iterable[RunTables]) -> list[str]:
@@ -49,11 +57,12 @@ def describe_cells(cells: Sequence[Conditions]) -> list[str]:
         for variant in _merge_repeats(cell):
             fault = variant.fault
             form = fault.kind, type(fault.nodes), len(variant.times), *fault.field_texts
-            seen[form] += 1
-            by_fault[form, seen[form]].append(variant)
+            key = form, variant.is_dead_ratio
+            seen[key] += 1
+            by_fault[key, seen[key]].append(variant)
     texts = [
         ("in some cells, " if len(variants) < len(cells) else "") + _describe_fault(variants)
-        for variants in by_fault.values()
+        for variants in sorted(by_fault.values(), key=lambda own: not own[0].is_dead_ratio)
         if any(each.fault.nodes != 0 for each in variants)
     ]
     if len(texts) > _MAX_FAULTS:
@@ -64,7 +73,9 @@ def describe_cells(cells: Sequence[Conditions]) -> list[str]:
 def _merge_repeats(cell: Conditions) -> Iterator[_Variant]:
     """Yields the faults of a cell. Faults that differ only in their start are merged."""
     repeats: defaultdict[object, list[Fault]] = defaultdict(list)
-    for index, fault in enumerate(cell.faults):
+    if cell.dead_ratio:
+        yield _Variant(cell, _dead_hosts.find(cell.faults), (0,), is_dead_ratio=True)
+    for index, fault in enumerate(_dead_hosts.list_others(cell.faults, cell.dead_ratio)):
         has_start = fault.at_s is not None or fault.at_round is not None
         key = replace(fault, at_s=None, at_round=None), fault.at_s is None, type(fault.nodes)
         repeats[key if has_start else index].append(fault)
@@ -152,7 +163,7 @@ def _name_targets(variants: Sequence[_Variant]) -> tuple[str, bool]:
         selectors: list[Any] = [each.fault.nodes for each in variants]
         is_single = all(map(_is_single, selectors))
         if isinstance(first.nodes, int | float):
-            text = _count_hosts(selectors)
+            text = _count_hosts(selectors, of_live=any(v.spares_dead_hosts for v in variants))
         else:
             text = _join_alternatives(_name_hosts(each.fault.nodes, each) for each in variants)
     if first.within:
@@ -170,10 +181,11 @@ def _is_single(selector: Selector | None) -> bool:
     return isinstance(selector, int) and selector == 1
 
 
-def _count_hosts(amounts: Sequence[float]) -> str:
+def _count_hosts(amounts: Sequence[float], *, of_live: bool = False) -> str:
     """Returns "3 random hosts" for whole numbers, and "50% of the hosts" for shares."""
     if isinstance(amounts[0], float):
-        return f"{_format_numbers(amounts, as_percent=True)} of the hosts"
+        hosts = "live hosts" if of_live else "hosts"
+        return f"{_format_numbers(amounts, as_percent=True)} of the {hosts}"
     return f"{_format_numbers(amounts)} random {'host' if {*amounts} == {1} else 'hosts'}"
 
 

@@ -91,6 +91,18 @@ def test_a_repeated_fault_is_said_once() -> None:
     assert describe(faults) == "1 random host crashes 10 times between 1 s and 10 s"
 
 
+def test_a_share_beside_dead_ratio_is_of_the_live_hosts() -> None:
+    later, dead = (Fault("kill", at_round=at, nodes=0.5) for at in (2, 0))
+    cells = [
+        Conditions(nodes=8, faults=(later,), dead_ratio=0.0),
+        Conditions(nodes=8, faults=(later, dead), dead_ratio=0.5),
+    ]
+    assert _fault_line.describe_cells(cells)[0].splitlines() == [
+        "faults:  in some cells, 50% of the hosts crash at the start;",
+        "         50% of the live hosts crash at round 2",
+    ]
+
+
 def test_a_long_list_of_faults_is_cut() -> None:
     faults = [Fault("pause", at_s=1, for_s=length, nodes=1) for length in range(1, 21)]
     assert describe(faults).endswith("for 7 s; manifest.json has 13 more")
