@@ -11,7 +11,7 @@ import pytest
 from testbed import experiment
 from testbed.analysis import claims, metrics
 from testbed.analysis.stats._idle_rate import IdleRate
-from testbed.analysis.summaries import cell_summary, headline
+from testbed.analysis.summaries import cell_summary, differences, headline
 from testbed.errors import Notice, UsageError
 from testbed.experiment._protocol_traits import runs_until_quiet
 from testbed.records.tables import RunTables
@@ -75,6 +75,13 @@ def test_a_load_that_is_not_measurable_has_a_remedy_and_no_number(idle, tails, c
     rows = cell_summary.rows(tables)
     assert "not measurable" in with_remarks(rows) and remedy in with_remarks(rows)
     assert ["not measurable"] in [column.cells for column in text_tables.of_cells(rows)]
+
+
+def test_compare_says_once_for_each_side_that_a_load_is_not_measurable() -> None:
+    groups = (differences.Group(name, counted([100] * 5, [386] * 3)) for name in "AB")
+    found = differences.compare(*groups, ["rounds_to_all", LOAD])
+    assert found.headline.count("not measurable") == 2
+    assert "not measurable" not in " ".join(text_tables.not_compared(found))
 
 
 @pytest.mark.long
