@@ -56,10 +56,16 @@ def describe_verdicts(row: Row) -> Iterator[str]:
 
 
 def describe_means(row: Row) -> Iterator[str]:
-    """A line with the means that the bounds of a single cell are about."""
-    columns = (text_tables.of_figure(each, [row]) for each in _cheapest.bound_figures([row]))
-    if means := ", ".join(f"{each.head} {each.cells[0]}" for each in columns if each.cells[0]):
-        yield f"means: {means}"
+    """The lines on the means that the bounds of a single cell are about."""
+    means = []
+    for column in (text_tables.of_figure(each, [row]) for each in _cheapest.bound_figures([row])):
+        (entry,) = column.entries
+        if entry.counts_finished_runs:
+            yield f"{column.head} has no mean: only {entry.text} got that far"
+        elif entry.text:
+            means.append(f"{column.head} {column.cells[0]}")
+    if means:
+        yield f"means: {', '.join(means)}"
 
 
 def _format_verdict(bound: Mapping[str, Any]) -> str:

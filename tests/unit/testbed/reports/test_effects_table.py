@@ -262,3 +262,17 @@ def test_a_page_has_the_interval_of_each_factor() -> None:
 def test_a_headline_that_a_caller_gives_is_shown() -> None:
     assert "<strong>Mine &lt;b&gt;</strong>" in notebook.validation("Mine <b>", [], [], None)
     assert _answer.make_answer(grid()).with_headline("Mine.").opening == "Mine."
+
+
+def test_a_single_cell_gives_no_count_of_runs_as_a_mean() -> None:
+    bound = {"bound": "rounds_to_half at most 2", "metric": "rounds_to_half", "hosts": None}
+    cell = row("push", 9, rounds_to_half=None) | {"bounds": [bound | {"verdict": REFUTED}]}
+    cell["rounds_to_half"]["infinite"] = 3
+    assert words([cell])[-1] == "rounds to half has no mean: only 6 of 9 runs got that far"
+
+
+def test_a_single_cell_that_missed_hosts_counts_its_dead_hosts_once() -> None:
+    rows = [row("push", residue=0.2, hosts_dead=2, hosts_missed=1, hosts_reached=5)]
+    text = " ".join(words(rows))
+    assert "(2 dead, 1 missed)" in text and "2 were dead" not in text
+    assert "2 were dead" in _answer.make_answer(rows).headline
