@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from typing import NamedTuple
 
@@ -25,6 +26,17 @@ class TableEntry(NamedTuple):
     """The counts of ">40 in 3/20"."""
     counts_finished_runs: bool = False
     """Whether the text is "59 of 60 runs"."""
+
+
+def parse_entry(text: str) -> TableEntry:
+    """For a `Column` that a user's program has made of texts alone."""
+    counts = re.search(r" in (\d+)/(\d+)$", text)
+    return TableEntry(
+        text,
+        sign=next(filter(text.startswith, _MEANINGS), ""),
+        unfinished=(int(counts[1]), int(counts[2])) if counts else None,
+        counts_finished_runs=bool(re.fullmatch(r"\d+ of \d+ runs", text)),
+    )
 
 
 def explain(entries: Sequence[TableEntry]) -> list[tuple[str, str]]:

@@ -593,7 +593,8 @@ def _format_with_ends(value: float, low: float, high: float) -> str:
 
 def explained(columns: Sequence[Column]) -> str:
     """Returns a legend for the symbols in these columns, with their notes; "" if there are none."""
-    marks = _marks.explain([entry for column in columns for entry in column.entries])
+    entries = (each.entries or [*map(_marks.parse_entry, each.cells)] for each in columns)
+    marks = _marks.explain([entry for own in entries for entry in own])
     legend = (f"{sign} {meaning}" for sign, meaning in marks)
     notes = [*legend, *(each.note for each in columns), *(each.terms for each in columns)]
     return "; ".join(dict.fromkeys(filter(None, notes)))

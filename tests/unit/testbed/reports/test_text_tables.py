@@ -138,3 +138,10 @@ def test_a_sweep_leaves_never_to_the_page_and_cuts_no_name(
     assert "rounds to all" not in text and "inf " not in text and "topology_aware" in text
     assert text.count("12.3±0.3") == 6  # the time to half, the load and the cost
     assert "4 of 5" in text
+
+
+def test_a_column_of_texts_alone_has_its_legend() -> None:
+    assert text_tables.explained([Column("rounds", [">40 in 3/20", "5 of 6 runs"])]) == (
+        "> marks a lower bound: runs were stopped at that point; 3/20 stands for 3 of 20 runs; "
+        "5 of 6 runs got that far, and the others did not"
+    )
