@@ -79,7 +79,7 @@ def _list_records(all_rows: Sequence[Row], swept: Sequence[str] = ()) -> Iterato
                     record[f"{name}_runs_in_bound"] = bound["measured"]
                 record[f"{name}_verdict"] = _bound_columns.name_verdict(bound)
             records.append(record)
-        phase = {"while": kind.removeprefix("while ")} if kind else {}
+        phase = {"while": _kinds.CSV_VALUES[kind]} if kind else {}
         taken = {name for record in records for name in record}
         heads = {name: _qualify(name, rows) if name in taken else name for name in names}
         for own, record in zip(settings, records, strict=True):

@@ -188,8 +188,7 @@ def _figure(row: Verdict) -> str:
 
 def _with_conditions(standing: Standing, row: Verdict, text: str) -> str:
     alike = [other for other in standing.rows if other.from_model == row.from_model]
-    conditions = wording.part(row, alike).removeprefix(row.part)
-    return f"{text}{conditions}"
+    return wording.part(row, alike, title=text)
 
 
 def _more_sizes(standing: Standing, row: Verdict, *, as_option: bool) -> str:

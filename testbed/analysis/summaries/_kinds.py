@@ -9,6 +9,8 @@ from testbed.analysis.summaries import _row, figures
 from testbed.analysis.summaries._row import Row
 
 SPREADING, SATURATED, IDLE = "while a rumor spreads", "while all hosts gossip", "without a rumor"
+CSV_VALUES = {SPREADING: "a rumor spreads", SATURATED: "all hosts gossip", IDLE: "without a rumor"}
+"""For the column `while` of table.csv, which programs read."""
 
 
 def classify(row: Row) -> str:

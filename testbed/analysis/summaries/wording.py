@@ -68,15 +68,16 @@ def name(row: Verdict, rows: Sequence[Verdict]) -> str:
     return named if row.claim == BOUND else f"{row.claim} {named}"
 
 
-def part(row: Verdict, rows: Sequence[Verdict]) -> str:
+def part(row: Verdict, rows: Sequence[Verdict], *, title: str | None = None) -> str:
     """The name of a part. If it has several rows, the name also says how this one differs: first by
-    its kind of evidence, then by its conditions.
+    its kind of evidence, then by its conditions. A `title` replaces the part's own name.
     """
     alike = [other for other in rows if (other.claim, other.part) == (row.claim, row.part)]
     same = [_beside(row, other) for other in alike if other.evidence == row.evidence]
     source = [SOURCE.get(row.evidence, row.evidence)] if len(same) < len(alike) else []
     label = ", ".join(filter(None, [*source, distinguishing_conditions(row.conditions, same)]))
-    return f"{row.part} ({label})" if label else row.part
+    title = row.part if title is None else title
+    return f"{title} ({label})" if label else title
 
 
 def _beside(row: Verdict, other: Verdict) -> Mapping[str, Any]:

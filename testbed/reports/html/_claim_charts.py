@@ -101,9 +101,8 @@ def _named(group: Sequence[tuple[Verdict, Curve]]) -> list[Curve]:
     curves = []
     for row, curve in group:
         alike = [other for other, each in group if each["name"] == curve["name"]]
-        conditions = wording.part(row, alike).removeprefix(row.part)
         named = curve.copy()
-        named["name"] = f"{curve['name'] or 'measured'}{conditions}"
+        named["name"] = wording.part(row, alike, title=curve["name"] or "measured")
         curves.append(named)
     return curves
 
