@@ -155,6 +155,9 @@ class Extension:
 
     def _check_origin(self, evidence: str, engine: str) -> None:
         manifest = self._manifest
+        if "claims" in manifest and "experiment" not in manifest:
+            example = _spelling.option("extend", "latency")
+            self._refuse("this result is a validation", f"name your experiment, as in {example}")
         if "arguments" not in manifest:
             self._refuse("this result is not from `run` or `simulate` of this version")
         if manifest["evidence"] != evidence:

@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 
 import testbed
+from testbed.errors import UsageError
 from testbed.records import _inner_runs, run_directory
 
 
@@ -27,6 +28,13 @@ def test_latest_follows_validations_until_the_user_has_a_result(tmp_path: Path) 
     assert latest.resolve() == own
     latest.unlink()  # as on a drive without links
     assert run_directory.find("latency", tmp_path) == own
+
+
+def test_extending_latest_after_a_validation_asks_for_the_experiment(tmp_path: Path) -> None:
+    store(tmp_path)
+    store(tmp_path, "validation", claims=["C1"])
+    with pytest.raises(UsageError, match=r'is a validation; name your .* extend="latency"'):
+        testbed.simulate("latency", extend="latest", results=tmp_path)
 
 
 @pytest.mark.long
