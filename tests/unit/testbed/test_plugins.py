@@ -267,7 +267,8 @@ def test_each_metric_can_be_a_column_of_the_table(made) -> None:
         values = next(own for own in computed if len(own) and own.abs().lt(float("inf")).all())
         first = row | {name: cell_summary.describe(values), "chosen_metrics": [name]}
         answer = _answer.make_answer([first, first | {"protocol": "rival"}])
-        heading = _effects_table.tabulate(answer.tables[0]).headings[0]
+        # The hosts that were reached come first, if the metric says that some were missed.
+        heading = _effects_table.tabulate(answer.tables[0]).headings[-1]
         measure, text = answer.tables[0].measures[0], heading.columns[0].cells[0]
         assert measure.figure.metric == name and answer.headline
         unit = metric.UNIT.replace("period", "round").replace("node", "host")
