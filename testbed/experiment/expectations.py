@@ -45,7 +45,10 @@ def _read_entry(place: str, metric: str, fields: Any) -> tuple[Bound, ...]:
     if metric not in known and re.fullmatch(r"(seconds|rounds)_to_p?\d.*", metric):
         raise UsageError(f"{place}: no such metric; for any share of the hosts, write {with_hosts}")
     if metric not in known:
-        raise UsageError(f"{place}: no such metric; {suggest_names(metric, known)}")
+        raise UsageError(
+            f"{place}: no such metric; {suggest_names(metric, known, most=3)}, such as "
+            "rounds_to_all and core_packets_per_round; `testbed list metrics` describes them"
+        )
     if not isinstance(fields, dict) or not fields.keys() & {"least", "most", "grows"}:
         raise UsageError(f"{place} = {fields!r}: write {metric} = {EXAMPLE}")
     fields, law = {**fields}, ""

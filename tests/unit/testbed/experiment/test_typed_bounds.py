@@ -40,7 +40,8 @@ def test_typed_claims_equal_those_of_a_file_and_count_once():
     ("text", "error"),
     [
         ("rounds_to_all = O(N^3)", "O(1), O(log N), O(sqrt N), O(N), O(N log N), O(N^2)"),
-        ("round_to_all = O(N)", "rounds_to_all"),
+        ("round_to_all = O(N)", "did you mean rounds_to_all"),
+        ("latency = O(N)", "such as rounds_to_all"),
         ("rounds_to_all < 5", "this is no claim"),
         ("rounds_to_all <= 2+3", "takes a number"),
         ("rounds_to_all <= nan", "write a number"),
