@@ -79,7 +79,8 @@ def write(
         summary = ", ".join(f"{name} {text}" for name, text in figures.items() if text)
         summary = ": ".join(filter(None, [row.unit, summary]))
         if _claimed_laws.is_law(row):
-            reasons = ". ".join(filter(None, [reasons, row.remedy]))
+            if reasons:  # "O(N) holds" alone does not read as a failure
+                reasons = ". ".join(filter(None, [f"{wording.word(row)}; {reasons}", row.remedy]))
             summary = ": ".join(filter(None, [_claimed_laws.describe_claim(row), row.shown]))
         if element == "failure" and row.claim == BOUND:  # the notes may have the cause
             summary = "\n".join([summary, *outcome.notes])

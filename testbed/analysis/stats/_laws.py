@@ -139,7 +139,7 @@ def _test(means: Means, law: str) -> Decision:
             return Decision(REFUTED, p_refute)
         return Decision(OPEN, reason="the rise may be a step, or level off")
     if is_above:
-        return Decision(OPEN, reason="above the law, but too little to refute it")
+        return Decision(OPEN, reason="above the law, but not clearly enough to refute it")
     if p_hold < _HOLD_ALPHA:
         return Decision(HOLDS, p_hold)
     return Decision(OPEN, reason="a faster law is not ruled out")

@@ -16,7 +16,7 @@ import numpy as np
 
 from testbed.analysis.metrics._registry import traits
 from testbed.analysis.stats import _laws
-from testbed.analysis.stats._growth import Growth
+from testbed.analysis.stats._growth import TOLERANCE, Growth
 from testbed.analysis.stats.estimates import Estimate
 from testbed.analysis.summaries import _chosen, _kinds, _law_remedies, _settings, figures, wording
 from testbed.analysis.summaries._axes import Grid, TableCell, group
@@ -32,6 +32,9 @@ from testbed.experiment import _growth_laws
 
 Advise = Callable[[Change, Sequence[Row]], str]
 """Words a change to the series with these rows as a remedy."""
+
+_ENOUGH_RUNS = 20
+"""With 5 or 10 runs of gossip a size, a further size alone often leaves a claim open."""
 
 
 class _Obstacle(NamedTuple):
@@ -200,6 +203,8 @@ def _choose_addition(
         if _laws.judge(finer, law).word != _laws.OPEN:
             return Change("Add runs", {"repeats": 2 * wanted})
     largest = max(decision.hosts, 2 * max(means)) if decision.hosts else 4 * max(means)
+    if any(runs[n] < _ENOUGH_RUNS and means[n].se > TOLERANCE * means[n].value for n in runs):
+        return Change("Add a size and runs", {"nodes": [largest], "repeats": _ENOUGH_RUNS})
     return Change("Add a size", {"nodes": [largest]})
 
 

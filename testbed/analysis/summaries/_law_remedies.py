@@ -24,7 +24,9 @@ def describe(change: Change, rows: Sequence[Row]) -> str:
     """Returns the remedy for a series whose command is not known, as in a sweep or a script."""
     sizes = change.settings.get("nodes")
     if sizes and (rows[0].get("live") or has_size_in_parameters(rows)):
-        return f"{change.action}: also run with {_spelling.join_words(map(str, sizes))} hosts"
+        remedy = f"{change.action}: also run with {_spelling.join_words(map(str, sizes))} hosts"
+        repeats = change.settings.get("repeats")
+        return f"{remedy}, and each size {repeats} times" if repeats else remedy
     if change.experiment:
         other = "measure_load" if rows[0].get("live") else f"the experiment {change.experiment}"
         return f"{change.action}: use {other}"

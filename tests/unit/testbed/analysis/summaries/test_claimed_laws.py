@@ -95,7 +95,7 @@ def test_the_screen_begins_with_the_verdicts(folder):
         "  tree         holds    4.0 to 4.0"
     )
     assert done.returncode == 3
-    assert '<failure message="O(N) holds">' in Path("j.xml").read_text()
+    assert '<failure message="refuted; O(N) holds">' in Path("j.xml").read_text()
     assert "most_sends" in Path("results/own/latest/table.csv").read_text()
 
 
@@ -110,6 +110,14 @@ def test_the_command_of_an_open_verdict_decides_it(folder):
     [verdict] = json.loads(second.stdout)["verdicts"]
     assert (second.returncode, verdict["statement"]) == (0, f"{TIME}, over 4 to 256 hosts")
     assert TIME in testbed.load(results="other").tables.manifest["repeat"][0]
+
+
+def test_a_further_size_comes_with_more_runs_only_if_few_runs_scatter(folder):
+    result = simulate(expect=[TIME, "traffic = O(log N)"])
+    scattered, exact = (verdict.remedy for verdict in result.verdicts)
+    assert "nodes=[256], repeats=20)" in scattered and "nodes=[256])" in exact
+    rows = [{**row, "live": True} for row in result.summary]
+    assert _claimed_laws.judge(rows)[0].remedy.endswith("256 hosts, and each size 20 times")
 
 
 def test_a_sweep_judges_each_point(folder):
