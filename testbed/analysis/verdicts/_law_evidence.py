@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from testbed.analysis import metrics
-from testbed.analysis.metrics._registry import display, traits
+from testbed.analysis.metrics._registry import traits
 from testbed.analysis.queries import _host_clock, _independent_runs, cell_conditions, loads
 from testbed.analysis.verdicts import _load_samples
 from testbed.analysis.verdicts.selection import Arm, arm_rows
@@ -37,9 +37,7 @@ def list_laws(tables: RunTables, cell: int, *, forwards_at_once: bool) -> Iterat
     periods = [timer.period_rounds(runs["round_s"].min()) for timer in conditions.timers]
     for bound in laws:
         is_known = bound.metric in metrics.names()
-        is_counted = is_known and (
-            metrics.load(bound.metric).OF == "batch" or display(bound.metric).cost
-        )
+        is_counted = is_known and metrics.load(bound.metric).OF == "batch"
         metric_kind = traits(bound.metric).kind if is_known else ""
         is_rate = metric_kind in ("rate", "peak") or bound.metric == "core_crossings_per_round"
         entry: dict[str, Any] = {

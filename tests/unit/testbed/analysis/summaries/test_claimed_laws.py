@@ -145,8 +145,8 @@ def test_nothing_holds_by_unfit_runs(folder, keywords, reason, remedy):
     assert reason in verdict.reasons[0] and remedy in verdict.remedy
 
 
-def test_no_count_of_packets_holds_before_a_timer_has_fired(folder):
-    expect = ["core_crossings_per_round = O(N^2)", "most_sends = O(N^2)"]
+def test_no_load_holds_before_a_timer_has_fired(folder):
+    expect = ["core_crossings_per_round = O(N^2)", "added_core_packets = O(N^2)"]
     load, cost = simulate(protocols=DATA / "sync30.py", retention="forever", expect=expect).verdicts
     assert "core_load" in load.remedy and "linger_rounds" in cost.remedy
 
