@@ -79,7 +79,8 @@ def interval(metric: str, values: Sequence[float], cell: Cell) -> tuple[float, f
         deliveries = round(runs * max(0, hosts - 1) * sent)
     if {*values} <= {0, 1}:
         has_faults = cell.faults or any(run.hosts["dead"] for run in cell.runs)
-        return _binomial(mean, runs if half or has_faults else deliveries or runs)
+        is_uniform = cell.protocol in ("push", "pull", "push_pull")
+        return _binomial(mean, runs if half or has_faults or not is_uniform else deliveries or runs)
     if deliveries and min(mean, 1 - mean) <= max(0.05, half):
         ends = _binomial(mean, deliveries)
         return min(low, ends[0]), max(high, ends[1])

@@ -5,9 +5,9 @@ is 0 or 1 in each run gets the exact binomial interval [Clopper and Pearson 1934
 give 0.74 to 0.99. Any other interval is cut at the ends of the range.
 
 A share of deliveries near 0 or 1 is widened to the binomial interval in which each delivery is a
-trial. That assumes independent misses. A fault can make many hosts miss a multicast together, so
-runs with faults but without a miss count as one trial each. Runs that shared their random faults
-count as one run.
+trial. That assumes independent misses. After a fault, or one lost packet to a relay, many hosts
+miss a multicast together. So runs without a miss count as one trial each, unless their targets are
+uniform and they have no faults. Runs that shared their random faults count as one run.
 """
 
 from __future__ import annotations
@@ -29,6 +29,9 @@ first one. The second is 0 if the interval was only cut."""
 _RARE_SHARE = 0.05
 """A share within this distance of 0 or 1 has a skewed distribution."""
 
+_UNIFORM_PROTOCOLS = ("push", "pull", "push_pull")
+"""These are known to have no special hosts."""
+
 
 def fit_interval(
     metric: str, row: Mapping[str, Any], samples: Floats, level: float
@@ -47,7 +50,7 @@ def fit_interval(
         is_rare = min(mean, 1 - mean) <= _RARE_SHARE or (low, high) != student
         is_binary = traits(metric).kind == "run_share" or np.isin(samples, (0, 1)).all()
         if is_binary:
-            is_independent = deliveries and mean in (0, 1) and not _has_faults(row)
+            is_independent = deliveries and mean in (0, 1) and _has_independent_misses(row)
             trials = deliveries if is_independent else len(samples)
             low, high = estimate_share(round(mean * trials), trials, draws).interval(level)
             trials = draws or trials
@@ -87,5 +90,6 @@ def _count_due_deliveries(metric: str, row: Mapping[str, Any]) -> float:
     return float(max(row["nodes"] - removed - 1, 0) * multicasts)
 
 
-def _has_faults(row: Mapping[str, Any]) -> bool:
-    return bool(row.get("fault_kinds") or row.get("hosts_dead", {}).get("mean"))
+def _has_independent_misses(row: Mapping[str, Any]) -> bool:
+    has_faults = row.get("fault_kinds") or row.get("hosts_dead", {}).get("mean")
+    return row.get("protocol") in _UNIFORM_PROTOCOLS and not has_faults

@@ -10,6 +10,7 @@ from testbed.reports import text_tables
 
 def summarise(metric, values, **fields):
     row = {"nodes": 64, "runs": len(values), "voided": 0, metric: cell_summary.describe(values)}
+    row["protocol"] = "push"
     fitted = _intervals.fit_interval(metric, row | fields, np.array(values, float), 0.95)
     return row | {metric: fitted}
 
@@ -34,8 +35,9 @@ def test_the_table_has_an_interval_that_is_possible(metric, values, text):
     assert column.cells == [text]
 
 
-def test_under_faults_hosts_are_no_independent_trials():
-    row = summarise("residue", [0] * 25, fault_kinds=["kill"])
+@pytest.mark.parametrize("fields", [{"fault_kinds": ["kill"]}, {"protocol": "tree"}])
+def test_hosts_that_may_fail_together_are_no_independent_trials(fields):
+    row = summarise("residue", [0] * 25, **fields)
     assert row["residue"]["high"] == pytest.approx(1 - 0.025 ** (1 / 25))
 
 
