@@ -139,7 +139,7 @@ def _find_obstacles(rows: Sequence[Row], entries: Sequence[dict[str, Any]]) -> I
     metric, sizes = entries[0]["metric"], [row["nodes"] for row in rows]
     yield from (_Obstacle(reason) for entry in entries for reason in entry["blocks"])
     if not any(metric in row for row in rows):
-        yield _Obstacle(f"these runs have no {metric}; `testbed list metrics` describes it")
+        yield _Obstacle(f"these runs have no {metric}; {_advise_on_missing(metric, rows)}")
     shown = figures.of(rows)
     measure = _chosen.make_measure(metric, rows, shown)
     has_coverage = shown.topic is not None and shown.topic.best is not None
@@ -186,6 +186,14 @@ def _find_obstacles(rows: Sequence[Row], entries: Sequence[dict[str, Any]]) -> I
             if row["runs"] >= _laws.MIN_RUNS and not figures.is_saturated(rows):
                 more = Change("Run them one by one", {"concurrent": 1})
             yield _Obstacle(f"too few independent runs with {row['nodes']:,} hosts", more)
+
+
+def _advise_on_missing(metric: str, rows: Sequence[Row]) -> str:
+    if metric == "core_packets_per_multicast" and "added_core_packets" in rows[0]:
+        return "outside a stream, claim added_core_packets"  # tables give both the same head
+    if figures.is_saturated(rows) and traits(metric).is_infinite_if_missed:
+        return "they measure only the load, so use an experiment such as latency"
+    return "`testbed list metrics` describes it"
 
 
 def _choose_addition(

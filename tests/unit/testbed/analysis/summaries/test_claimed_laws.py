@@ -120,6 +120,21 @@ def test_a_further_size_comes_with_more_runs_only_if_few_runs_scatter(folder):
     assert _claimed_laws.judge(rows)[0].remedy.endswith("256 hosts, and each size 20 times")
 
 
+@pytest.mark.parametrize(
+    ("experiment", "metric", "advice"),
+    [
+        ("latency", "core_packets_per_multicast", "claim added_core_packets"),
+        ("core_load", "rounds_to_all", "such as latency"),
+    ],
+)
+def test_a_missing_metric_names_its_replacement(folder, experiment, metric, advice):
+    length = {"repeats": 1} if experiment == "latency" else {"rounds": 3}
+    sizes, claim = [4, 8, 16, 32, 64], f"{metric} = O(N)"
+    result = simulate(experiment, protocols="push", nodes=sizes, expect=claim, **length)
+    [(word, reason)] = list_words(result.verdicts)
+    assert word == "open" and advice in reason
+
+
 def test_a_sweep_judges_each_point(folder):
     done = run_command(
         "testbed sweep ./own.toml --simulate --protocol centralized --over core_delay_ms=1,2 "
