@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
@@ -9,8 +10,8 @@ from typing import Any
 from testbed.analysis import metrics
 from testbed.analysis.summaries import _cheapest, figures
 from testbed.analysis.summaries._row import Row
-from testbed.analysis.verdicts.verdict import REFUTED, SUPPORTED, VERIFIED
-from testbed.reports import text_tables
+from testbed.analysis.verdicts.verdict import REFUTED, SUPPORTED, VERIFIED, Verdict
+from testbed.reports import _marks, text_tables
 from testbed.reports._table_layout import Heading
 from testbed.reports.text_tables import Column
 
@@ -20,6 +21,15 @@ _WORDS = {SUPPORTED: "kept", VERIFIED: "kept", REFUTED: "broken"}
 def name_verdict(bound: Mapping[str, Any]) -> str:
     """Whether a cell's bound is "kept", "broken" or "open"."""
     return _WORDS.get(bound["verdict"], "open")
+
+
+def count_cells(bounds: Sequence[Verdict]) -> Iterator[str]:
+    """A line for each bound: "traffic at most 3: broken in 1 of 4 cells, kept in 3"."""
+    for name in dict.fromkeys(each.part for each in bounds):
+        counts = Counter(_WORDS.get(each.verdict, "open") for each in bounds if each.part == name)
+        parts = [f"{word} in {count:,}" for word, count in sorted(counts.items())]
+        parts[0] += f" of {counts.total():,} {'cells' if counts.total() > 1 else 'cell'}"
+        yield f"{name}: {', '.join(parts)}"
 
 
 def make_headings(rows: Sequence[Row], stated: Collection[str]) -> Iterator[Heading]:
@@ -58,14 +68,17 @@ def describe_verdicts(row: Row) -> Iterator[str]:
 def describe_means(row: Row) -> Iterator[str]:
     """The lines on the means that the bounds of a single cell are about."""
     means = []
+    legend: dict[str, str] = {}
     for column in (text_tables.of_figure(each, [row]) for each in _cheapest.bound_figures([row])):
         (entry,) = column.entries
         if entry.counts_finished_runs:
             yield f"{column.head} has no mean: only {entry.text} got that far"
         elif entry.text:
             means.append(f"{column.head} {column.cells[0]}")
+            legend.update([*_marks.explain([entry]), *column.marks])
     if means:
         yield f"means: {', '.join(means)}"
+    yield from (f"{sign} {meaning}" for sign, meaning in legend.items())
 
 
 def _format_verdict(bound: Mapping[str, Any]) -> str:

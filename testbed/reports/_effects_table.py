@@ -16,6 +16,7 @@ from testbed.analysis.summaries import (
     _chosen,
     _equal_terms,
     _remarks,
+    _row,
     _settings,
     figures,
 )
@@ -81,7 +82,8 @@ def show(
 def list_opening(answer: Answer) -> list[str]:
     """The lines above the table; without a table, the whole answer."""
     if answer.tables or answer.given_headline is not None:
-        return [*filter(None, _caveat.select(answer.statements, Place.LINE))]
+        statements = filter(None, _caveat.select(answer.statements, Place.LINE))
+        return [*_bound_columns.count_cells(answer.bounds), *statements]
     lines = _caveat.select([*answer.statements, *answer.caveats], Place.LINE, Place.DETAILS)
     for row in (table.grid.cells[0].row for table in answer.single_cells):
         lines[1:1] = _bound_columns.describe_verdicts(row)
@@ -193,6 +195,9 @@ def _write_caption(
     yield ", ".join(filter(None, parts))
     if len(base) > _LONGEST_BASELINE and any(each.has_factors for each in headings):
         yield f"factors are against {base}"
+    counts = [row.get("messages") or 0 for row in rows]
+    if all(_row.is_stream(row) and not row.get("live") for row in rows) and min(counts) > 1:
+        yield f"a source sends {figures.span(counts, max(counts))} multicasts a run"
     *paired, loss = text_tables.of_settings(rows, excluded=table.grid.swept)
     yield from dict.fromkeys(each.note for each in paired)
     kinds = (KINDS[kind] for row in rows for kind in row.get("fault_kinds", ()))

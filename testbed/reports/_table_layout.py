@@ -58,8 +58,10 @@ def lay_out(texts: Texts, width: int, signs: dict[int, str]) -> Layout:
     layouts = []
     for breaks_names, gap, head_width in product((False, True), _GAPS, (width, *_HEAD_WIDTHS)):
         indent = _measure_names(names, gap)
+        if breaks_names:  # without a column of settings, figures would stand below the names
+            indent = 0 if keys else _measure_names(names[:1], gap)
         left = [_align_key(key, head_width) for key in keys]
-        blocks, room = [[*left]], width if breaks_names else width - indent
+        blocks, room = [[*left]], width - indent
         for heading in texts.headings:
             strip = _align(heading, head_width, signs)
             is_full = len(gap.join(each[0] for each in (*blocks[-1], strip))) > room

@@ -7,11 +7,12 @@ from collections import Counter
 import pytest
 
 from testbed.analysis.summaries import _answer, _effects
-from testbed.analysis.verdicts.verdict import INCONCLUSIVE, REFUTED, SUPPORTED
+from testbed.analysis.verdicts.verdict import BOUND, INCONCLUSIVE, REFUTED, SUPPORTED
 from testbed.reports import _effects_table
 from testbed.reports.html import notebook
 from testbed.reports.terminal import Terminal
 from tests.unit.testbed.analysis.summaries.test_headline import row
+from tests.unit.testbed.reports.test_outcome import verdict
 
 
 def grid(name: str = "pull", residue: float = 0) -> list[dict]:
@@ -134,7 +135,9 @@ def test_an_unfair_comparison_has_a_footnote_and_no_factor() -> None:
     total, partial = (row(name, 9, 0.2, traffic=8) for name in ("push", "pull"))
     text = " ".join(words([total, partial | {"cost_until": "until the runs ended"}]))
     assert "pull 8.0±0.2*" in text and "×" not in text
-    assert text.endswith("until the runs ended; a partial cost has no factor against a total")
+    assert text.endswith(
+        "until the runs ended; not comparable with the unmarked costs, which are totals"
+    )
 
 
 def test_of_many_cells_the_terminal_has_the_largest_size_and_the_page_all() -> None:
@@ -276,3 +279,49 @@ def test_a_single_cell_that_missed_hosts_counts_its_dead_hosts_once() -> None:
     text = " ".join(words(rows))
     assert "(2 dead, 1 missed)" in text and "2 were dead" not in text
     assert "2 were dead" in _answer.make_answer(rows).headline
+
+
+def test_a_table_leaves_the_missed_hosts_to_its_first_column() -> None:
+    rows = [
+        row("push", residue=0.2, hosts_dead=2, hosts_missed=1, hosts_reached=5),
+        row("pull", rounds_to_all=3, hosts_dead=2),
+    ]
+    assert "of the 8 hosts, 2 were dead at the end" in " ".join(words(rows))
+    assert "0 to 1 were missed" in _answer.make_answer(rows).headline
+
+
+def test_one_bound_in_several_cells_is_counted_by_cell() -> None:
+    verdicts = [
+        verdict(claim=BOUND, part="b", evidence="simulated", verdict=each)
+        for each in (SUPPORTED, REFUTED, SUPPORTED, INCONCLUSIVE)
+    ]
+    answer = _answer.make_answer(grid(), verdicts)
+    assert _effects_table.list_opening(answer) == [
+        "b: broken in 1 of 4 cells, kept in 2, open in 1"
+    ]
+    assert answer.headline.startswith("2 of 4 bounds are kept")
+
+
+def test_a_single_cell_explains_the_star_of_its_mean() -> None:
+    bound = {"bound": "traffic at most 2", "metric": "traffic", "hosts": None, "verdict": REFUTED}
+    cell = row("push", 9, rounds_to_all=3, traffic=4) | {"bounds": [bound]}
+    last = words([cell | {"cost_until": "until the runs ended"}])[-2:]
+    assert last == ["means: traffic* 4", "* counted until the runs ended"]
+
+
+def test_the_caption_of_a_stream_counts_its_multicasts() -> None:
+    rows = [row(name, delivery_ratio=1, rounds_to_last=3) | {"messages": 4} for name in "ab"]
+    assert "A source sends 4 multicasts a run." in " ".join(words(rows))
+
+
+@pytest.mark.parametrize(("count", "named"), [(2, "of push"), (1, "in 1 of 4 cells")])
+def test_a_slow_timer_names_the_protocol_whose_load_is_doubted(count: int, named: str) -> None:
+    rows, timer = grid(), {"name": "sync", "period_rounds": 60, "needs": {"rounds": 120}}
+    for each in rows[:count]:
+        each |= {"interval_omits": ["slow_timers"], "slow_timer": timer}
+    assert f"the load {named} was" in _answer.make_answer(rows).remarks[0]
+
+
+def test_short_names_stay_beside_their_figures_at_any_width() -> None:
+    for width in range(40, 60):
+        assert not {"push", "pull"} & {*printed(grid()[::2], width)}, width
