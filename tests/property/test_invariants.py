@@ -65,15 +65,20 @@ def test_a_protocol_keeps_its_promises(name: str, schedule: Schedule) -> None:
     assert promises.broken_promises(registry.load(name), schedule) == []
 
 
+@pytest.mark.parametrize("examples", [8, pytest.param(25, marks=pytest.mark.seeds)])
 @pytest.mark.parametrize(("name", "values"), VARIANTS, ids=str)
-@settings(max_examples=25, deadline=None)
-@given(schedule=schedules)
 def test_it_keeps_them_with_other_options_as_far_as_these_leave_them(
-    name: str, values: dict[str, Any], schedule: Schedule
+    name: str, values: dict[str, Any], examples: int
 ) -> None:
     plugin = registry.load(name)
-    assume(promises.fits(plugin, schedule, values))
-    assert promises.broken_promises(plugin, schedule, values) == []
+
+    @settings(max_examples=examples, deadline=None)
+    @given(schedule=schedules)
+    def check(schedule: Schedule) -> None:
+        assume(promises.fits(plugin, schedule, values))
+        assert promises.broken_promises(plugin, schedule, values) == []
+
+    check()
 
 
 @pytest.mark.parametrize("name", NAMES)
