@@ -153,6 +153,9 @@ def check_printed(sentences: Sequence[str], effects: Sequence[Effect], screen: S
             due = "faults: "
         elif breach := re.match(r".(.+): (\d+ of \d+) runs broke it", sentence):
             due = f"{breach[1]}: broken by {breach[2]} run"
+        elif re.match(r"Of the \S+ hosts, .* at the end", sentence) and due not in screen.text:
+            counts = re.findall(r"([\d.]+) (?:was|were) (.+?)(?=, | and | at the end)", sentence)
+            due = f"({', '.join(map(' '.join, counts))})"  # in the sentence on a single cell
         require(is_comparison or due in screen.text, f"the screen lacks {sentence!r}")
 
 
