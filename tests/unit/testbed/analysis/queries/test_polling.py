@@ -53,9 +53,10 @@ def test_the_csv_file_keeps_the_warnings_on_its_figures(tmp_path: Path) -> None:
     rows = [row("push", 9, rounds_to_all=4), row("mine", 9, rounds_to_all=12) | doubts]
     _table_csv.store(tmp_path, rows)
     push, mine = pd.read_csv(tmp_path / "table.csv").fillna("").itertuples()
-    assert mine.rounds_to_all_note == "late by up to 2.5, because hosts are polled"
+    mismatch = "not comparable: the times include the wait for ask"
+    assert mine.rounds_to_all_note == f"late by up to 2.5, because hosts are polled; {mismatch}"
     assert mine.runs_note.endswith("so the intervals are too narrow")
-    assert push.rounds_to_all_note == push.runs_note == ""
+    assert (push.rounds_to_all_note, push.runs_note) == (mismatch, "")
 
 
 @pytest.mark.long
