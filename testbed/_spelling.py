@@ -53,6 +53,21 @@ def setting(key: str, value: str | bool) -> str:
     return either(f"--set {key}={'true' if value is True else value}", _keyword(key, value))
 
 
+def format_options(arguments: Mapping[str, object]) -> list[str]:
+    """Returns the words of a command, such as `--repeats 5 --set nodes=8,16`."""
+    words = []
+    for key, value in arguments.items():
+        text = ",".join(map(str, value)) if isinstance(value, list) else str(value)
+        is_option = key in ("extend", "repeats", "results", "engine")
+        words += [f"--{key}", text] if is_option else ["--set", f"{key}={text}"]
+    return words
+
+
+def format_keywords(arguments: Mapping[str, object]) -> str:
+    """Returns the arguments of a call, such as `repeats=5, nodes=[8, 16]`."""
+    return ", ".join(f"{key}={value!r}" for key, value in arguments.items())
+
+
 def link_field(name: str, parameters: Mapping[str, object]) -> str:
     """`rate_mbit`, or `bw` if it comes from a script for Mininet. Among a topology's
     `parameters`, only a script has `wait_s`."""

@@ -12,8 +12,6 @@ from testbed import _spelling
 from testbed.analysis.summaries._law_remedies import (
     Change,
     describe,
-    format_keywords,
-    format_options,
     has_size_in_parameters,
     with_all_sizes,
 )
@@ -34,8 +32,8 @@ def write_command(
     name = change.experiment or _locate(steps[0]["name"], run_dir, manifest)
     if change.settings.keys() & {"nodes", "repeats"} and engine == "event":
         arguments = {"extend": shorten(run_dir), **change.settings, **results}
-        command = shlex.join(["testbed", verb, *format_options(arguments)])
-        call = f"testbed.{verb}({name!r}, {format_keywords(arguments)})"
+        command = shlex.join(["testbed", verb, *_spelling.format_options(arguments)])
+        call = f"testbed.{verb}({name!r}, {_spelling.format_keywords(arguments)})"
         return f"{change.action}: {_spelling.either(command, call)}"
     words = ["testbed", verb, name]
     settings = with_all_sizes(change, rows, always=len(steps) > 1) | results
@@ -52,7 +50,7 @@ def write_command(
         settings["engine"] = engine
     if change.experiment and PLACEHOLDER in steps[0]["name"]:  # the file's settings would be lost
         return describe(change, rows)
-    command = f"{change.action}: {shlex.join([*words, *format_options(settings)])}"
+    command = f"{change.action}: {shlex.join([*words, *_spelling.format_options(settings)])}"
     return _spelling.either(command, describe(change, rows))
 
 

@@ -41,7 +41,8 @@ def format_stored(folder: Path, suffix: str, chosen: Sequence[str] = ()) -> str:
         answer = _answer.make_answer(stored.rows, verdicts, stored.swept)
         warnings = [*answer.remarks, *_list_warnings(stored, verdicts)]
         if suffix in _MARKUPS:
-            texts.append(_MARKUPS[suffix]([*filter(None, _list_parts(answer, stored, warnings))]))
+            parts = [part for part in _list_parts(answer, stored, warnings) if part]
+            texts.append(_MARKUPS[suffix](parts))
         else:
             texts.append(_print_screen(answer, stored, warnings))
     return "\n".join(texts)

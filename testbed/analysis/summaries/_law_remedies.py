@@ -31,7 +31,8 @@ def describe(change: Change, rows: Sequence[Row]) -> str:
         other = "measure_load" if rows[0].get("live") else f"the experiment {change.experiment}"
         return f"{change.action}: use {other}"
     settings = with_all_sizes(change, rows)
-    words = _spelling.either(shlex.join(format_options(settings)), format_keywords(settings))
+    options = shlex.join(_spelling.format_options(settings))
+    words = _spelling.either(options, _spelling.format_keywords(settings))
     return f"{change.action}: run it again with {words}"
 
 
@@ -44,16 +45,3 @@ def with_all_sizes(change: Change, rows: Sequence[Row], *, always: bool = False)
     if always or "nodes" in settings:
         settings["nodes"] = sorted([*(row["nodes"] for row in rows), *settings.get("nodes", ())])
     return settings
-
-
-def format_options(arguments: Mapping[str, Any]) -> list[str]:
-    words = []
-    for key, value in arguments.items():
-        text = ",".join(map(str, value)) if isinstance(value, list) else str(value)
-        is_option = key in ("extend", "repeats", "results", "engine")
-        words += [f"--{key}", text] if is_option else ["--set", f"{key}={text}"]
-    return words
-
-
-def format_keywords(arguments: Mapping[str, Any]) -> str:
-    return ", ".join(f"{key}={value!r}" for key, value in arguments.items())

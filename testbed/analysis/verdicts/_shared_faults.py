@@ -48,7 +48,7 @@ def _widen(finding: Finding, runs: int, draws: int) -> Finding:
     if draws == runs or finding.blocks or finding.skipped:
         return finding
     blocks = (_fault_draws.describe_shortage(runs, draws),)
-    if measured is None or margin is None or draws == 1:
+    if not isinstance(measured, Estimate | Proportion) or margin is None or draws == 1:
         return replace(finding, blocks=blocks)
     if isinstance(measured, Proportion):
         clusters = math.ceil(measured.trials * draws / runs)

@@ -80,8 +80,8 @@ def _describe(path: Path, edges: list[tuple[str, str]]) -> None:
     graph = nx.from_edgelist(edges)
     parts = nx.number_connected_components(graph)
     split = f", in {parts:,} parts that are not connected" if parts > 1 else ""
-    edges = "edge" if len(graph.edges) == 1 else "edges"
-    size = f"{len(graph):,} nodes and {len(graph.edges):,} {edges}{split}"
+    noun = "edge" if len(graph.edges) == 1 else "edges"
+    size = f"{len(graph):,} nodes and {len(graph.edges):,} {noun}{split}"
     warnings.warn(f"{path.name}: an overlay of {size}", Notice, stacklevel=1)
 
 
