@@ -60,6 +60,9 @@ def test_a_run_directory_opens_with_all_its_rows(name: str) -> None:
 
 def test_a_run_is_found_by_name_and_plotted(stored: Path) -> None:
     (stored / "latency" / "20261217T212217.939955Z-11").rename(stored / "thin")
+    own = run_directory.find("latency", stored)
+    assert own.name == "20261217T211842.221491Z-7"  # the newer one belongs to a validation
+    own.rename(stored / "own")
     run = run_directory.find("latency", stored)
     assert run.name == "20261217T211919.312544Z-7"
     drawn = redraw.redraw(run, ["infection_curve"])
