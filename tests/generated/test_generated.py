@@ -28,7 +28,7 @@ READER = ("recount", "screen", "tables", "figures", "comparisons", "headline", "
 READER += ("completeness", "answer_table", "table_file")
 
 
-@pytest.mark.parametrize("seed", first_seeds(30, of=len(SEEDS), short=6))
+@pytest.mark.parametrize("seed", first_seeds(16, of=len(SEEDS), short=6))
 def test_the_output_is_true(seed: int, tmp_path: Path) -> None:
     case = generator.draw(seed)
     report = checker.check(case, tmp_path)

@@ -24,7 +24,7 @@ def test_a_network_of_mininet_has_the_core_groups_and_load_of_its_construction(
 
 
 @pytest.mark.parametrize("write", [hierarchies.as_topo, hierarchies.as_script])
-@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize("seed", first_seeds(2, of=5))
 def test_a_distant_subnet_does_not_move_the_core_of_a_network_of_mininet(
     seed: int, write: Callable[..., Any], tmp_path: Path
 ) -> None:

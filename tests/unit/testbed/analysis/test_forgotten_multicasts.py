@@ -78,6 +78,7 @@ def test_a_multicast_dies_with_its_only_host_if_a_pause_never_ends(tmp_path, len
     assert means(row, "died_out", "censored") == [died_out, 1 - died_out]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("protocol", ["hyparview", "plumtree", "gossipsub", "swim"])
 def test_a_flood_has_died_out_although_heartbeats_go_on(tmp_path, protocol) -> None:
     (row,) = simulated(tmp_path, GRID.format(protocol, "loss_ratio = 0.95"))
@@ -89,6 +90,7 @@ def test_lpbcast_offers_a_multicast_however_old_it_is(tmp_path) -> None:
     assert means(row, "died_out", "censored") == [0, 1]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("protocol", "erased"), [("push", 3), ("pull", 0), ("bayou", 0)])
 def test_a_stream_names_the_deliveries_that_a_restart_erased(tmp_path, protocol, erased) -> None:
     stream = 'kind = "stream"\nmessages = 2\nlinger_rounds = 30\n'

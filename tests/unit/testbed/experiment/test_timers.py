@@ -168,6 +168,7 @@ def test_the_load_is_that_of_the_long_run(tmp_path: Path, first_s) -> None:
     assert [each.verdict for each in result.verdicts] == ["refuted"]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("code", "settings", "period", "remedy"),
     [
@@ -185,6 +186,7 @@ def test_a_biased_load_keeps_no_bound(tmp_path: Path, code, settings, period, re
         assert f'timer "sync" fires every {period} rounds' in text and remedy in text
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("linger", "text"), [(0, 'the timer "sync" fires every 20 rounds'), (25, "")]
 )
