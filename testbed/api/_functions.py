@@ -269,11 +269,11 @@ def load(run: str | Path = "latest", *, results: str | Path = "results") -> Any:
     """
     machine.refuse_windows()
     from testbed.api._arguments import name_or_path, path, worded
-    from testbed.records import run_directory
+    from testbed.records import _named_result
 
     with worded():
         name, folder = name_or_path("run", run), path("results", results)
-        return _results.read(run_directory.sweep(name, folder) or run_directory.find(name, folder))
+        return _results.read(_named_result.find_result(name, folder))
 
 
 def compare(

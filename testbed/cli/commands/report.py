@@ -82,7 +82,7 @@ def plot(
     """Draws any metric against any setting, or all plots of a result.
 
     RUN is the folder of a result or a sweep, the name of an experiment (for its newest result), or
-    `latest` (the newest result of all). PLOT is a name of `testbed list plots`.
+    `latest` (the newest result that is no sweep). PLOT is a name of `testbed list plots`.
 
     With --x, --y, --hue or --col, it draws one plot, and chooses the roles that you leave out.
     Without these and without a PLOT, it draws all plots that fit the result. The numbers of each
@@ -92,13 +92,10 @@ def plot(
     from testbed.runner import background, fast_imports
 
     with fast_imports.imports("pandas"):
-        from testbed.records import run_directory
+        from testbed.records._named_result import find_result
         from testbed.reports import plots, redraw
 
-    run_dir, *others = (
-        run_directory.sweep(each, results) or run_directory.find(each, results)
-        for each in (run, *further)
-    )
+    run_dir, *others = (find_result(each, results) for each in (run, *further))
     metrics = tuple(name.strip() for each in y for name in each.split(","))
     pairs = tuple((old, new) for old, _, new in (each.partition("=") for each in labels))
     view = plots.View(x, metrics, hue, col, labels=pairs)
@@ -145,13 +142,13 @@ def report(
     The page has the verdicts with their plots, and an epidemic that you can play. It is a single
     file and works offline.
 
-    RUN is named as for `testbed plot`. The default is the newest result of all.
+    RUN is named as for `testbed plot`. The default is `latest`.
     """
     from testbed.progress import progress_bar
-    from testbed.records import run_directory
+    from testbed.records._named_result import find_result
     from testbed.reports import html
 
-    run_dir = run_directory.sweep(run, results) or run_directory.find(run, results)
+    run_dir = find_result(run, results)
     with progress_bar() as progress:
         progress.note("making the page")
         file = html.write(run_dir, output, metrics)
