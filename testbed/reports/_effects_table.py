@@ -225,7 +225,8 @@ def _explain_parentheses(table: Table, rows: Rows) -> list[tuple[str, str]]:
     reasons = ["may be chance"] if len(untested) < len(effects) else []
     if untested:
         is_cut = all(effect.shape == NO_TEST for effect in untested)
-        reasons.append("has no test because runs were incomplete" if is_cut else "has no test")
+        why = " because runs missed hosts or were cut short" if is_cut else ""
+        reasons.append(f"has no test{why}")
     return [("( )", ", or ".join(reasons))] if reasons else []
 
 
@@ -353,7 +354,10 @@ def _format_means(measure: Measure, rows: Sequence[Row]) -> Column:
         column = text_tables.of_figure(measure.figure, known, narrow=True)
     if omission := max(_chosen.describe_omission(measure, row) for row in known):
         column = replace(column, note=column.note or omission)
-    means = iter(column.cells)
+    signs = ["?" if measure.is_biased(row) else "" for row in known]
+    if any(signs):
+        column = replace(column, marks=(*column.marks, ("?", "in doubt, so it has no factor")))
+    means = map(str.__add__, column.cells, signs)
     reasons = " or ".join(dict.fromkeys(filter(None, gaps)))
     return replace(
         column,

@@ -87,7 +87,8 @@ def _list_warnings(stored: StoredRows, verdicts: Sequence[Verdict]) -> list[str]
     reasons = (f"not healthy: {reason}" for health in healths for reason in health["reasons"])
     remarks = (text for health in healths for text in text_tables.health_remarks(health))
     bounds = [each for each in verdicts if each.claim == BOUND and not is_law(each)]
-    return [*dict.fromkeys([*reasons, *remarks, *_verdict_lines.warn_of_bounds(bounds)])]
+    on_bounds = _verdict_lines.warn_of_bounds(bounds, stored.rows)
+    return [*dict.fromkeys([*reasons, *remarks, *on_bounds])]
 
 
 def _list_conditions(stored: StoredRows) -> list[str]:

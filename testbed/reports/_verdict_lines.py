@@ -8,10 +8,12 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from testbed import _spelling
 from testbed.analysis.claims import _registry
 from testbed.analysis.queries import _costs
-from testbed.analysis.summaries import _claim_lines, wording
+from testbed.analysis.summaries import _claim_lines, _remarks, wording
+from testbed.analysis.summaries._row import Row
 from testbed.analysis.verdicts import _standing
 from testbed.analysis.verdicts._standing import Standing
 from testbed.analysis.verdicts.verdict import BOUND, INCONCLUSIVE, NOT_RUN, Verdict
+from testbed.experiment import _timers
 from testbed.reports._validation_screen import ScreenLine
 
 INDENT = len("results: ")
@@ -53,9 +55,12 @@ def of_claims(verdicts: Sequence[Verdict]) -> Iterator[ScreenLine]:
         yield ScreenLine(("claims:" if at == 1 else "").ljust(INDENT) + text, style, INDENT)
 
 
-def warn_of_bounds(bounds: Sequence[Verdict]) -> Iterator[str]:
-    """Yields why bounds have no figure, and what their figures leave out."""
-    return group_reasons(bounds, bounds, _list_warnings)
+def warn_of_bounds(bounds: Sequence[Verdict], rows: Sequence[Row]) -> Iterator[str]:
+    """Yields why bounds have no figure, and what their figures leave out. It skips the timer that
+    the remarks on the `rows` have named."""
+    timer = _remarks.find_slowest_timer(rows)
+    said = "; ".join(_timers.describe_bias(timer)) if timer else ""
+    return group_reasons(bounds, bounds, lambda row: [w for w in _list_warnings(row) if w != said])
 
 
 def group_reasons(
@@ -89,13 +94,17 @@ def _list_verdict_names(claim_by_name: Mapping[str, str]) -> list[str]:
 
 
 def _sum_up(standings: Sequence[Standing]) -> str:
-    """For example "C1 and C12 are open; C2 was judged in part"."""
+    """For example `C1 ("push reaches ...") is open; your mine was not judged by C1`. A number
+    means nothing to a new user, so each claim has its title once."""
+    titles = {each.id: f' ("{each.claim.title}")' for each in standings if each.claim}
     clauses = []
     for one, several in wording.STANDINGS.items():
-        if names := [each.id for each in standings if each.word == one and not each.own]:
-            words = several if len(names) > 1 else one
+        if ids := [each.id for each in standings if each.word == one and not each.own]:
+            words = several if len(ids) > 1 else one
+            names = [claim + titles.pop(claim, "") for claim in ids]
             clauses.append(f"{wording.listed(names)} {words.replace('still ', '')}")
-    return "; ".join([*clauses, *(_standing.subject(each) for each in standings if each.own)])
+    clauses += (_standing.subject(each) + titles.pop(each.id, "") for each in standings if each.own)
+    return "; ".join(clauses)
 
 
 def _point_to_details() -> str:

@@ -183,7 +183,7 @@ class Outcome:
         for reason in self._describe_health():
             console.say(f"not healthy: {reason}", style="yellow", indent=2)
         bounds = [row for row in self.bounds if not is_law(row)]
-        warnings = _verdict_lines.warn_of_bounds(bounds)
+        warnings = _verdict_lines.warn_of_bounds(bounds, self.summary)
         for text in (*text_tables.health_remarks(self.health), *warnings):
             console.say(text, indent=_effects_table.INDENT)
         console.line()

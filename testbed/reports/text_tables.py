@@ -407,8 +407,8 @@ def _annotate_column(column: Column, figure: Figure, rows: Sequence[Row]) -> Col
     if figure.metric == _loads.CROSSINGS:
         if _loads.has_crossings(rows):
             sent = f"the packets sent between subnets {_costs.UNTIL_LAST}"
-            terms = f"the core's load is {sent}, as its counts confirm"
-            return replace(column, head="core load per round", terms=terms, footnote=terms)
+            terms = f"the core's load is {sent}"
+            return replace(column, head="core load per round", terms=terms, footnote=sent)
         meaning = _loads.describe_crossings(rows)
         return replace(column, terms=f'"sent between subnets" is {meaning}', footnote=meaning)
     if figure.metric == "traffic_to_last":

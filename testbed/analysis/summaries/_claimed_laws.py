@@ -228,6 +228,8 @@ def describe_claim(verdict: Verdict) -> str:
     """Such as "core packets a round = O(1), over 16 to 256 hosts"."""
     about, sizes = verdict.details[0], verdict.conditions["sizes"]
     head = figures.figure(about["metric"]).head.replace(" per round", " a round")
+    if about["metric"] in figures.BUSIEST.values():  # their heads name only the place
+        head = f"packets a round {head}"
     if about["hosts"]:
         head += f" {100 * about['hosts']:.10g}%"
     span = " to ".join(dict.fromkeys(f"{nodes:,}" for nodes in (sizes[0], sizes[-1])))

@@ -60,8 +60,11 @@ def describe_cells(cells: Sequence[Conditions]) -> list[str]:
             key = form, variant.is_dead_ratio
             seen[key] += 1
             by_fault[key, seen[key]].append(variant)
+    for variants in (own for own in by_fault.values() if own[0].is_dead_ratio):
+        nobody = variants[0]._replace(fault=replace(variants[0].fault, nodes=0.0))
+        variants += [nobody for cell in cells if not cell.dead_ratio]
     texts = [
-        ("in some cells, " if len(variants) < len(cells) else "") + _describe_fault(variants)
+        ("in some rows, " if len(variants) < len(cells) else "") + _describe_fault(variants)
         for variants in sorted(by_fault.values(), key=lambda own: not own[0].is_dead_ratio)
         if any(each.fault.nodes != 0 for each in variants)
     ]

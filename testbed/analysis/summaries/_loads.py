@@ -151,7 +151,7 @@ def _has_all_crossings(row: Row) -> bool:
 def describe_crossings(rows: Sequence[Row]) -> str:
     """What `CROSSINGS` are in these rows, for a note."""
     if has_crossings(rows):
-        return f"the core's load {UNTIL_LAST}, as its counts confirm"
+        return f"the core's load {UNTIL_LAST}"
     if not all(map(_has_all_crossings, rows)):
         return f"what hosts sent {UNTIL_LAST}, only in the runs that reached all hosts"
     return f"what hosts sent {UNTIL_LAST}; the core's counts do not confirm it"

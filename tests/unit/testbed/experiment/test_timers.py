@@ -184,6 +184,7 @@ def test_a_biased_load_keeps_no_bound(tmp_path: Path, code, settings, period, re
     assert result.summary[0]["interval_omits"] == ["slow_timers"]
     for text in str(bound.reasons), str(result.remarks):
         assert f'timer "sync" fires every {period} rounds' in text and remedy in text
+    assert result.report(tmp_path / "screen.txt").read_text().count('"sync"') == 1
 
 
 @pytest.mark.long

@@ -325,3 +325,21 @@ def test_a_slow_timer_names_the_protocol_whose_load_is_doubted(count: int, named
 def test_short_names_stay_beside_their_figures_at_any_width() -> None:
     for width in range(40, 60):
         assert not {"push", "pull"} & {*printed(grid()[::2], width)}, width
+
+
+def test_a_load_that_a_timer_biases_has_a_mark_and_no_factor() -> None:
+    rows = grid()
+    rows[3]["slow_timer"] = {"name": "sync", "period_rounds": 60, "needs": {"rounds": 120}}
+    lines = words(rows)
+    assert lines[6:8] == ["50% 12.0±0.2 ×1.5 17? 24.0±0.2?", "change ×4.0"]
+    assert "? in doubt, so it has no factor" in lines
+
+
+def test_a_mean_of_zero_is_lower_by_no_factor() -> None:
+    rows = [row(name, 1, rounds_to_all=time) for name, time in (("push", 4), ("pull", 0))]
+    assert words(rows)[3].startswith("pull 0 (lower)")
+
+
+def test_a_row_that_is_shown_is_not_said_to_be_left_out() -> None:
+    text = " ".join(words([row("pull", residue=0.125), row("push", hosts_cut_off=7)]))
+    assert "No factor for push: faults left no receiver." in text and "leaves out" not in text

@@ -152,7 +152,9 @@ def test_a_refuted_claim_has_a_line_and_open_claims_share_one(capsys) -> None:
     rows.append(verdict(claim="C11", evidence="simulated", verdict=REFUTED))
     assert of_experiment(capsys, [summary_row()], rows).endswith(
         "claims: C11 is refuted: uniform choice loads the core router O(N) "
-        "C1 and C12 are open; --details says why results: results"
+        'C1 ("push reaches everyone in O(log N) rounds") and '
+        'C12 ("topology-aware choice: core load O(1) a round, time O(log N)") '
+        "are open; --details says why results: results"
     )
 
 

@@ -323,4 +323,4 @@ def test_the_table_of_a_detector_shows_goodbyes(tmp_path: Path) -> None:
 def test_the_compared_load_names_its_window(tmp_path: Path) -> None:
     tables = simulate(tmp_path, protocol=["push", "pull"], nodes=8, repeats=2).tables
     (row,) = compared(tables, "core_crossings_per_round").rows
-    assert row.note == "the core's load until the last host had it, as its counts confirm"
+    assert row.note == "the core's load until the last host had it"

@@ -77,7 +77,7 @@ def test_values_that_differ_between_cells_are_alternatives() -> None:
     cells = [[Fault("kill", at_round=0, nodes=tenths / 10)] for tenths in range(8)]
     assert describe(*cells[:3]) == "0%, 10% or 20% of the hosts crash at the start"
     assert describe(*cells) == "0% to 70% of the hosts crash at the start"
-    assert describe(cells[5], []) == "in some cells, 50% of the hosts crash at the start"
+    assert describe(cells[5], []) == "in some rows, 50% of the hosts crash at the start"
     assert describe(cells[0]) == describe([]) == ""
 
 
@@ -98,7 +98,7 @@ def test_a_share_beside_dead_ratio_is_of_the_live_hosts() -> None:
         Conditions(nodes=8, faults=(later, dead), dead_ratio=0.5),
     ]
     assert _fault_line.describe_cells(cells)[0].splitlines() == [
-        "faults:  in some cells, 50% of the hosts crash at the start;",
+        "faults:  0% or 50% of the hosts crash at the start;",
         "         50% of the live hosts crash at round 2",
     ]
 
