@@ -236,6 +236,8 @@ class _Column:
         low, high = sorted((first, last), key=fmean)
         if found := re.fullmatch(rf"\(?×({NUMBER})\)?", text):
             check_numbers([found[1]], [fmean(last) / fmean(first)], "the factor")
+        elif text == "(lower)":
+            require(any(first) and not any(last), f"{first} to {last} has a factor")
         elif text == "flat":
             return require(fmean(high) <= 1.1 * fmean(low) + 1e-6, "it is not flat")
         else:

@@ -47,6 +47,20 @@ def check(screen: Screen, sentence: str, cells: Sequence[Cell], goes_on: tables.
     return 3 if words["refuted"] else 4 if words["open"] else 0
 
 
+def count_cells(screen: Screen) -> list[str]:
+    """The lines that are due above the table, from the verdicts that `check` recounts."""
+    verdicts: dict[str, list[str]] = {}
+    for row in (row for row in screen.verdicts if HEAD in row):
+        verdicts.setdefault(row[HEAD].partition(" (")[0], []).append(row["verdict"])
+    require(verdicts, "there is no table of bounds")
+    lines = []
+    for name, own in verdicts.items():
+        counts = {word: own.count(WORDS.get(word, word)) for word in ("broken", "kept", "open")}
+        first, *others = (f"{word} in {count}" for word, count in counts.items() if count)
+        lines.append(", ".join([f"{name}: {first} of {len(own)} cells", *others]))
+    return lines
+
+
 def keepers(screen: Screen, cells: Sequence[Cell]) -> list[Cell]:
     """The cells whose bounds all hold in the table of verdicts, which `check` recounts."""
     verdicts = [(_cell_of(row, cells), row["verdict"]) for row in screen.verdicts if HEAD in row]

@@ -10,7 +10,7 @@ from itertools import pairwise, product
 from statistics import fmean
 from typing import Any
 
-from tests.generated import tables
+from tests.generated import bounds, tables
 from tests.generated.figures import (
     FAILURES,
     check_numbers,
@@ -71,6 +71,9 @@ CLAUSE = (
     r"((?: (?:to|against) n/a)*)(?: \(([^()]+)\))?"
 )
 SENTENCE = rf"(.+? (?:from|against) .+): (nothing can be compared|(?:{NOUN}) (?:was|\w+ from) .+)"
+WITH_MISSED = (
+    r"O(f the .+ hosts,)( on average|) (.+) and .+ (?:missed|lacked a multicast) at the end"
+)
 ON_LINES = "more comparison|^No test where|^Not comparable|difference unclear|would decide on"
 FACTORS = dict(tables.HEADS.values())
 
@@ -153,6 +156,18 @@ def check_printed(sentences: Sequence[str], effects: Sequence[Effect], screen: S
             due = "faults: "
         elif breach := re.match(r".(.+): (\d+ of \d+) runs broke it", sentence):
             due = f"{breach[1]}: broken by {breach[2]} run"
+        elif screen.table and sentence.startswith("The answer leaves out"):
+            due = sentence.replace("The answer leaves out", "No factor for")
+        elif re.match(r"(\d+ of|The) \d+ bounds ", sentence) and due not in screen.text:
+            due = " ".join(bounds.count_cells(screen))
+            require("counted" not in sentence or "counted" in screen.text, "a cost seems a total")
+        elif screen.table and (hosts := re.fullmatch(WITH_MISSED, sentence)):
+            title, _ = next(iter(screen.table[0].entries))
+            require(re.search("reached|delivered", title), "no column has the missed hosts")
+            removed = f"{hosts[3].replace(', ', ' and ')} at the end"
+            due = f"{hosts[1]}{hosts[2]} {removed}"
+            if due not in screen.text and "." not in removed:  # only the missed hosts varied
+                due = f"{hosts[1]} {removed}"
         elif re.match(r"Of the \S+ hosts, .* at the end", sentence) and due not in screen.text:
             counts = re.findall(r"([\d.]+) (?:was|were) (.+?)(?=, | and | at the end)", sentence)
             due = f"({', '.join(map(' '.join, counts))})"  # in the sentence on a single cell
