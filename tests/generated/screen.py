@@ -95,7 +95,7 @@ def read(output: str, rows: list[dict[str, str]], legend: str) -> Screen:
 def _check_marks(blocks: Sequence[Sequence[str]]) -> None:
     """Each mark in a head has one footnote, and each footnote has a mark."""
     lines = [line for block in blocks for line in block]
-    used = {sign for line in lines if BAR in line for sign in line if sign in MARKS}
+    used = {sign for text in map("".join, blocks) if BAR in text for sign in text if sign in MARKS}
     explained = [line[0] for line in lines if re.match(f"[{MARKS}] ", line)]
     require(sorted(used) == sorted(explained), f"the marks {used} have the footnotes {explained}")
 

@@ -160,8 +160,8 @@ FAULTS = {
     "a mean stands in the wrong row": Fault(
         RIVALS,
         "reports._effects_table._format_means",
-        "iter(column.cells)",
-        "reversed(column.cells)",
+        "column.cells, signs",
+        "reversed(column.cells), signs",
         "answer_table: .*the mean is",
     ),
     "a sentence is new": Fault(
