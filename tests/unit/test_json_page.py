@@ -14,7 +14,9 @@ from testbed.analysis.queries import program_runs
 from testbed.cli import main
 from testbed.cli.commands.list import KINDS
 from testbed.emulator import lab
+from testbed.experiment.batches import batches
 from testbed.runner.remote import dispatch, machines
+from testbed.runner.simulation import _events
 from testbed.teaching.grading import grade_class
 from testbed.teaching.grading.grade import Grade
 
@@ -22,7 +24,7 @@ pytestmark = pytest.mark.long
 
 PAGE = (Path(__file__).parents[2] / "docs" / "reference" / "json.md").read_text(encoding="utf-8")
 SWEPT = "protocol.push.fan_out"
-ANY_OF = {"METRIC": set(metrics.names()), "KEY": {SWEPT}}
+ANY_OF = {"METRIC": set(metrics.names()), "KEY": {SWEPT, "grid.nodes"}}
 """Rows of the page that stand for several fields."""
 
 GHOST = '''
@@ -125,7 +127,7 @@ def test_the_page_names_the_fields_that_are_printed(tmp_path, capfd, monkeypatch
     campus += ["--repeats", "5"]
     lossless = ["latency", "--protocol", "push", "--set", "nodes=8", "--repeats", "5"]
     single = [*load, "--set", "repeats=1"]  # its interval leaves out other runs
-    claimed = ["latency", "--protocol", "push", "--set", "nodes=3,4,6,8,48"]
+    claimed = ["latency", "--protocol", "push", "--set", "nodes=3,6,12,24,48"]
     claimed += ["--repeats", "2", "--expect", "traffic = O(N)"]  # it stays open
     aside = ["--seed", "1", "--no-plots", "--results", str(tmp_path / "aside")]
 
@@ -160,6 +162,16 @@ def test_the_page_names_the_fields_that_are_printed(tmp_path, capfd, monkeypatch
             ("sweep", printed("sweep", *each, *aside, "--simulate", "--over", f"{SWEPT}=1"))
             for each in (campus, lossless, single)
         ),
+    ]
+    # The simulator shares draws of faults only with the batches of real time.
+    monkeypatch.setattr(_events, "batches", lambda *arguments, simulated: batches(*arguments))
+    shared = [*lossless, "--set", "dead_ratio=0.25", "--set", "concurrent=2"]
+    timer = ["core_load", "--protocol", str(Path(__file__).parents[1] / "data/claims/sync30.py")]
+    timer += ["--set", "rounds=10", "--repeats", "2"]
+    documents += [
+        ("results", printed("simulate", *shared, *aside)),
+        ("results", printed("simulate", *timer, "--set", "nodes=4", *aside)),
+        ("sweep", printed("sweep", *timer, *aside, "--simulate", "--over=nodes=4")),
     ]
     # Programs need hosts, so push stands in for one that is polled.
     monkeypatch.setattr(program_runs, "programs", lambda _: {"push": {"ask": "?", "ask_s": 0.5}})
