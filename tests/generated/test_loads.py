@@ -29,7 +29,7 @@ pytestmark = pytest.mark.long
 
 PROTOCOLS = ["push", "push_pull"]
 TOPOLOGIES = ("two_subnets", "star", "hierarchy", "./cities.gml")
-"""Each kind of fault gets the first one, and one of the others."""
+"""Each kind of fault gets one of the last three, and on request also the first one."""
 LOAD = re.compile(r"\b(?:load|core|busiest|between groups)\b|Mbit/s")
 CLAUSE = re.compile(
     rf"((?:busiest )?\w+'s load|load between groups)[a-z ]+({NUMBER}(?: [a-z]+ {NUMBER})*) packets?"
@@ -133,7 +133,11 @@ def in_overview(run_dir: Path, cells: Sequence[Cell]) -> Iterator[Printed]:
 
 @pytest.mark.parametrize(
     ("kind", "topology"),
-    [(kind, TOPOLOGIES[at]) for index, kind in enumerate(KINDS) for at in (0, 1 + index % 3)],
+    [
+        pytest.param(kind, TOPOLOGIES[at], marks=[pytest.mark.seeds] if index and not at else [])
+        for index, kind in enumerate(KINDS)
+        for at in (0, 1 + index % 3)
+    ],
 )
 def test_each_printed_load_was_counted(kind: str, topology: str, tmp_path: Path) -> None:
     case = draw(kind, topology)

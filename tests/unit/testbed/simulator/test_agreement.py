@@ -109,7 +109,7 @@ def forever(protocol: str) -> dict[str, Any]:
     return {} if protocol == "pull" else {"retention": "forever"}
 
 
-@pytest.mark.parametrize("loss_ratio", [0.0, 0.3])
+@pytest.mark.parametrize("loss_ratio", [pytest.param(0.0, marks=pytest.mark.seeds), 0.3])
 @pytest.mark.parametrize(
     ("protocol", "fan_out", "replacement"),
     [

@@ -36,6 +36,7 @@ from testbed.reports.plots._general import (
 )
 from testbed.reports.plots._general.cells import make_comparable
 from testbed.reports.plots._general.censoring import LowerBound
+from tests.tiers import first_seeds
 from tests.unit.testbed.reports.plots import legibility
 
 QUIET: dict[str, Any] = {"seed": 1, "progress": False}
@@ -88,7 +89,7 @@ def generated_grid(model: PlotCell, seed: int) -> list[PlotCell]:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("seed", range(12))
+@pytest.mark.parametrize("seed", first_seeds(6, of=12))
 def test_every_cell_of_a_grid_is_drawn_and_all_text_can_be_read(cell: PlotCell, seed: int) -> None:
     cells = generated_grid(cell, seed)
     with _style.sized("column" if seed % 2 else ""):
