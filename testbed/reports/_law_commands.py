@@ -30,7 +30,7 @@ def write_command(
     results = {} if folder == "results" else {"results": folder}
     steps = manifest["arguments"]
     name = change.experiment or _locate(steps[0]["name"], run_dir, manifest)
-    if change.settings.keys() & {"nodes", "repeats"} and engine == "event":
+    if change.settings and change.settings.keys() <= {"nodes", "repeats"} and engine == "event":
         arguments = {"extend": shorten(run_dir), **change.settings, **results}
         command = shlex.join(["testbed", verb, *_spelling.format_options(arguments)])
         call = f"testbed.{verb}({name!r}, {_spelling.format_keywords(arguments)})"

@@ -143,7 +143,10 @@ class Extension:
             more = _spelling.either(
                 "--repeats, --set rounds= or --set nodes=", "repeats, rounds or nodes"
             )
-            self._refuse("it has all these runs already", f"ask for more with {more}")
+            reason = "it has all these runs already"
+            if len(added.expect) > len(self._manifest["experiment"].get("expect", ())):
+                reason += ", and a new claim is judged only with further runs"
+            self._refuse(reason, f"ask for more with {more}")
         _typed_bounds.check_sizes(whole)
         numbers = _message_types.numbers(whole)
         if any(numbers[name] != own for name, own in _message_types.numbers(added).items()):

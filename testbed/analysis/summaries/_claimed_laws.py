@@ -123,10 +123,20 @@ def _judge_series(
     [verdict] = decide([finding], {})
     if verdict.verdict != INCONCLUSIVE:
         return verdict
-    if not obstacle and doubts:
-        return replace(verdict, reasons=finding.doubts)
-    reason, change = obstacle or (decision.reason, _choose_addition(rows, means, law, decision))
-    return replace(verdict, reasons=(reason,), remedy=advise(change, rows) if change else "")
+    if obstacle:
+        reasons, change = [obstacle.reason], obstacle.change
+    elif doubts:
+        reasons, change = [*finding.doubts], _join_remedies(rows, entries)
+    else:
+        reasons, change = [decision.reason], _choose_addition(rows, means, law, decision)
+    return replace(verdict, reasons=tuple(reasons), remedy=advise(change, rows) if change else "")
+
+
+def _join_remedies(rows: Sequence[Row], entries: Sequence[dict[str, Any]]) -> Change | None:
+    """Returns the settings against the blocks and doubts of all sizes. A script has none."""
+    remedies = [remedy for entry in entries for remedy in entry.get("remedies", {}).items()]
+    largest = dict(sorted(remedies))
+    return Change("Measure it again", largest) if largest and not rows[0].get("live") else None
 
 
 def _format_mean(value: float) -> str:
@@ -136,10 +146,11 @@ def _format_mean(value: float) -> str:
 def _find_obstacles(rows: Sequence[Row], entries: Sequence[dict[str, Any]]) -> Iterator[_Obstacle]:
     """Yields the reasons why the means of a series decide nothing. Only the first one is valid,
     because each check relies on those before it."""
-    metric, sizes = entries[0]["metric"], [row["nodes"] for row in rows]
-    yield from (_Obstacle(reason) for entry in entries for reason in entry["blocks"])
+    metric, law, sizes = entries[0]["metric"], entries[0]["law"], [row["nodes"] for row in rows]
+    for reason in (reason for entry in entries for reason in entry["blocks"]):
+        yield _Obstacle(reason, _join_remedies(rows, entries))
     if not any(metric in row for row in rows):
-        yield _Obstacle(f"these runs have no {metric}; {_advise_on_missing(metric, rows)}")
+        yield _explain_missing(entries[0], rows)
     shown = figures.of(rows)
     measure = _chosen.make_measure(metric, rows, shown)
     has_coverage = shown.topic is not None and shown.topic.best is not None
@@ -152,7 +163,8 @@ def _find_obstacles(rows: Sequence[Row], entries: Sequence[dict[str, Any]]) -> I
         if has_coverage and shown.share(row) < 1 - ALIKE:
             yield _Obstacle(f"runs {where} missed over a tenth of the hosts")
         if math.isinf(measure.value(row)) and traits(metric).is_infinite_if_missed:
-            yield _Obstacle(f"runs {where} missed hosts; claim a law for rounds_to_half")
+            half = Change("Judge the time to half", {}, claim=f"rounds_to_half = {law}")
+            yield _Obstacle(f"runs {where} missed hosts", half)
         if metric not in row:
             yield _Obstacle(f"runs {where} have no {metric}; choose another size")
         if not measure.applies(row):
@@ -176,7 +188,7 @@ def _find_obstacles(rows: Sequence[Row], entries: Sequence[dict[str, Any]]) -> I
     if len({*sizes}) < len(sizes):
         yield _Obstacle("several cells have the same size and settings")
     if lack := _growth_laws.describe_lack(sizes):
-        enough = _growth_laws.complete_sizes(sizes, entries[0]["law"])
+        enough = _growth_laws.complete_sizes(sizes, law)
         more = Change("Add sizes", {"nodes": [n for n in enough if n not in sizes]})
         yield _Obstacle(lack, more)
     for row in rows:
@@ -188,12 +200,16 @@ def _find_obstacles(rows: Sequence[Row], entries: Sequence[dict[str, Any]]) -> I
             yield _Obstacle(f"too few independent runs with {row['nodes']:,} hosts", more)
 
 
-def _advise_on_missing(metric: str, rows: Sequence[Row]) -> str:
+def _explain_missing(entry: Mapping[str, Any], rows: Sequence[Row]) -> _Obstacle:
+    metric = entry["metric"]
+    reason = f"these runs have no {metric}"
     if metric == "core_packets_per_multicast" and "added_core_packets" in rows[0]:
-        return "outside a stream, claim added_core_packets"  # tables give both the same head
+        claim = f"added_core_packets = {entry['law']}"  # tables give both the same head
+        return _Obstacle(reason, Change("Judge it outside a stream", {}, claim=claim))
     if figures.is_saturated(rows) and traits(metric).is_infinite_if_missed:
-        return "they measure only the load, so use an experiment such as latency"
-    return "`testbed list metrics` describes it"
+        change = Change("Measure the spread", {}, "latency", entry["bound"])
+        return _Obstacle(f"{reason}, because they measure only the load", change)
+    return _Obstacle(f"{reason}; `testbed list metrics` describes it")
 
 
 def _choose_addition(

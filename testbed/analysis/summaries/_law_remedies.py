@@ -9,27 +9,32 @@ from typing import Any, NamedTuple
 from testbed import _spelling
 from testbed.analysis.summaries._row import Row
 
+_METHODS = {"core_load": "measure_load", "latency": "measure_spread"}
+"""The method by which a script measures the same as each experiment."""
+
 
 class Change(NamedTuple):
-    """Settings or another experiment. `nodes` are further sizes."""
+    """Settings, another experiment or another claim. `nodes` are further sizes."""
 
     action: str
     settings: Mapping[str, Any]
     experiment: str = ""
     claim: str = ""
-    """The only claim that the other experiment is to judge."""
+    """The claim that replaces the typed ones."""
 
 
 def describe(change: Change, rows: Sequence[Row]) -> str:
     """Returns the remedy for a series whose command is not known, as in a sweep or a script."""
-    sizes = change.settings.get("nodes")
-    if sizes and (rows[0].get("live") or has_size_in_parameters(rows)):
+    sizes, is_live = change.settings.get("nodes"), rows[0].get("live")
+    if sizes and (is_live or has_size_in_parameters(rows)):
         remedy = f"{change.action}: also run with {_spelling.join_words(map(str, sizes))} hosts"
         repeats = change.settings.get("repeats")
         return f"{remedy}, and each size {repeats} times" if repeats else remedy
     if change.experiment:
-        other = "measure_load" if rows[0].get("live") else f"the experiment {change.experiment}"
-        return f"{change.action}: use {other}"
+        other = f"the experiment {change.experiment}"
+        return f"{change.action}: use {_METHODS[change.experiment] if is_live else other}"
+    if change.claim:
+        return f'{change.action}: claim "{change.claim}"'
     settings = with_all_sizes(change, rows)
     options = shlex.join(_spelling.format_options(settings))
     words = _spelling.either(options, _spelling.format_keywords(settings))

@@ -20,6 +20,8 @@ from testbed.records.tables import RunTables
 
 _INSTANT_HOPS = "it forwards at once, so a hop without delay takes no time; set access_delay_ms"
 _FULL_LINK = "a full link may have capped the load; raise its rate or queue, or round_s"
+_SLOWDOWN = 10
+"""A full link hides how much more it was offered, so the longer round is a guess."""
 
 
 def list_laws(tables: RunTables, cell: int, *, forwards_at_once: bool) -> Iterator[dict[str, Any]]:
@@ -52,6 +54,7 @@ def list_laws(tables: RunTables, cell: int, *, forwards_at_once: bool) -> Iterat
             "timer_rounds": math.ceil(max(periods, default=0)),
             "blocks": [*blocks],
             "doubts": [],
+            "remedies": {},
         }
         if kind == "saturated" and len(tables.batches):
             batches = _load_samples.batches(tables)
@@ -60,12 +63,15 @@ def list_laws(tables: RunTables, cell: int, *, forwards_at_once: bool) -> Iterat
                 batches = _load_samples.with_trend(tables, batches, bound.metric)
             entry["blocks"] += _load_samples.blocks(batches)
             entry["doubts"] += _load_samples.doubts(batches)
+            entry["remedies"] |= _load_samples.suggest_settings(tables, cell, batches)
         elif is_rate or is_counted:
             entry["unfired_timer"] = _independent_runs.find_unfired_timer(tables, cell)
         if metric_kind == "time" and forwards_at_once and _has_instant_hops(conditions):
             entry["blocks"].append(_INSTANT_HOPS)
+            entry["remedies"]["access_delay_ms"] = 1
         if is_rate and conditions.has_queues and _may_fill_link(tables, cell):
             entry["doubts"].append(_FULL_LINK)
+            entry["remedies"]["round_s"] = round(_SLOWDOWN * float(runs["round_s"].max()), 6)
         yield entry
 
 

@@ -17,6 +17,7 @@ from testbed.analysis.queries import _independent_runs, _load_trend, cell_condit
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate
 from testbed.experiment import _timers
+from testbed.experiment._saturation import DEFAULT_RUNS
 from testbed.experiment._steady_state import LONG_RUN_ROUNDS
 from testbed.records.tables import RunTables, cached_frame
 
@@ -93,6 +94,23 @@ def doubts(rows: pd.DataFrame) -> tuple[str, ...]:
     if any(rows.get("has_memory", ())) and has_single_run(rows):
         keys.add("other_runs")
     return tuple(text for key, text in _DOUBTS.items() if key in keys)
+
+
+def suggest_settings(tables: RunTables, cell: int, rows: pd.DataFrame) -> dict[str, int]:
+    """Returns settings against the `blocks` and `doubts` of a cell's valid rows of `batches`."""
+    warm_up = max(LONG_RUN_ROUNDS, 4 * cell_conditions.of(tables)[cell].run.warmup_rounds)
+    remedies = (
+        (_BLOCKS["spreading"], "warmup_rounds", warm_up),
+        (_BLOCKS["later_rounds"], "warmup_rounds", warm_up),
+        (_DOUBTS["short"], "rounds", LONG_RUN_ROUNDS),
+        (_DOUBTS["other_runs"], "repeats", DEFAULT_RUNS),
+        (_DOUBTS["links"], "concurrent", 1),
+    )
+    reasons = (*blocks(rows), *doubts(rows))
+    settings = {name: value for reason, name, value in remedies if reason in reasons}
+    if any(rows["timer"]):
+        settings |= _independent_runs.find_biasing_timer(tables, cell, rows)["needs"]
+    return settings
 
 
 def has_doubted_load(tables: RunTables) -> bool:

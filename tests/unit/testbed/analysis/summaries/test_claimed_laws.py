@@ -121,18 +121,44 @@ def test_a_further_size_comes_with_more_runs_only_if_few_runs_scatter(folder):
 
 
 @pytest.mark.parametrize(
+    ("arguments", "change"),
+    [
+        ("./own.toml --protocol centralized --expect 'rounds_to_all = O(1)'", "access_delay_ms=1"),
+        ("./own.toml --set fan_out=1 --set c=2 --expect 'rounds_to_all = O(N)'", "rounds_to_half"),
+        (
+            f"core_load --protocol {DATA / 'sync30.py'} --set nodes=4,6,10,16,64 --set rounds=20 "
+            "--repeats 3 --expect 'core_packets_per_round = O(N^2)'",
+            "rounds=120",
+        ),
+    ],
+    ids=["instant hops", "missed hosts", "slow timer"],
+)
+def test_the_command_against_an_obstacle_removes_it(folder, arguments, change):
+    first = run_command(f"testbed simulate {arguments} --seed 1 --json")
+    [verdict] = json.loads(first.stdout)["verdicts"][-1:]
+    command = verdict["remedy"].partition(": ")[2]
+    assert first.returncode == 4 and change in command
+    assert run_command(f"{command} --seed 1").returncode == 0
+
+
+def test_a_new_claim_alone_extends_nothing(folder):
+    with pytest.raises(testbed.UsageError, match="a new claim is judged only with further runs"):
+        simulate(extend=simulate(repeats=1), expect="traffic = O(N)")
+
+
+@pytest.mark.parametrize(
     ("experiment", "metric", "advice"),
     [
-        ("latency", "core_packets_per_multicast", "claim added_core_packets"),
-        ("core_load", "rounds_to_all", "such as latency"),
+        ("latency", "core_packets_per_multicast", 'claim "added_core_packets = O(N)"'),
+        ("core_load", "rounds_to_all", "use the experiment latency"),
     ],
 )
 def test_a_missing_metric_names_its_replacement(folder, experiment, metric, advice):
     length = {"repeats": 1} if experiment == "latency" else {"rounds": 3}
     sizes, claim = [4, 8, 16, 32, 64], f"{metric} = O(N)"
     result = simulate(experiment, protocols="push", nodes=sizes, expect=claim, **length)
-    [(word, reason)] = list_words(result.verdicts)
-    assert word == "open" and advice in reason
+    [verdict] = filter(_claimed_laws.is_law, result.verdicts)
+    assert wording.word(verdict) == "open" and advice in verdict.remedy
 
 
 def test_a_sweep_judges_each_point(folder):
@@ -188,6 +214,7 @@ def test_a_full_link_does_not_make_a_load_constant(folder):
     )
     (word, reason), gateway = list_words(result.verdicts)
     assert (word, gateway) == ("open", ("holds",)) and "a full link" in reason
+    assert "round_s=" in next(filter(_claimed_laws.is_law, result.verdicts)).remedy
 
 
 def test_nothing_holds_by_void_runs(folder):
