@@ -206,7 +206,11 @@ PUSH_PULL = (
         "a node pushes a multicast once",
         "        self.fresh = {id: hold for id, hold in self.fresh.items() if hold.active}\n",
         "        self.fresh = {}\n",
-        dict.fromkeys(("C8", "C19"), "it takes 1.1 times as long, which is the margin"),
+        {
+            "C8": "it takes 1.1 times as long, which is the margin",
+            "C19": "it takes 1.13 times as long, so near the margin that the claim stays open; "
+            "210 runs of each size refute it",
+        },
     ),
     Slip(
         "push_pull",
