@@ -188,6 +188,15 @@ def test_a_biased_load_keeps_no_bound(tmp_path: Path, code, settings, period, re
 
 
 @pytest.mark.long
+def test_compare_tests_no_biased_load(tmp_path: Path) -> None:
+    biased, whole = (simulate(tmp_path, {}, rounds=rounds) for rounds in (100, 120))
+    found = testbed.compare(biased, whole)
+    assert set(found.effects["verdict"]) == {"none"} and found.effects["ratio"].isna().all()
+    assert set(found.differences["verdict"]) == {"open"}
+    assert set(found.differences["note"]) == {"a slow timer puts the load in doubt"}
+
+
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("linger", "text"), [(0, 'the timer "sync" fires every 20 rounds'), (25, "")]
 )
