@@ -14,6 +14,7 @@ from typing import Any
 from testbed.analysis.summaries import (
     _caveat,
     _chosen,
+    _comparability,
     _equal_terms,
     _remarks,
     _row,
@@ -21,10 +22,10 @@ from testbed.analysis.summaries import (
     figures,
 )
 from testbed.analysis.summaries._answer import Answer, sentences
-from testbed.analysis.summaries._axes import TableCell, group
+from testbed.analysis.summaries._axes import RIVALS, TableCell, group
 from testbed.analysis.summaries._caveat import Place
-from testbed.analysis.summaries._effects import NO_TEST, CellComparison, Table
-from testbed.analysis.summaries._measures import COVERAGE, UNTESTED, Measure
+from testbed.analysis.summaries._effects import NO_TEST, CellComparison, MeasureEffect, Table
+from testbed.analysis.summaries._measures import COVERAGE, MISSED, UNTESTED, Measure
 from testbed.analysis.summaries._row import Row
 from testbed.analysis.summaries.differences import Comparison
 from testbed.experiment.faults.kinds import KINDS
@@ -216,18 +217,27 @@ def _explain_parentheses(table: Table, rows: Rows) -> list[tuple[str, str]]:
     """Only a factor that was tested can be said to lie within chance."""
     lines = (row.line if isinstance(row, Change) else table.rivals.get(row) for row in rows)
     effects = [
-        effect
+        (line, effect)
         for line in filter(None, lines)
         for at, effect in enumerate(line.effects)
         if line.is_unproven(at)
     ]
-    untested = [effect for effect in effects if effect.result == UNTESTED]
+    untested = [
+        _explain_missing_test(line, each) for line, each in effects if each.result == UNTESTED
+    ]
     reasons = ["may be chance"] if len(untested) < len(effects) else []
     if untested:
-        is_cut = all(effect.shape == NO_TEST for effect in untested)
-        why = " because runs missed hosts or were cut short" if is_cut else ""
-        reasons.append(f"has no test{why}")
+        reasons.append(f"has no significance test, because {' or '.join(dict.fromkeys(untested))}")
     return [("( )", ", or ".join(reasons))] if reasons else []
+
+
+def _explain_missing_test(line: CellComparison, effect: MeasureEffect) -> str:
+    if effect.shape == NO_TEST:
+        return "runs missed hosts or were cut short"
+    rows = [cell.row for cell in line.cells]
+    if line.axis == RIVALS and not _comparability.is_level(rows, effect.measure.shown):
+        return "faults struck the rows unequally"
+    return "there are too few independent runs"
 
 
 def _select(table: Table, count: int) -> list[TableCell]:
@@ -358,10 +368,12 @@ def _format_means(measure: Measure, rows: Sequence[Row]) -> Column:
     if any(signs):
         column = replace(column, marks=(*column.marks, ("?", "in doubt, so it has no factor")))
     means = map(str.__add__, column.cells, signs)
-    reasons = " or ".join(dict.fromkeys(filter(None, gaps)))
+    is_half = measure.figure.metric.endswith("_to_half")
+    missed = "some runs did not reach half of the hosts" if is_half else "some runs missed hosts"
+    reasons = " or ".join(dict.fromkeys(missed if gap == MISSED else gap for gap in gaps if gap))
     return replace(
         column,
         head=measure.head + column.head_mark,
         cells=["-" if gap else next(means) for gap in gaps],
-        marks=(("-", reasons), *column.marks) if reasons else column.marks,
+        marks=(("-", f"no mean: {reasons}"), *column.marks) if reasons else column.marks,
     )

@@ -15,7 +15,7 @@ from testbed._spelling import join_words
 from testbed.analysis import metrics
 from testbed.analysis.metrics._registry import display, traits
 from testbed.analysis.summaries import _cheapest, _equal_terms, _results, _row, figures
-from testbed.analysis.summaries._measures import COST, COVERAGE, LOAD, TIME, Measure
+from testbed.analysis.summaries._measures import COST, COVERAGE, LOAD, MISSED, TIME, Measure
 from testbed.analysis.summaries._row import Row
 from testbed.analysis.summaries.figures import Figure, Figures
 from testbed.records.tables import RunTables
@@ -44,7 +44,7 @@ class ChosenMeasure(Measure):
         if traits(self.figure.metric).is_infinite_if_missed:
             if not (value or figures.has_receiver(row)):
                 return "not measured"
-            return "hosts missed" if math.isinf(value) else ""
+            return MISSED if math.isinf(value) else ""
         return "did not happen in some runs" if math.isinf(value) else ""
 
     def applies(self, row: Row) -> bool:

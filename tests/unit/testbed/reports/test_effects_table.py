@@ -119,8 +119,25 @@ def test_a_factor_without_a_test_is_not_said_to_be_chance() -> None:
     single = row("tree", 1, rounds_to_all=40)
     single["rounds_to_all"] |= {"low": None, "high": None}
     assert "( ) may be chance" in words([push, near])
-    assert "( ) has no test" in words([push, single])
-    assert "( ) may be chance, or has no test" in words([push, near, single])
+    untested = "has no significance test, because there are too few independent runs"
+    assert f"( ) {untested}" in words([push, single])
+    assert f"( ) may be chance, or {untested}" in " ".join(words([push, near, single]))
+
+
+def test_a_factor_between_rivals_that_lost_other_hosts_says_why_it_has_no_test() -> None:
+    rows = [
+        row(name, 9, 0.2, rounds_to_all=time, hosts_dead=dead) | {"faults": "kill"}
+        for name, time, dead in (("push", 4, 1), ("pull", 8, 1.5))
+    ]
+    assert "( ) has no significance test, because faults struck the rows unequally" in words(rows)
+
+
+def test_a_missing_time_to_half_says_that_runs_did_not_reach_half() -> None:
+    rows = [
+        row("push", 9, residue=0.25, rounds_to_all=None, rounds_to_half=3),
+        row("pull", 9, residue=0.75, rounds_to_all=None, rounds_to_half=None),
+    ]
+    assert "- no mean: some runs did not reach half of the hosts" in " ".join(words(rows))
 
 
 def test_queued_bytes_are_named_for_a_cell_that_the_headline_leaves_out() -> None:
@@ -202,7 +219,7 @@ def test_missed_hosts_are_the_first_column_and_their_cause_is_a_footnote() -> No
         "pull                75%              -",
         "",
         "Means of 9 runs with 8 hosts, with 95% intervals.",
-        "-   hosts missed;",
+        "-   no mean: some runs missed hosts;",
         "    for pull, the multicast stopped spreading early in 3 of 9 runs",
     ]
     lines = words([timed("push", 4), failed, failed | {"protocol": "tree"}])
@@ -233,7 +250,7 @@ def test_each_mark_has_a_line() -> None:
     assert lines[-4:] == [
         "Means of 9 runs with 8 hosts, with 95% intervals.",
         "( ) may be chance",
-        "-   hosts missed",
+        "-   no mean: some runs missed hosts",
         "*   counted until the last host had the multicast",
     ]
 
@@ -333,6 +350,17 @@ def test_a_load_that_a_timer_biases_has_a_mark_and_no_factor() -> None:
     lines = words(rows)
     assert lines[6:8] == ["50% 12.0±0.2 ×1.5 17? 24.0±0.2?", "change ×4.0"]
     assert "? in doubt, so it has no factor" in lines
+
+
+def test_a_load_that_a_timer_biases_has_no_ratio_and_no_verdict_in_the_effects() -> None:
+    rows = [row(n, 9, 0.2, rounds_to_all=x, traffic=x) for n, x in (("push", 4), ("pull", 8))]
+    rows[1]["slow_timer"] = {"name": "sync", "period_rounds": 60, "needs": {"rounds": 120}}
+    answer = _answer.make_answer(rows)
+    time, cost = answer.effects
+    assert (time["ratio"], time["verdict"]) == (2, "higher")
+    assert (cost["ratio"], cost["ratio_low"], cost["verdict"]) == (None, None, "none")
+    assert cost["text"] == "8 vs 4, in doubt" and tuple(cost) == _effects.FIELDS
+    assert "(in doubt)" in answer.headline and "missed hosts" not in answer.headline
 
 
 def test_a_mean_of_zero_is_lower_by_no_factor() -> None:
