@@ -120,6 +120,7 @@ def _describe(name: str, graphs: Sequence[Graph]) -> LongNote:
     impairments that the network has."""
     counts, ends = defaultdict(list), defaultdict[Quantity, list[float]](list)
     corrupts = radio = False
+    link_loss = 0.0
     for graph in graphs:
         switches = sum(router.switch for router in graph.routers)
         counts["host", "hosts"].append(graph.nodes)
@@ -130,6 +131,7 @@ def _describe(name: str, graphs: Sequence[Graph]) -> LongNote:
         for quantity in (DELAY_MS, LOSS_RATIO, RATE_MBIT):
             ends[quantity] += over_paths(graph, quantity)
         corrupts |= any(link.corrupt_ratio for link in graph.impairments())
+        link_loss = max([link_loss, *(link.loss_ratio for link in graph.impairments())])
         radio |= bool(graph.near)
     parts = [_count(numbers, *nouns) for nouns, numbers in counts.items()]
     if radio:
@@ -143,9 +145,11 @@ def _describe(name: str, graphs: Sequence[Graph]) -> LongNote:
     loss = _range([100 * each for each in losses])
     corruption = " and corruption" if corrupts else ""
     paths = f"delay {_range(delays)} ms, loss {loss}%{corruption}, rate {rate}"
+    adds_up = max(losses) > link_loss + 1e-9  # then no setting of a link has this figure
+    per_link = f" per path (up to {_number(100 * link_loss)}% per link)" if adds_up else ""
     impairments = {
         f"one-way delay {_range(delays)} ms": any(delays),
-        f"loss {loss}%": any(losses),
+        f"loss {loss}%{per_link}": any(losses),
         "corruption": corrupts,
         f"rate {rate}": min(rates) < math.inf,
     }

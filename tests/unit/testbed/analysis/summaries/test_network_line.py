@@ -65,6 +65,19 @@ def test_a_result_has_one_line_for_all_its_cells(tmp_path, monkeypatch):
     assert result.notes[0] in result.report().read_text()
 
 
+@pytest.mark.parametrize(
+    ("loss_ratio", "parameters", "said"),
+    [
+        (0.0, {"level1": "loss_ratio=0.5"}, "loss 0 to 75% per path (up to 50% per link)"),
+        (0.2, {}, "loss 20%"),
+    ],
+)
+def test_losses_that_add_up_are_given_per_path_and_per_link(loss_ratio, parameters, said):
+    cell = {"topology": "hierarchy", "nodes": 16, "impairment_rule": _rule_version.LATEST}
+    line = network_line.of_cells([cell | {"loss_ratio": loss_ratio, "parameters": parameters}])[0]
+    assert line.short.endswith(f"; {said}, no delay")
+
+
 LEVELS = "groups: 2 at the top level, 4 subnets"
 
 
