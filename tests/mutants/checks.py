@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, replace
-from functools import lru_cache
+from functools import cache
 from itertools import count
 from typing import Any
 
@@ -78,7 +78,7 @@ def simulated(name: str, settings: tuple[str, ...], repeats: int | None) -> RunT
     return RunTables(manifest=named, health=state, **tables)
 
 
-recorded = lru_cache(maxsize=4)(simulated)
+recorded = cache(simulated)
 """The same, once; tests record all before the first mutant."""
 
 
