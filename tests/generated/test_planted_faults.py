@@ -11,7 +11,9 @@ import inspect
 import re
 import textwrap
 import tomllib
+from collections.abc import Callable
 from dataclasses import dataclass
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -202,11 +204,25 @@ def plant(fault: Fault, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(function, "__code__", scope[function.__name__].__code__)
 
 
+def check(experiment: str, folder: Path) -> checker.Report:
+    return checker.check(Case(1, tomllib.loads(experiment)), folder)
+
+
+@pytest.fixture(scope="module")
+def check_once(tmp_path_factory: pytest.TempPathFactory) -> Callable[[str], checker.Report]:
+    """Faults with the same experiment share its report without a fault."""
+    return cache(lambda experiment: check(experiment, tmp_path_factory.mktemp("right")))
+
+
 @pytest.mark.parametrize("name", FAULTS)
-def test_the_checker_notices(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_checker_notices(
+    name: str,
+    check_once: Callable[[str], checker.Report],
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     fault = FAULTS[name]
-    case = Case(1, tomllib.loads(fault.experiment))
-    assert checker.check(case, tmp_path / "right").findings == []
+    assert check_once(fault.experiment).findings == []
     plant(fault, monkeypatch)
-    report = checker.check(case, tmp_path / "wrong")
+    report = check(fault.experiment, tmp_path / "wrong")
     assert any(re.match(fault.finding, each) for each in report.findings), report
