@@ -38,6 +38,7 @@ def test_extending_latest_after_a_validation_asks_for_the_experiment(tmp_path: P
 
 
 @pytest.mark.long
+@pytest.mark.usefixtures("no_plots")
 def test_the_name_of_an_experiment_means_the_users_result(tmp_path: Path) -> None:
     own = store(tmp_path)
     testbed.validate("C1", variant="quick", simulate=True, nodes=8, repeats=2, results=tmp_path)

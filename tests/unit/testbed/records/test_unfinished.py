@@ -201,6 +201,7 @@ def test_without_an_unfinished_run_there_is_nothing_to_continue(tmp_path: Path) 
     assert not any((tmp_path / "latency").iterdir()), "nothing was finished"
 
 
+@pytest.mark.usefixtures("no_plots")
 def test_a_new_run_leaves_an_unfinished_one_alone_and_clears_away_empty_ones(
     tmp_path: Path,
 ) -> None:

@@ -224,6 +224,7 @@ def test_a_protocol_that_fails_voids_its_runs(tmp_path: Path) -> None:
     assert "the agent of h4 failed: RuntimeError: tired" in tables.runs["reasons"].iloc[0]
 
 
+@pytest.mark.usefixtures("no_plots")
 def test_simulated_evidence_alone_is_verified_at_best(tmp_path: Path) -> None:
     settings = ["nodes=8,16,32,64,128", "repeats=60"]
     loaded = experiment.load("latency", settings=settings, protocols=["push"])

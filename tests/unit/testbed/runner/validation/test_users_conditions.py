@@ -78,6 +78,7 @@ def test_all_outputs_have_one_standing(setting, status, standing, said, tmp_path
 
 @pytest.mark.long
 @pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
+@pytest.mark.usefixtures("no_plots")
 def test_a_shipped_replacement_does_not_speak_for_the_claim(tmp_path) -> None:
     asked = {"variant": "quick", "simulate": True, "seed": 1, "results": tmp_path}
     found = testbed.validate("C1", replace={"push": "pull"}, nodes=8, repeats=10, **asked)
@@ -98,6 +99,7 @@ def test_settings_that_cannot_run_are_the_reason_for_no_verdict(claim, tmp_path,
 
 @pytest.mark.long
 @pytest.mark.filterwarnings("ignore")
+@pytest.mark.usefixtures("no_plots")
 def test_no_nodes_are_advised_if_the_networks_parameters_set_its_size(tmp_path) -> None:
     asked = {"variant": "quick", "simulate": True, "seed": 1, "results": tmp_path}
     star = {"topology": "star", "subnets": [2, 4], "hosts_per_subnet": 2}

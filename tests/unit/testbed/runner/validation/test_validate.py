@@ -58,12 +58,14 @@ def test_a_validation_by_the_engines_lists_what_was_drawn(tmp_path: Path) -> Non
 
 
 @pytest.mark.long
+@pytest.mark.usefixtures("no_plots")
 def test_the_same_seed_gives_the_same_numbers(tmp_path: Path) -> None:
     rows = [[row.row() for row in judged(tmp_path, seed).verdicts] for seed in (3, 3, 4)]
     assert rows[0] == rows[1] != rows[2]
 
 
 @pytest.mark.long
+@pytest.mark.usefixtures("no_plots")
 def test_claims_judged_in_processes_of_their_own_find_what_they_find_in_one(
     tmp_path: Path,
 ) -> None:
@@ -113,6 +115,7 @@ def test_progress_is_told_what_was_expected(tmp_path: Path) -> None:
 
 
 @pytest.mark.long
+@pytest.mark.usefixtures("no_plots")
 def test_without_hosts_simulations_judge_what_they_can(tmp_path: Path) -> None:
     outcome = validate(
         ["C1"],
