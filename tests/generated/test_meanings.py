@@ -8,19 +8,23 @@ from pathlib import Path
 import pytest
 
 from tests.generated import meanings
-from tests.tiers import short_if
+from tests.tiers import first_seeds
 
 pytestmark = pytest.mark.long
 
-NUMBERS = range(*map(int, os.environ.get("MEANING_SEEDS", "0:28").split(":")))
-SEEDS = [short_if(seed < 1, seed) for seed in NUMBERS]
+
+def list_seeds(count: int) -> list[object]:
+    """Seeds take the kinds of a check in turn, so the first ones have each kind."""
+    if asked := os.environ.get("MEANING_SEEDS"):
+        return [*range(*map(int, asked.split(":")))]
+    return first_seeds(count, of=28, short=1)
 
 
-@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize("seed", list_seeds(len(meanings.CHOICES)))
 def test_our_own_choices_change_no_answer_in_silence(seed: int, tmp_path: Path) -> None:
     meanings.choice(seed, tmp_path)
 
 
-@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize("seed", list_seeds(8))
 def test_costs_are_those_of_the_textbook(seed: int, tmp_path: Path) -> None:
     meanings.known_answer(seed, tmp_path)

@@ -6,6 +6,7 @@ protocol that drops the check for duplicates, sends nothing again, or delivers a
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Any
 
 import pytest
@@ -15,6 +16,7 @@ from hypothesis import strategies as st
 from agents import registry
 from testbed.simulator.sandbox.schedule import CALM_S, Crash, Schedule
 from testbed.teaching.checker import promises
+from tests.tiers import further
 
 pytestmark = pytest.mark.long
 
@@ -29,7 +31,16 @@ def variants(name: str) -> list[dict[str, Any]]:
     return found[:: -(-len(found) // MOST)] if found else found
 
 
-VARIANTS = [(name, values) for name in NAMES for values in variants(name)]
+def list_cases(name: str) -> Iterator[object]:
+    """A variant is in a tier only if it has a value that no earlier variant has."""
+    tried: set[str] = set()
+    for values in variants(name):
+        new = {*map(str, values.items())} - tried
+        tried |= new
+        yield (name, values) if new else further(name, values)
+
+
+VARIANTS = [case for name in NAMES for case in list_cases(name)]
 times = st.floats(0.0, CALM_S)
 pauses = st.one_of(st.none(), times)
 nodes = st.integers(0, 8)

@@ -30,6 +30,7 @@ from testbed.simulator.events.trace_recorder import DELIVER, DUPLICATE, RECEIVE,
 from testbed.simulator.events.unicast_paths import Network
 from testbed.simulator.oracles.reference import sample
 from testbed.simulator.rounds import rumor as rounds
+from tests.tiers import further
 from topologies import two_subnets
 
 pytestmark = pytest.mark.long
@@ -109,15 +110,15 @@ def forever(protocol: str) -> dict[str, Any]:
     return {} if protocol == "pull" else {"retention": "forever"}
 
 
-@pytest.mark.parametrize("loss_ratio", [pytest.param(0.0, marks=pytest.mark.seeds), 0.3])
+@pytest.mark.parametrize("loss_ratio", [further(0.0), 0.3])
 @pytest.mark.parametrize(
     ("protocol", "fan_out", "replacement"),
     [
         ("push", 1, False),
-        ("push", 2, True),
-        ("pull", 1, False),
+        further("push", 2, True),
+        further("pull", 1, False),
         ("pull", 2, True),
-        ("push_pull", 1, False),
+        further("push_pull", 1, False),
         ("push_pull", 2, False),
     ],
 )
@@ -145,7 +146,7 @@ def test_synchronous_times_do_not_depend_on_delays(protocol: str) -> None:
 
 
 @pytest.mark.parametrize("protocol", ["push", "topology_aware"])
-@pytest.mark.parametrize(("fan_out", "loss_ratio"), [(1, 0.0), (2, 0.0), (2, 0.4)])
+@pytest.mark.parametrize(("fan_out", "loss_ratio"), [(1, 0.0), further(2, 0.0), (2, 0.4)])
 def test_free_running_times_follow_the_reference(
     protocol: str, fan_out: int, loss_ratio: float
 ) -> None:
@@ -158,7 +159,7 @@ def test_free_running_times_follow_the_reference(
     assert estimates.same_distribution(drawn.sends, known.sends) > LEAST_P
 
 
-@pytest.mark.parametrize("loss_ratio", [0.0, 0.5])
+@pytest.mark.parametrize("loss_ratio", [further(0.0), 0.5])
 @pytest.mark.parametrize("timing", MODES)
 def test_sends_to_the_last_infection_are_a_coupon_collectors(
     timing: str, loss_ratio: float
@@ -180,7 +181,7 @@ def test_sends_to_the_last_infection_are_a_coupon_collectors(
         assert count.std() == pytest.approx(sd, rel=0.25)
 
 
-@pytest.mark.parametrize("loss_ratio", [0.0, 0.3])
+@pytest.mark.parametrize("loss_ratio", [further(0.0), 0.3])
 def test_push_and_pull_have_one_mean_curve(loss_ratio: float) -> None:
     """A pull crosses the network twice, so push gets the loss of both ways."""
     runs, ends = 400, 12
@@ -227,14 +228,14 @@ def test_crossings_at_saturation(protocol: str, fan_out: int, expected: float, t
         assert expected == pytest.approx(2 * fan_out)
 
 
-RUMORS: list[dict[str, Any]] = [
-    {"direction": "push", "k_counter": 1},
+RUMORS = [
+    further({"direction": "push", "k_counter": 1}),
     {"direction": "push", "k_counter": 2},
     {"direction": "push", "k_counter": 2, "feedback": False, "interest": "coin"},
-    {"direction": "push", "k_counter": 2, "interest": "coin"},
+    further({"direction": "push", "k_counter": 2, "interest": "coin"}),
     {"direction": "pull", "k_counter": 1},
     {"direction": "pull", "k_counter": 2, "feedback": False},
-    {"direction": "push_pull", "k_counter": 1},
+    further({"direction": "push_pull", "k_counter": 1}),
     {"direction": "push_pull", "k_counter": 2, "minimization": True},
 ]
 

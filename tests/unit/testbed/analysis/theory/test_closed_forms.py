@@ -13,6 +13,7 @@ from testbed.analysis.theory.chain import mean
 from testbed.analysis.theory.pull_chain import pull_chain
 from testbed.analysis.theory.push_chain import push_chain
 from testbed.analysis.theory.push_pull_chain import push_pull_chain
+from tests.tiers import further
 
 WORKED = [
     (mean_field.mean_field("push", 64, 6)[-1], 36.97),
@@ -95,7 +96,7 @@ def test_exact_mean_lies_within_the_published_bounds(nodes: int) -> None:
 
 @pytest.mark.long
 @pytest.mark.parametrize(("fan_out", "low", "high"), [(1, 0.9, 1.1), (2, 1.1, 1.35), (4, 1.7, 2.3)])
-@pytest.mark.parametrize("nodes", [64, 256, 512])
+@pytest.mark.parametrize("nodes", [64, 256, further(512)])
 def test_residue_formula_is_off_by_the_factor_that_its_docstring_states(
     nodes: int, fan_out: int, low: float, high: float
 ) -> None:

@@ -26,6 +26,7 @@ from testbed.analysis.theory.rumor import (
 from testbed.errors import UsageError
 from testbed.simulator.rounds import rumor
 from testbed.simulator.rounds.rumor import RumorParameters
+from tests.tiers import further
 
 FAMILY = 1e-3
 
@@ -174,7 +175,11 @@ SETTINGS: list[dict[str, Any]] = [
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("setting", SETTINGS, ids=str)
+@pytest.mark.parametrize(
+    "setting",
+    [further(each) if each["k"] == 1 and "coin" in each else each for each in SETTINGS],
+    ids=str,
+)
 def test_residue_updates_and_cycles_have_their_exact_joint_distribution(
     setting: dict[str, Any],
 ) -> None:
@@ -196,7 +201,9 @@ def test_residue_updates_and_cycles_have_their_exact_joint_distribution(
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("row", [row for row in PUBLISHED if row.table < 3], ids=str)
+@pytest.mark.parametrize(
+    "row", [row if row.k <= 2 else further(row) for row in PUBLISHED if row.table < 3], ids=str
+)
 def test_push_on_1000_sites_gives_the_published_tables(row: Row) -> None:
     blind = row.table == 2
     outcome = rumor.spread(
