@@ -13,6 +13,7 @@ from testbed.emulator import lab, shaping
 from tests.lateness import Late
 from tests.network import weather
 from tests.network.weather import Figure, Place, Run
+from tests.tiers import further
 from topologies.parts.impairments import Distribution, Impairment
 
 pytestmark = [pytest.mark.long, pytest.mark.network]
@@ -51,7 +52,7 @@ def measure(backend: str, measure: weather.Measure, place: Place = "receive") ->
     judge(*lab.call(inside))
 
 
-@pytest.mark.parametrize("ratio", [0.01, 0.3, 0.9])
+@pytest.mark.parametrize("ratio", [0.01, 0.3, further(0.9)])
 def test_loss(backend: str, ratio: float) -> None:
     count = max(8000, weather.enough(ratio, WITHIN, TESTS))
     measure(backend, lambda run: weather.of_loss(run, ratio, count, PER_S[backend], TESTS))

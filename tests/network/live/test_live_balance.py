@@ -18,6 +18,7 @@ from testbed.emulator.shaping import Shaper
 from testbed.errors import Notice
 from tests.network.counters.test_conservation import SABOTAGES, sabotage
 from tests.network.live.test_shell import piped
+from tests.tiers import further
 
 pytestmark = [
     pytest.mark.network,
@@ -62,7 +63,11 @@ class Line(Topo):
 
 @pytest.mark.parametrize(
     ("node", "hook", "match", "place"),
-    [*(pytest.param(*each, marks=pytest.mark.long) for each in SABOTAGES[:-1]), SABOTAGES[-1]],
+    [
+        *(pytest.param(*each, marks=pytest.mark.long) for each in SABOTAGES[:2]),
+        *(further(*each) for each in SABOTAGES[2:-1]),
+        SABOTAGES[-1],
+    ],
 )
 @pytest.mark.usefixtures("quick_alarm")
 def test_each_sabotage_of_experiments_voids_a_script_too(start_network, node, hook, match, place):

@@ -24,6 +24,7 @@ from testbed.errors import Notice
 from testbed.records.checkpoints import Checkpoints
 from tests.network.live.test_live import ROUND_S
 from tests.network.live.test_shell import piped
+from tests.tiers import further
 from tests.unit.testbed.experiment import test_timers
 
 pytestmark = [
@@ -124,10 +125,14 @@ def test_a_rumor_that_died_out_keeps_the_conditions_that_it_had(start_network) -
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(("topology", "size"), [("two_subnets", {"nodes": 4}), (Line, {})])
 @pytest.mark.parametrize(
-    ("command", "words"),
-    [("nft add table ip mine", "firewall rules"), ("ip route add blackhole {}", "route")],
+    ("topology", "size", "command", "words"),
+    [
+        ("two_subnets", {"nodes": 4}, "ip route add blackhole {}", "route"),
+        (Line, {}, "ip route add blackhole {}", "route"),
+        (Line, {}, "nft add table ip mine", "firewall rules"),
+        further("two_subnets", {"nodes": 4}, "nft add table ip mine", "firewall rules"),
+    ],
 )
 def test_other_changes_void_the_runs(start_network, topology, size, command, words) -> None:
     net = start_network(topology, **size)

@@ -18,6 +18,7 @@ from testbed.records import run_directory
 from testbed.records.tables import RunTables
 from testbed.runner.emulation import emulate
 from tests.network.routing.test_multicast import Bench
+from tests.tiers import further
 from topologies import star
 
 pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
@@ -57,8 +58,17 @@ def sequences(tables: RunTables) -> list[list[int]]:
     return [list(mine["sequence"]) for _, mine in ordered.groupby("host")]
 
 
-@pytest.mark.parametrize("loss", ["end_to_end", "per_link"])
-@pytest.mark.parametrize("protocol", ["srm", "rmtp", "pbcast"])
+@pytest.mark.parametrize(
+    ("protocol", "loss"),
+    [
+        ("srm", "per_link"),
+        ("rmtp", "per_link"),
+        ("pbcast", "end_to_end"),
+        further("srm", "end_to_end"),
+        further("rmtp", "end_to_end"),
+        further("pbcast", "per_link"),
+    ],
+)
 def test_a_lossy_stream_is_delivered_and_accounted_for(
     protocol: str, loss: str, tmp_path: Path
 ) -> None:

@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 
 from testbed.emulator.network import Network
+from tests.tiers import further
 from topologies import catalog
 from topologies.graph import Graph, Impairment
 
@@ -110,7 +111,10 @@ def script(name: str) -> str:
 
 @pytest.mark.long
 @pytest.mark.skipif(not (ROOT / ".venv").exists(), reason="no .venv; make setup")
-@pytest.mark.parametrize("name", catalog.names())
+@pytest.mark.parametrize(
+    "name",
+    [name if name in ("two_subnets", "hierarchy") else further(name) for name in catalog.names()],
+)
 def test_a_topology_runs_as_a_script_of_the_system_s_python(name: str) -> None:
     done = _run([SYSTEM_PYTHON, script(name), "--hosts", "4", "-c", "h1 ping -c1 h4", *_few(name)])
     assert done.returncode == 0, done.stderr
@@ -185,7 +189,7 @@ def _mn(topo: str, *more: str, cwd: str = "/") -> Any:
     [
         ("two_subnets,hosts=8", 110),
         ("two_subnets,5,lan=switched", 56),
-        ("star,hosts=4,subnets=2", 42),
+        further("star,hosts=4,subnets=2", 42),
         ("hierarchy,hosts_per_subnet=2+1+1+1", 132),
     ],
 )

@@ -15,6 +15,7 @@ from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.records.tables import COLUMNS, RunTables
 from testbed.runner import emulation, simulation
+from tests.tiers import further
 
 pytestmark = [pytest.mark.network, pytest.mark.in_lab, pytest.mark.long]
 
@@ -91,7 +92,12 @@ def test_a_seed_repeats_all_tables_and_another_seed_does_not(tmp_path):
 
 @pytest.mark.parametrize(
     "settings",
-    [(), STREAM, ("kind=saturated", "sources=all", "rounds=40"), ("timing=sync", "check_ms=30")],
+    [
+        further(()),
+        STREAM,
+        ("kind=saturated", "sources=all", "rounds=40"),
+        ("timing=sync", "check_ms=30"),
+    ],
     ids=["one multicast", "stream", "saturated", "sync"],
 )
 def test_each_kind_of_run_equals_the_simulator(tmp_path, settings):
@@ -128,7 +134,7 @@ MULTICAST = ("protocol=srm", "topology=two_subnets", "core_delay_ms=40", *STREAM
     ("faults", "settings"),
     [
         ((f'kind = "link_down"\nlink = "r0-r1"\n{OUTAGE}',), ()),
-        ((f'kind = "link_down"\nnodes = 4\n{OUTAGE}',), ()),
+        further((f'kind = "link_down"\nnodes = 4\n{OUTAGE}',), ()),
         ((f'kind = "link_down"\nnodes = "all"\n{OUTAGE}',), STREAM),
         (('kind = "link_down"\nnodes = 3\nat_s = 0', PLUG_IN), ()),
         (('kind = "link_down"\nlink = "r0-r1"\nat_infected = 0.3',), ("concurrent=1",)),

@@ -15,6 +15,7 @@ from testbed.runner import simulation
 from testbed.runner.emulation import emulate
 from tests.lateness import assert_healthy
 from tests.network.pairs import due, seeds
+from tests.tiers import further
 
 pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
@@ -27,6 +28,8 @@ DRAWN = {
     "rumor": [0x16],
 }
 """The messages that each protocol sends to the targets that it draws."""
+IN_A_TIER = (*DRAWN, "tree", "swim")
+"""test_same_records.py compares every protocol with its twin, on the clock that skips."""
 
 
 def both(protocol: str, folder: Path) -> tuple[RunTables, RunTables]:
@@ -46,7 +49,9 @@ def targets(tables: RunTables, kinds: list[int]) -> dict[tuple[int, int], list[i
     return {key: list(peers) for key, peers in groups}  # type: ignore[misc]
 
 
-@pytest.mark.parametrize("protocol", registry.names())
+@pytest.mark.parametrize(
+    "protocol", [name if name in IN_A_TIER else further(name) for name in registry.names()]
+)
 def test_twins_have_the_same_rounds_and_draw_the_same_targets(
     protocol: str, tmp_path: Path
 ) -> None:
