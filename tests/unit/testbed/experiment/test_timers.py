@@ -192,8 +192,9 @@ def test_compare_tests_no_biased_load(tmp_path: Path) -> None:
     biased, whole = (simulate(tmp_path, {}, rounds=rounds) for rounds in (100, 120))
     found = testbed.compare(biased, whole)
     assert set(found.effects["verdict"]) == {"none"} and found.effects["ratio"].isna().all()
-    assert set(found.differences["verdict"]) == {"open"}
-    assert set(found.differences["note"]) == {"a slow timer puts the load in doubt"}
+    residue, *loads = found.differences[["verdict", "note"]].itertuples(index=False, name=None)
+    assert residue == ("alike", "")
+    assert set(loads) == {("open", "a slow timer puts the load in doubt")}
 
 
 @pytest.mark.long
