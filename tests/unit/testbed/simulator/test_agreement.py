@@ -232,10 +232,10 @@ RUMORS = [
     further({"direction": "push", "k_counter": 1}),
     {"direction": "push", "k_counter": 2},
     {"direction": "push", "k_counter": 2, "feedback": False, "interest": "coin"},
-    further({"direction": "push", "k_counter": 2, "interest": "coin"}),
+    {"direction": "push", "k_counter": 2, "interest": "coin"},
     {"direction": "pull", "k_counter": 1},
     {"direction": "pull", "k_counter": 2, "feedback": False},
-    further({"direction": "push_pull", "k_counter": 1}),
+    {"direction": "push_pull", "k_counter": 1},
     {"direction": "push_pull", "k_counter": 2, "minimization": True},
 ]
 
