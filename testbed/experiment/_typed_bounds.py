@@ -27,6 +27,12 @@ def add(bounds: Sequence[Bound], texts: Sequence[str]) -> tuple[Bound, ...]:
     return tuple(dict.fromkeys(bounds))
 
 
+def is_law_on(text: str, metric: str) -> bool:
+    """Whether a typed claim states a law of growth for this metric."""
+    match = _CLAIM.fullmatch(text)
+    return bool(match and match[1] == metric and match[3] not in _KEYS)
+
+
 def _parse(text: str, earlier: Sequence[Bound]) -> tuple[Bound, ...]:
     place = _spelling.either(f"--expect {text!r}", f"expect={text!r}")
     if not (match := _CLAIM.fullmatch(text)):

@@ -17,6 +17,7 @@ from testbed.analysis.summaries._law_remedies import (
 )
 from testbed.analysis.summaries._row import Row
 from testbed.experiment._sources import FOLDER, PLACEHOLDER, file_digest
+from testbed.experiment._typed_bounds import is_law_on
 
 
 def write_command(
@@ -39,11 +40,16 @@ def write_command(
     settings = with_all_sizes(change, rows, always=len(steps) > 1) | results
     if steps[0]["variant"] != "default":
         words.append(f"--{steps[0]['variant']}")
-    for option, key in (("--protocol", "protocols"), ("--set", "settings"), ("--expect", "expect")):
-        values = dict.fromkeys(value for step in steps for value in step.get(key, ()))
-        for value in [change.claim] if change.claim and key == "expect" else values:
+    for option, key in (("--protocol", "protocols"), ("--set", "settings")):
+        for value in _list_typed(steps, key):
             if key != "settings" or value.partition("=")[0] not in settings:
                 words += [option, _locate(value, run_dir, manifest)]
+    claims = [change.claim] if change.experiment else _list_typed(steps, "expect")
+    if change.metric:
+        claims = [change.claim if is_law_on(each, change.metric) else each for each in claims]
+        if change.claim not in claims:  # the open claim is in the file, and would stay open
+            return describe(change, rows)
+    words += [word for claim in claims for word in ("--expect", claim)]
     if steps[0]["repeats"] and not change.experiment:
         settings.setdefault("repeats", steps[0]["repeats"])
     if engine != "event":
@@ -52,6 +58,10 @@ def write_command(
         return describe(change, rows)
     command = f"{change.action}: {shlex.join([*words, *_spelling.format_options(settings)])}"
     return _spelling.either(command, describe(change, rows))
+
+
+def _list_typed(steps: Sequence[Mapping[str, Any]], key: str) -> list[str]:
+    return [*dict.fromkeys(value for step in steps for value in step.get(key, ()))]
 
 
 def shorten(path: Path) -> str:

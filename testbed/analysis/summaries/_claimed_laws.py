@@ -146,7 +146,7 @@ def _format_mean(value: float) -> str:
 def _find_obstacles(rows: Sequence[Row], entries: Sequence[dict[str, Any]]) -> Iterator[_Obstacle]:
     """Yields the reasons why the means of a series decide nothing. Only the first one is valid,
     because each check relies on those before it."""
-    metric, law, sizes = entries[0]["metric"], entries[0]["law"], [row["nodes"] for row in rows]
+    metric, sizes = entries[0]["metric"], [row["nodes"] for row in rows]
     for reason in (reason for entry in entries for reason in entry["blocks"]):
         yield _Obstacle(reason, _join_remedies(rows, entries))
     if not any(metric in row for row in rows):
@@ -163,8 +163,7 @@ def _find_obstacles(rows: Sequence[Row], entries: Sequence[dict[str, Any]]) -> I
         if has_coverage and shown.share(row) < 1 - ALIKE:
             yield _Obstacle(f"runs {where} missed over a tenth of the hosts")
         if math.isinf(measure.value(row)) and traits(metric).is_infinite_if_missed:
-            half = Change("Judge the time to half", {}, claim=f"rounds_to_half = {law}")
-            yield _Obstacle(f"runs {where} missed hosts", half)
+            yield _explain_missed(f"runs {where} missed hosts", entries[0], rows)
         if metric not in row:
             yield _Obstacle(f"runs {where} have no {metric}; choose another size")
         if not measure.applies(row):
@@ -188,7 +187,7 @@ def _find_obstacles(rows: Sequence[Row], entries: Sequence[dict[str, Any]]) -> I
     if len({*sizes}) < len(sizes):
         yield _Obstacle("several cells have the same size and settings")
     if lack := _growth_laws.describe_lack(sizes):
-        enough = _growth_laws.complete_sizes(sizes, law)
+        enough = _growth_laws.complete_sizes(sizes, entries[0]["law"])
         more = Change("Add sizes", {"nodes": [n for n in enough if n not in sizes]})
         yield _Obstacle(lack, more)
     for row in rows:
@@ -200,12 +199,19 @@ def _find_obstacles(rows: Sequence[Row], entries: Sequence[dict[str, Any]]) -> I
             yield _Obstacle(f"too few independent runs with {row['nodes']:,} hosts", more)
 
 
+def _explain_missed(reason: str, entry: Mapping[str, Any], rows: Sequence[Row]) -> _Obstacle:
+    if not all(math.isfinite(figures.figure("rounds_to_half").mean(row).value) for row in rows):
+        return _Obstacle(f"{reason}, and some runs did not reach half of the hosts")
+    claim = f"rounds_to_half = {entry['law']}"
+    return _Obstacle(reason, Change("Judge the time to half", {}, "", claim, entry["metric"]))
+
+
 def _explain_missing(entry: Mapping[str, Any], rows: Sequence[Row]) -> _Obstacle:
     metric = entry["metric"]
     reason = f"these runs have no {metric}"
     if metric == "core_packets_per_multicast" and "added_core_packets" in rows[0]:
         claim = f"added_core_packets = {entry['law']}"  # tables give both the same head
-        return _Obstacle(reason, Change("Judge it outside a stream", {}, claim=claim))
+        return _Obstacle(reason, Change("Judge it outside a stream", {}, "", claim, metric))
     if figures.is_saturated(rows) and traits(metric).is_infinite_if_missed:
         change = Change("Measure the spread", {}, "latency", entry["bound"])
         return _Obstacle(f"{reason}, because they measure only the load", change)

@@ -20,7 +20,9 @@ class Change(NamedTuple):
     settings: Mapping[str, Any]
     experiment: str = ""
     claim: str = ""
-    """The claim that replaces the typed ones."""
+    """The claim to judge instead of the open one. Another experiment judges only this claim."""
+    metric: str = ""
+    """The metric of the open claim, if the experiment stays the same."""
 
 
 def describe(change: Change, rows: Sequence[Row]) -> str:
@@ -34,7 +36,7 @@ def describe(change: Change, rows: Sequence[Row]) -> str:
         other = f"the experiment {change.experiment}"
         return f"{change.action}: use {_METHODS[change.experiment] if is_live else other}"
     if change.claim:
-        return f'{change.action}: claim "{change.claim}"'
+        return f'{change.action}: claim "{change.claim}" instead'
     settings = with_all_sizes(change, rows)
     options = shlex.join(_spelling.format_options(settings))
     words = _spelling.either(options, _spelling.format_keywords(settings))

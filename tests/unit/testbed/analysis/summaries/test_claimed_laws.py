@@ -141,6 +141,22 @@ def test_the_command_against_an_obstacle_removes_it(folder, arguments, change):
     assert run_command(f"{command} --seed 1").returncode == 0
 
 
+def test_a_command_replaces_only_the_open_claim(folder):
+    line = "testbed simulate ./own.toml --set fan_out=1 --set c=2"
+    done = run_command(f"{line} --seed 1 --expect 'rounds_to_all = N' --expect 'traffic <= 0.5'")
+    assert f"{line} --expect 'rounds_to_half = O(N)' --expect 'traffic <= 0.5'\n" in done.stdout
+    Path("own.toml").write_text(f'{EXPERIMENT}[expect]\nrounds_to_all = {{ grows = "N" }}')
+    assert 'claim "rounds_to_half = O(N)" instead' in run_command(f"{line} --seed 1").stdout
+
+
+def test_the_time_to_half_is_no_remedy_if_a_run_died_early(folder):
+    rows = deepcopy(simulate(fan_out=1, c=2, expect="rounds_to_all = O(N)").summary)
+    assert "rounds_to_half" in _claimed_laws.judge(rows)[0].remedy
+    rows[-1]["rounds_to_half"] |= {"mean": None, "low": None, "high": None, "infinite": 1}
+    [verdict] = _claimed_laws.judge(rows)
+    assert not verdict.remedy and "did not reach half" in verdict.reasons[0]
+
+
 def test_a_new_claim_alone_extends_nothing(folder):
     with pytest.raises(testbed.UsageError, match="a new claim is judged only with further runs"):
         simulate(extend=simulate(repeats=1), expect="traffic = O(N)")
