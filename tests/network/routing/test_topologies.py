@@ -111,10 +111,7 @@ def script(name: str) -> str:
 
 @pytest.mark.long
 @pytest.mark.skipif(not (ROOT / ".venv").exists(), reason="no .venv; make setup")
-@pytest.mark.parametrize(
-    "name",
-    [name if name in ("two_subnets", "hierarchy") else further(name) for name in catalog.names()],
-)
+@pytest.mark.parametrize("name", catalog.names())
 def test_a_topology_runs_as_a_script_of_the_system_s_python(name: str) -> None:
     done = _run([SYSTEM_PYTHON, script(name), "--hosts", "4", "-c", "h1 ping -c1 h4", *_few(name)])
     assert done.returncode == 0, done.stderr
