@@ -352,6 +352,15 @@ def test_a_load_that_a_timer_biases_has_a_mark_and_no_factor() -> None:
     assert "? in doubt, so it has no factor" in lines
 
 
+@pytest.mark.parametrize("biased", [0, 1])
+def test_one_load_in_doubt_leaves_its_series_without_a_change(biased) -> None:
+    rows = [row("push", 9, 0.2, traffic=4) | {"nodes": nodes} for nodes in (4, 8, 16)]
+    rows[biased]["slow_timer"] = {"name": "sync", "period_rounds": 60, "needs": {"rounds": 120}}
+    answer = _answer.make_answer(rows)
+    assert "(in doubt)" in answer.headline and answer.effects[-1]["ratio"] is None
+    assert not any("×" in line or "flat" in line for line in words(rows))
+
+
 def test_a_load_that_a_timer_biases_has_no_ratio_and_no_verdict_in_the_effects() -> None:
     rows = [row(n, 9, 0.2, rounds_to_all=x, traffic=x) for n, x in (("push", 4), ("pull", 8))]
     rows[1]["slow_timer"] = {"name": "sync", "period_rounds": 60, "needs": {"rounds": 120}}
