@@ -142,6 +142,8 @@ def describe_axis(name: str, cells: Sequence[PlotCell]) -> tuple[str, str]:
     rows = [cell.row for cell in cells]
     if _equal_terms.rounds_distort(name, rows):
         return f"{label} at unequal rounds", unit_text
+    if _equal_terms.mixes_costs(name, rows):  # then the words name protocols
+        rows = [_row.merge(row, {"protocol": rename(row["protocol"])}) for row in rows]
     return f"{label} {_equal_terms.cost_words(name, rows)}".rstrip(), unit_text
 
 

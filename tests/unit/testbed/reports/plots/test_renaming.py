@@ -76,3 +76,11 @@ def test_the_command_renames_the_picture_and_not_its_numbers(result: testbed.Res
     assert main([*command, "--label=push=b=2", "--label=loss_ratio=0=clean"]) == 0
     assert "b=2, clean: 95%" in file.read_text()
     assert "push, 0% loss" in file.with_suffix(".csv").read_text()
+
+
+@pytest.mark.long
+def test_an_axis_that_names_a_protocol_has_its_label(tmp_path: Any) -> None:
+    grid: dict[str, Any] = {"nodes": [4, 8], "repeats": 2, "protocols": ["centralized", "pull"]}
+    result = testbed.simulate("latency", results=tmp_path, plots=False, seed=1, **grid)
+    [axes] = result.plot(y="traffic", labels={"pull": "Ours"}).axes
+    assert "(Ours only" in " ".join(axes.get_ylabel().split())
