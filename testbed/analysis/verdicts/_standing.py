@@ -189,7 +189,7 @@ def _describe_missing(rows: Sequence[Verdict]) -> str:
     if row.blocked and row.reasons:
         return row.reasons[0]
     if row.needs or row.more_runs:
-        return f"the runs are too few to judge “{row.part}”"
+        return f"the runs are too few to judge its part “{row.part}”"
     return "; ".join([f"“{row.part}” is undecided", *row.reasons[-1:]])
 
 

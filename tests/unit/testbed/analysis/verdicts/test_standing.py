@@ -192,7 +192,7 @@ def test_an_open_part_is_not_given_as_the_cause_of_a_refutation() -> None:
 @pytest.mark.parametrize(
     ("fields", "missing"),
     [
-        ({"needs": {"repeats": 600}}, "the runs are too few to judge “time: form”"),
+        ({"needs": {"repeats": 600}}, "the runs are too few to judge its part “time: form”"),
         ({"blocked": True, "reasons": ["it needs 5 sizes"]}, "it needs 5 sizes"),
         ({"reasons": ["log N does not fit"]}, "“time: form” is undecided; log N does not fit"),
     ],
