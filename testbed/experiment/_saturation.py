@@ -17,15 +17,16 @@ from math import ceil
 
 from testbed.errors import Notice
 from testbed.experiment import _steady_state, _timers
-from testbed.experiment._steady_state import LONG_RUN_ROUNDS, default_warm_up, longest_delay_s
+from testbed.experiment._steady_state import (
+    DEFAULT_RUNS,
+    LONG_RUN_ROUNDS,
+    default_warm_up,
+    longest_delay_s,
+)
 from testbed.experiment.cells import Cell
 
 AUTO_REPEATS = 0
 """The `repeats` of a saturated cell whose experiment does not set them."""
-
-DEFAULT_RUNS = 10
-"""With ten runs, Student's interval is 15% wider than with a known scatter. More runs would be
-shorter, and each needs its own warm-up."""
 
 _REAL_TIME_RUNS = 3
 """In real time, long runs cost minutes. Three are the fewest that give a useful interval."""

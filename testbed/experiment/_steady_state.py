@@ -13,6 +13,10 @@ from topologies.graph import Graph
 MEMORYLESS_PROTOCOLS = ("push", "topology_aware")
 """They draw new targets in each round, and have no timers."""
 
+DEFAULT_RUNS = 10
+"""With ten runs, Student's interval is 15% wider than with a known scatter. More runs would be
+shorter, and each needs its own warm-up."""
+
 LONG_RUN_ROUNDS = 100
 """A saturated run of this length sees the usual timers of a protocol several times."""
 

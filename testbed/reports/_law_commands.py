@@ -40,10 +40,13 @@ def write_command(
     settings = with_all_sizes(change, rows, always=len(steps) > 1) | results
     if steps[0]["variant"] != "default":
         words.append(f"--{steps[0]['variant']}")
-    for option, key in (("--protocol", "protocols"), ("--set", "settings")):
-        for value in _list_typed(steps, key):
-            if key != "settings" or value.partition("=")[0] not in settings:
-                words += [option, _locate(value, run_dir, manifest)]
+    for protocol in _list_typed(steps, "protocols"):
+        words += ["--protocol", _locate(protocol, run_dir, manifest)]
+    for setting in _list_typed(steps, "settings"):
+        if setting.partition("=")[0].removeprefix("run.") not in settings:
+            words += ["--set", _locate(setting, run_dir, manifest)]
+    for metric in () if change.experiment else _list_typed(steps, "metrics"):
+        words += ["--metric", metric]
     claims = [change.claim] if change.experiment else _list_typed(steps, "expect")
     if change.metric:
         claims = [change.claim if is_law_on(each, change.metric) else each for each in claims]

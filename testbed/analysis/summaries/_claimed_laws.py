@@ -161,9 +161,9 @@ def _find_obstacles(rows: Sequence[Row], entries: Sequence[dict[str, Any]]) -> I
             longer = Change("Let them run longer", {"horizon_rounds": max(100, 4 * longest)})
             yield _Obstacle(f"runs {where} were cut short", longer)
         if has_coverage and shown.share(row) < 1 - ALIKE:
-            yield _Obstacle(f"runs {where} missed over a tenth of the hosts")
+            yield _Obstacle(f"runs {where} missed over a tenth of them; gossip for longer")
         if math.isinf(measure.value(row)) and traits(metric).is_infinite_if_missed:
-            yield _explain_missed(f"runs {where} missed hosts", entries[0], rows)
+            yield _explain_missed(f"{where}, a run missed a host", entries[0], rows)
         if metric not in row:
             yield _Obstacle(f"runs {where} have no {metric}; choose another size")
         if not measure.applies(row):
@@ -203,7 +203,7 @@ def _explain_missed(reason: str, entry: Mapping[str, Any], rows: Sequence[Row]) 
     if not all(math.isfinite(figures.figure("rounds_to_half").mean(row).value) for row in rows):
         return _Obstacle(f"{reason}, and some runs did not reach half of the hosts")
     claim = f"rounds_to_half = {entry['law']}"
-    return _Obstacle(reason, Change("Judge the time to half", {}, "", claim, entry["metric"]))
+    return _Obstacle(reason, Change("Judge a weaker claim", {}, "", claim, entry["metric"]))
 
 
 def _explain_missing(entry: Mapping[str, Any], rows: Sequence[Row]) -> _Obstacle:

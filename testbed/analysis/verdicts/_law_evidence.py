@@ -20,6 +20,8 @@ from testbed.records.tables import RunTables
 
 _INSTANT_HOPS = "it forwards at once, so a hop without delay takes no time; set access_delay_ms"
 _FULL_LINK = "a full link may have capped the load; raise its rate or queue, or round_s"
+_DELAY_ROUNDS = 0.1
+"""The delay to suggest for a host's link. A much shorter one vanishes beside a wait for a round."""
 _SLOWDOWN = 10
 """A full link hides how much more it was offered, so the longer round is a guess."""
 
@@ -37,6 +39,7 @@ def list_laws(tables: RunTables, cell: int, *, forwards_at_once: bool) -> Iterat
     if is_baseline:
         blocks = [f"only {protocol} ran, for comparison; `testbed run` judges your program"]
     periods = [timer.period_rounds(runs["round_s"].min()) for timer in conditions.timers]
+    round_s = float(runs["round_s"].max())
     for bound in laws:
         is_known = bound.metric in metrics.names()
         is_counted = is_known and metrics.load(bound.metric).OF == "batch"
@@ -57,7 +60,7 @@ def list_laws(tables: RunTables, cell: int, *, forwards_at_once: bool) -> Iterat
             "remedies": {},
         }
         if kind == "saturated" and len(tables.batches):
-            batches = _load_samples.batches(tables)
+            batches = _load_samples.with_short_runs(_load_samples.batches(tables))
             batches = batches[(batches["cell"] == cell) & ~batches["voided"].astype(bool)]
             if bound.metric in batches or metric_kind == "peak":
                 batches = _load_samples.with_trend(tables, batches, bound.metric)
@@ -68,10 +71,10 @@ def list_laws(tables: RunTables, cell: int, *, forwards_at_once: bool) -> Iterat
             entry["unfired_timer"] = _independent_runs.find_unfired_timer(tables, cell)
         if metric_kind == "time" and forwards_at_once and _has_instant_hops(conditions):
             entry["blocks"].append(_INSTANT_HOPS)
-            entry["remedies"]["access_delay_ms"] = 1
+            entry["remedies"]["access_delay_ms"] = round(1000 * _DELAY_ROUNDS * round_s, 3)
         if is_rate and conditions.has_queues and _may_fill_link(tables, cell):
             entry["doubts"].append(_FULL_LINK)
-            entry["remedies"]["round_s"] = round(_SLOWDOWN * float(runs["round_s"].max()), 6)
+            entry["remedies"]["round_s"] = round(_SLOWDOWN * round_s, 6)
         yield entry
 
 

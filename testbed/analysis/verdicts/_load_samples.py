@@ -17,8 +17,7 @@ from testbed.analysis.queries import _independent_runs, _load_trend, cell_condit
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate
 from testbed.experiment import _timers
-from testbed.experiment._saturation import DEFAULT_RUNS
-from testbed.experiment._steady_state import LONG_RUN_ROUNDS
+from testbed.experiment._steady_state import DEFAULT_RUNS, LONG_RUN_ROUNDS
 from testbed.records.tables import RunTables, cached_frame
 
 COLUMNS = ["sample", "has_memory"]
@@ -131,6 +130,12 @@ def with_trend(tables: RunTables, rows: pd.DataFrame, metric: str) -> pd.DataFra
         if is_unsteady and _load_trend.has_trend(tables, index, valid, valid["sample"], metric):
             return rows.assign(omissions=rows["omissions"] + " later_rounds")
     return rows
+
+
+def with_short_runs(rows: pd.DataFrame) -> pd.DataFrame:
+    """Returns some rows of `batches`, with a doubt also on runs that the user has made short. A
+    number's bound is about these very rounds, but a law of growth is about the protocol."""
+    return rows.assign(omissions=rows["omissions"].str.replace("slow_timers", "short"))
 
 
 def rate(rows: pd.DataFrame, counts: ArrayLike, exposures: ArrayLike) -> Estimate:

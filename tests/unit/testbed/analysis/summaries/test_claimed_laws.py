@@ -51,11 +51,12 @@ def list_words(verdicts):
 def loads(tmp_path_factory):
     folder = tmp_path_factory.mktemp("loads")
     (folder / "own.toml").write_text(
-        f'{EXPERIMENT}kind = "saturated"\nsources = "all"\nrounds = 30\n'
+        f'{EXPERIMENT}kind = "saturated"\nsources = "all"\nrounds = 100\n'
         '[expect]\ncore_packets_per_round = { grows = "1", most = 99 }'
     )
     protocols = [DATA / "gateway.py", DATA / "leaky.py"]
-    return simulate(folder / "own.toml", protocols=protocols, retention="forever", results=folder)
+    settings = {"protocols": protocols, "retention": "forever", "repeats": 3}
+    return simulate(folder / "own.toml", results=folder, **settings)
 
 
 def test_a_law_in_a_file_is_judged_beside_a_number(loads):
@@ -123,7 +124,7 @@ def test_a_further_size_comes_with_more_runs_only_if_few_runs_scatter(folder):
 @pytest.mark.parametrize(
     ("arguments", "change"),
     [
-        ("./own.toml --protocol centralized --expect 'rounds_to_all = O(1)'", "access_delay_ms=1"),
+        ("./own.toml --protocol centralized --expect 'rounds_to_all = O(1)'", "access_delay_ms=50"),
         ("./own.toml --set fan_out=1 --set c=2 --expect 'rounds_to_all = O(N)'", "rounds_to_half"),
         (
             f"core_load --protocol {DATA / 'sync30.py'} --set nodes=4,6,10,16,64 --set rounds=20 "
@@ -141,8 +142,21 @@ def test_the_command_against_an_obstacle_removes_it(folder, arguments, change):
     assert run_command(f"{command} --seed 1").returncode == 0
 
 
+def test_no_load_holds_by_runs_that_the_user_made_short(folder):
+    result = simulate(
+        "core_load",
+        protocols=DATA / "gateway.py",
+        nodes=[4, 8, 16, 32, 64],
+        rounds=5,
+        repeats=3,
+        expect="core_packets_per_round = O(1)",
+    )
+    [verdict] = filter(_claimed_laws.is_law, result.verdicts)
+    assert wording.word(verdict) == "open" and "rounds=100" in verdict.remedy
+
+
 def test_a_command_replaces_only_the_open_claim(folder):
-    line = "testbed simulate ./own.toml --set fan_out=1 --set c=2"
+    line = "testbed simulate ./own.toml --set fan_out=1 --set c=2 --metric traffic"
     done = run_command(f"{line} --seed 1 --expect 'rounds_to_all = N' --expect 'traffic <= 0.5'")
     assert f"{line} --expect 'rounds_to_half = O(N)' --expect 'traffic <= 0.5'\n" in done.stdout
     Path("own.toml").write_text(f'{EXPERIMENT}[expect]\nrounds_to_all = {{ grows = "N" }}')
@@ -223,7 +237,7 @@ def test_a_full_link_does_not_make_a_load_constant(folder):
         "core_load",
         protocols=["push", DATA / "gateway.py"],
         nodes=[8, 16, 32, 64, 128],
-        rounds=20,
+        rounds={"push": 20, "gateway": 100},
         repeats=3,
         core="rate_mbit=0.01",
         expect="core_packets_per_round = O(1)",
