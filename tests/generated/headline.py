@@ -732,6 +732,15 @@ class Headline:
         lengths = [cell.periods for cell in self.cells if cell.kind == "saturated"]
         require(any(rounds < 100 for rounds in lengths), f"they lasted {lengths} rounds")
 
+    def _slow_timer(self, period: str, advised: str) -> None:
+        def is_whole(rounds: int) -> bool:
+            periods = rounds / float(period)
+            return round(periods) >= 2 and abs(periods - round(periods)) <= 0.05 * periods
+
+        lengths = [cell.periods for cell in self.cells if cell.kind == "saturated"]
+        require(not all(map(is_whole, lengths)), f"they lasted {lengths} rounds")
+        require(is_whole(int(advised)), "the advised runs have no whole periods either")
+
     def _shared_faults(self) -> None:
         require(any(cell.faults and len(cell.runs) > 1 for cell in self.cells), "none did")
         require(any(cell.run["concurrent"] != 1 for cell in self.cells), "it is 1 already")
@@ -778,6 +787,8 @@ class Headline:
         "a load was counted in a single run.*; raise repeats": _lone_run,
         "the load changed during the runs.*; raise warmup_rounds or rounds": _changing_load,
         "runs lasted under 100 rounds.*, measure it again with at least 100 rounds": _short_runs,
+        r'the timer ".+" fires every ([\d.]+) rounds, and the load.* was not counted over two or '
+        r"more whole periods; measure it again with rounds = (\d+)": _slow_timer,
         r"the load is (?:the mean of ([\d,]+) runs|that of a single run) "
         r"of ([\d,]+) rounds?": _run_length,
         "runs shared their random faults.*; set concurrent = 1": _shared_faults,
