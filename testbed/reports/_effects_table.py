@@ -16,8 +16,8 @@ from testbed.analysis.summaries import (
     _chosen,
     _comparability,
     _equal_terms,
-    _remarks,
     _row,
+    _sample,
     _settings,
     figures,
 )
@@ -85,7 +85,9 @@ def list_opening(answer: Answer) -> list[str]:
     if answer.tables or answer.given_headline is not None:
         statements = filter(None, _caveat.select(answer.statements, Place.LINE))
         return [*_bound_columns.count_cells(answer.bounds), *statements]
-    lines = _caveat.select([*answer.statements, *answer.caveats], Place.LINE, Place.DETAILS)
+    lines = _caveat.select(answer.statements, Place.LINE, Place.DETAILS)
+    lines[-1:] = filter(None, [" ".join([*lines[-1:], answer.caption]).strip()])
+    lines += _caveat.select(answer.caveats, Place.LINE, Place.DETAILS)
     for row in (table.grid.cells[0].row for table in answer.single_cells):
         lines[1:1] = _bound_columns.describe_verdicts(row)
         lines += _bound_columns.describe_means(row)
@@ -117,7 +119,8 @@ def for_comparison(found: Comparison) -> tuple[Answer, list[Column], list[str]]:
     answer = found._answer
     if found.has_chosen_metrics or not any(table.lines for table in answer.tables):
         columns = text_tables.of_differences(found)
-        return replace(answer, tables=[]), columns, text_tables.not_compared(found)
+        sample = "".join(_sample.describe(table.grid) for table in answer.tables)
+        return replace(answer, tables=[]), columns, text_tables.not_compared(found, sample)
     return answer, [], text_tables.not_compared(replace(found, rows=[], never=()))
 
 
@@ -187,10 +190,7 @@ def _write_caption(
     columns = [column for heading in headings for column in heading.columns]
     if len(cells) < total:
         yield f"these are {len(cells)} of {total:,} cells; the report page has all"
-    runs = figures.span([*filter(None, map(figures.healthy, rows))] or [0])
-    sample = "single runs" if runs == "1" else f"means of {runs} runs"
-    conditions = f"{table.grid.conditions(cells, with_size=True)} {table.kind}".strip()
-    parts = [name, f"{sample}{_remarks.describe_length(rows)} {conditions}".strip()]
+    parts = [name, f"{_sample.describe(table.grid, cells)} {table.kind}".strip()]
     if any(entry.has_interval for column in columns for entry in column.entries):
         parts.append("with 95% intervals")
     yield ", ".join(filter(None, parts))

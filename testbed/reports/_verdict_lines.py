@@ -25,6 +25,8 @@ _DECIDED = {
     _standing.IS_REFUTED: "red",
 }
 """The standings that get a line of their own, with its colour."""
+_UNJUDGED = (_standing.NOT_JUDGED, _standing.WAS_NOT_RUN)
+"""Only `--details` names claims with these standings."""
 
 
 def of_bounds(bounds: Sequence[Verdict]) -> Iterator[ScreenLine]:
@@ -40,8 +42,9 @@ def of_bounds(bounds: Sequence[Verdict]) -> Iterator[ScreenLine]:
 
 
 def of_claims(verdicts: Sequence[Verdict]) -> Iterator[ScreenLine]:
-    """A line for each claim that holds or is refuted, and one for all others."""
+    """A line for each claim that holds or is refuted, and one for all others that were judged."""
     standings = _registry.standings([row for row in verdicts if row.claim != BOUND])
+    standings = [each for each in standings if each.word not in _UNJUDGED]
     lines = [
         (_claim_lines.sentence(each, brief=True), _DECIDED[each.word])
         for each in standings
@@ -94,7 +97,7 @@ def _list_verdict_names(claim_by_name: Mapping[str, str]) -> list[str]:
 
 
 def _sum_up(standings: Sequence[Standing]) -> str:
-    """For example `C1 ("push reaches ...") is open; your mine was not judged by C1`. A number
+    """For example `C1 ("push reaches ...") is open; C2 was judged in part`. A number
     means nothing to a new user, so each claim has its title once."""
     titles = {each.id: f' ("{each.claim.title}")' for each in standings if each.claim}
     clauses = []

@@ -261,9 +261,9 @@ def difference_texts(row: differences.Difference) -> dict[str, str]:
     return texts | {"ratio": ratio, "ratio_interval": f"[{low}, {high}]" if row.tested else ""}
 
 
-def not_compared(found: Comparison) -> list[str]:
+def not_compared(found: Comparison, sample: str = "") -> list[str]:
     """Returns the notes below a comparison table: which cells and metrics were left out and why,
-    and how costs and times were measured."""
+    and how costs and times were measured. `sample` says of which runs the table has the means."""
     labels_by_note: dict[str, dict[str, None]] = {}
     for row in found.rows:
         note = row.note if row.comparable else f"no test where {row.note}"
@@ -292,7 +292,7 @@ def not_compared(found: Comparison) -> list[str]:
             if row.comparable and not row.tested
         ),
         *(f"{', '.join(names)}: {note}" for note, names in labels_by_note.items() if note),
-        *([ratio_note] if found.rows else []),
+        *(["; ".join(filter(None, [ratio_note, sample]))] if found.rows else []),
         *found._faults,
     ]
 

@@ -85,7 +85,7 @@ def read(output: str, rows: list[dict[str, str]], legend: str) -> Screen:
             screen.text = _joined([screen.text, *block])
     if screen.table:
         _check_marks(blocks)
-        named = re.findall(r"(?:^|\n\n)([^\n]+), (?:means of|single runs)", output)
+        named = re.findall(r"(?:^|\n\n)([^\n]+), (?:means of|single )", output)
         for row in (row for row in screen.table if not row.keys["protocol"]):
             require(named, "nothing names the protocol")
             row.keys["protocol"] = named[0][0].lower() + named[0][1:]

@@ -143,11 +143,15 @@ class Grid:
             if len({cell.settings.get(name) for cell in cells}) == 1 and name in cells[0].settings
         ]
 
-    def conditions(self, cells: Sequence[TableCell], *, with_size: bool) -> str:
-        """`with 32 hosts and fan_out = 2 at 20% loss`: what other rows of the table lack."""
+    def conditions(self, cells: Sequence[TableCell], *, with_size: bool, more: str = "") -> str:
+        """`with 32 hosts and fan_out = 2 at 20% loss`: what other rows of the table lack. `more`
+        is a further setting in words."""
         rows, first = [cell.row for cell in cells], cells[0]
         agreed = [name for name in self._agreed(cells) if name not in _SIZE_AND_LOSS]
-        words = [_name_value(name, first.settings[name]) for name in agreed]
+        words = [
+            *(_name_value(name, first.settings[name]) for name in agreed),
+            *filter(None, [more]),
+        ]
         if with_size and not _differ(cells, ["nodes"]):
             words.insert(0, f"{first.row['nodes']:,} hosts")
         settings = f"with {' and '.join(words)}" if words else ""

@@ -24,5 +24,5 @@ def test_the_protocol_of_the_lecture_runs_on_hosts(
     (command,) = re.findall(r"^    testbed (run .*)$", PAGE, re.M)
     assert main(shlex.split(command)) == 0
     said = capfd.readouterr().out
-    assert "Means of 5 runs with 16 hosts" in said
+    assert "Means of 5 runs on 16 emulated hosts" in said
     assert re.search(r"^whisper +[-\d]", said, re.M)

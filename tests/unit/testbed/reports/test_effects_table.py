@@ -84,8 +84,47 @@ def test_a_terminal_without_utf_8_gets_ascii(monkeypatch: pytest.MonkeyPatch) ->
     assert words(grid())[5].startswith("pull 0% 3.0+-0.2 x0.75")
 
 
-def test_a_single_cell_is_one_sentence() -> None:
-    assert " ".join(printed(grid()[:1])) == _answer.make_answer(grid()[:1]).headline
+def measured(
+    protocol: str, evidence: str, engine: str = "", fan_out: int | None = 2, nodes: int = 8
+) -> dict:
+    settings = {"evidence": evidence, "engine": engine, "fan_out": fan_out}
+    return timed(protocol, 4, fan_out=fan_out, nodes=nodes, settings=settings)
+
+
+def test_a_single_cell_is_one_sentence_with_a_caption() -> None:
+    rows = [measured("push", "emulated")]
+    answer, caption = _answer.make_answer(rows), "Means of 9 runs on emulated hosts with fan-out 2."
+    assert " ".join(printed(rows)) == f"{answer.headline} {caption}"
+    assert caption in notebook.sweep(answer.headline, rows, [], [])
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "caption"),
+    [
+        (["simulated"], ["simulated"], "simulated runs with 8 hosts and fan-out 2"),
+        (["emulated"], ["emulated"], "runs on 8 emulated hosts with fan-out 2"),
+        (["emulated"], ["emulated", "", 2, 16], "runs on emulated hosts with fan-out 2"),
+        (
+            ["simulated", "counts"],
+            ["simulated", "counts"],
+            "runs in a model of rounds with 8 hosts and fan-out 2",
+        ),
+        (
+            ["simulated"],
+            ["emulated"],
+            "runs (simulated and on emulated hosts) with 8 hosts and fan-out 2",
+        ),
+        (
+            ["simulated"],
+            ["simulated", "", None],
+            "simulated runs with 8 hosts and fan-out 2 for push",
+        ),
+        (["simulated"], ["simulated", "", 0], "simulated runs with 8 hosts"),
+    ],
+)
+def test_the_caption_has_the_method_and_a_shared_fan_out(first, second, caption) -> None:
+    rows = [measured("push", *first), measured("pull", *second)]
+    assert f"Means of 9 {caption}, with 95% intervals." in "".join(printed(rows, 200))
 
 
 def test_one_baseline_serves_all_rows() -> None:

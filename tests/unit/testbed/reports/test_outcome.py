@@ -9,7 +9,14 @@ import pytest
 from testbed.analysis import claims
 from testbed.analysis.stats.estimates import Interval
 from testbed.analysis.verdicts.model_samples import ModelSampler
-from testbed.analysis.verdicts.verdict import INCONCLUSIVE, REFUTED, SUPPORTED, VERIFIED, Verdict
+from testbed.analysis.verdicts.verdict import (
+    INCONCLUSIVE,
+    NOT_RUN,
+    REFUTED,
+    SUPPORTED,
+    VERIFIED,
+    Verdict,
+)
 from testbed.records.tables import CELL
 from testbed.reports import text_tables
 from testbed.reports.outcome import Outcome
@@ -144,6 +151,13 @@ def test_an_experiment_shows_parts_in_plain_words_and_no_check_that_passed(capsy
     ]
     text = of_experiment(capsys, [summary_row()], rows, details=True)
     assert "C11 growth with N" in text and "check: targets" not in text
+
+
+def test_only_the_details_name_a_claim_that_was_not_judged(capsys) -> None:
+    unjudged = {"verdict": NOT_RUN, "assumption": "there are no faults", "reasons": ("kill",)}
+    rows = [verdict(claim="C1", evidence="simulated", **unjudged)]
+    assert "C1" not in of_experiment(capsys, [summary_row()], rows)
+    assert "No verdict on C1" in of_experiment(capsys, [summary_row()], rows, details=True)
 
 
 def test_a_refuted_claim_has_a_line_and_open_claims_share_one(capsys) -> None:

@@ -61,7 +61,11 @@ def test_files_have_the_table_and_the_faults_of_the_screen(
     assert screen.startswith(text.partition("\n\nfaults:")[0])
     markdown = result.report(tmp_path / "lab.MD").read_text()
     assert markdown.startswith("| protocol") and "\\* counted until" in markdown
+    latex = result.report(tmp_path / "lab.tex").read_text()
+    page = result.report(tmp_path / "lab.html").read_text()
     assert faults in screen and faults in text and faults in markdown
+    for each in (screen, text, markdown, latex, page):
+        assert re.search(r"of 3 simulated runs with .*fan-out 2", " ".join(each.split()))
 
 
 @pytest.mark.long
