@@ -415,8 +415,7 @@ class Sweep(_Stored):
 
     def _rows(self) -> Iterator[Row]:
         for trial, (point, result) in enumerate(zip(self.points, self.trials, strict=True)):
-            # The cell's own columns win: it has a protocol's name, where the point has its path.
-            yield from (_row.merge({"trial": trial}, point, row) for row in result.summary)
+            yield from (_row.add_point({"trial": trial} | row, point) for row in result.summary)
 
     @property
     def _answer(self) -> Answer:

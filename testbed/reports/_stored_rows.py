@@ -31,7 +31,7 @@ def load(folder: Path, chosen: Sequence[str] = ()) -> list[StoredRows]:
     found = []
     if (folder / run_directory.SWEEP).is_file():
         trials = _trials.load(folder, chosen)
-        rows = [_row.merge(t.point, row) for t in trials for row in cell_summary.rows(t.tables)]
+        rows = [_row.add_point(r, t.point) for t in trials for r in cell_summary.rows(t.tables)]
         found.append(StoredRows(rows, [each.tables for each in trials], [*trials[0].point], {}))
     else:
         is_validation = redraw.judged(folder) != [folder]

@@ -9,7 +9,7 @@ from typing import Any, cast
 
 import pandas as pd
 
-from testbed.analysis.summaries import _intervals, _optional_parameters, _settings
+from testbed.analysis.summaries import _intervals, _optional_parameters, _row, _settings
 from testbed.analysis.summaries._row import Row
 from testbed.analysis.verdicts.verdict import Verdict
 
@@ -45,6 +45,7 @@ def cells(rows: Sequence[Mapping[str, Any]]) -> pd.DataFrame:
 
 
 def _cell(row: Mapping[str, Any], varied: set[str], options: set[str]) -> dict[str, Any]:
+    row = _row.flatten(row, options | varied)
     flat: dict[str, Any] = {}
     for name, value in row.items():
         if name == "options":

@@ -328,12 +328,11 @@ def of_trials(rows: Sequence[Row], keys: Sequence[str], among: Sequence[Row] = (
         *keys,
         *(name for name in unswept if len({_row.get_field(row, name) for row in rows}) > 1),
     ]
-    key_columns = [
-        Column(
-            _format_heading(name), [str(row.get(name, "")) for row in rows], folds=True, key=True
-        )
-        for name in headings
-    ]
+    key_columns = []
+    for name in headings:
+        get_value = _row.get_field if name == "protocol" else _row.get_swept  # a name, not a path
+        texts = [str(get_value(row, name, "")) for row in rows]
+        key_columns.append(Column(_format_heading(name), texts, folds=True, key=True))
     return [*key_columns, *paired, *measured(rows, among)]
 
 

@@ -2,12 +2,13 @@
 
 `cell_summary.rows` makes the rows. They are plain dictionaries, which users' programs read, too.
 Besides the fields of `Row`, a row has an `Entry` under the name of each metric that applies to its
-cell, and a sweep adds the swept settings.
+cell. Users choose the names of their settings, so these are never keys of a row. Only `flatten`
+joins the two, for the forms that users read.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from typing import Any, TypedDict, cast
 
 
@@ -29,8 +30,8 @@ class Entry(TypedDict, total=False):
     """These two are only there if `_intervals` has replaced Student's interval."""
 
 
-class Row(TypedDict, total=False):
-    """Rows that earlier versions have stored lack many fields."""
+class _FirstFields(TypedDict, total=False):
+    """The fields of version 0.4.0. This class never grows; a new field belongs to `Row`."""
 
     # What ran
     cell: int
@@ -107,7 +108,6 @@ class Row(TypedDict, total=False):
     measured_rounds: list[int]
     """The lengths of the shortest and the longest saturated run."""
     interval_omits: list[str]
-    slow_timer: dict[str, Any]
     load_not_measurable: str
     late_by_polling: dict[str, float]
     ask_s: float
@@ -116,8 +116,19 @@ class Row(TypedDict, total=False):
     # What the user asked
     about_load: bool
     chosen_metrics: list[str]
-    laws: list[dict[str, Any]]
     bounds: list[dict[str, Any]]
+
+
+class Row(_FirstFields, total=False):
+    """Rows that earlier versions have stored lack many fields."""
+
+    _point: Mapping[str, Any]
+    """In a sweep, the value of each swept key."""
+    slow_timer: dict[str, Any]
+    laws: list[dict[str, Any]]
+
+
+_LATER_FIELDS = Row.__optional_keys__ - _FirstFields.__optional_keys__
 
 
 def get_entry(row: Row, metric: str) -> Entry:
@@ -126,13 +137,43 @@ def get_entry(row: Row, metric: str) -> Entry:
 
 
 def get_field(row: Row, name: str, default: Any = None) -> Any:
-    """Returns a field whose name is only known at run time, such as a swept setting."""
+    """Returns a field whose name is only known at run time."""
     return row.get(name, default)
+
+
+def get_swept(row: Row, key: str, default: Any = None) -> Any:
+    """Returns the value of a swept key, also from a row that a user has got from `flatten`."""
+    return row.get("_point", {}).get(key, row.get(key, default))
+
+
+def add_point(row: Mapping[str, Any], point: Mapping[str, Any]) -> Row:
+    """Returns the row of a cell as a row of a sweep."""
+    return merge(row, {"_point": point})
+
+
+def flatten(row: Mapping[str, Any], names: Collection[str] = ()) -> dict[str, Any]:
+    """Returns a row as users get it, with the swept keys among its fields.
+
+    A metric or a field of version 0.4.0 replaces a swept key of its name: `protocol` is a name, not
+    a path. A later field is left out if a swept key or one of the user's `names` has its name.
+    """
+    point = row.get("_point", {})
+    left_out = {"_point", *_LATER_FIELDS.intersection([*point, *names])}
+    first = {"trial": row["trial"]} if "trial" in row else {}
+    return {**first, **point, **{name: row[name] for name in row if name not in left_out}}
 
 
 def merge(*parts: Mapping[str, Any]) -> Row:
     """Returns a new row with the fields of all parts. Later parts overrule earlier ones."""
     return cast(Row, {name: value for part in parts for name, value in part.items()})
+
+
+def unflatten(row: Row, swept: Collection[str]) -> Row:
+    """Takes the `swept` keys that `flatten` has put in place of later fields out of a row."""
+    point = {key: get_field(row, key) for key in _LATER_FIELDS.intersection(swept) if key in row}
+    if "_point" in row or not point:
+        return row
+    return add_point({name: value for name, value in row.items() if name not in point}, point)
 
 
 def is_program(row: Row) -> bool:

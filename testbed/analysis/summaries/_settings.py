@@ -126,7 +126,7 @@ def all_differences(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[dict
         if name not in words_in_names and not is_field:  # `repeats` is no condition
             shown.add(name)
             for own, row in zip(settings, rows, strict=True):
-                own[name] = _hashable(row.get(key))
+                own[name] = _hashable(_row.get_swept(row, key))
     return [{name: value for name, value in own.items() if name in shown} for own in settings]
 
 

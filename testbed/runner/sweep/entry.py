@@ -77,10 +77,13 @@ class Sweep:
     """The file of each plot, by the plot's name."""
     networks: list[str] = field(default_factory=list)
     """A line on the network of each topology."""
+    _rows: Sequence[Row] = field(default=(), repr=False, compare=False)
+    """`rows`, with the swept keys apart from the fields."""
 
     @cached_property
     def _answer(self) -> _answer.Answer:
-        return _answer.make_answer(self.rows, swept=self.keys).with_headline(self.headline)
+        rows = self._rows or self.rows
+        return _answer.make_answer(rows, swept=self.keys).with_headline(self.headline)
 
     @property
     def remarks(self) -> list[str]:
@@ -212,7 +215,7 @@ def run(
         try:
             running.do([trial for trial in plan.trials if trial.index not in whole])
             plot = _new_plot() if plots else None
-            rows = join(plan, place, plot)
+            rows = _join_trials(plan, place, plot)
             answer = headline.of(rows, swept=[*plan.trials[0].point])
             run_directory.keep_headline(place, answer)
             _table_csv.store(place, rows, [*plan.trials[0].point])
@@ -230,7 +233,8 @@ def run(
             evidence=plan.evidence,
             trials=len(plan.trials),
             resumed=len(whole),
-            rows=rows,
+            rows=_flatten_rows(rows),
+            _rows=rows,
             notes=running.notes,
             headline=answer,
             keys=[*plan.trials[0].point],
@@ -386,8 +390,16 @@ def join(plan: Plan, place: Path, plot: SweepPlot | None = None) -> list[Row]:
 
     Each trial is added to `plot`. Raises `TestbedError` if a trial of the plan is missing.
     """
+    return _flatten_rows(_join_trials(plan, place, plot))
+
+
+def _flatten_rows(rows: Sequence[Row]) -> list[Row]:
+    return [_row.merge(_row.flatten(row)) for row in rows]
+
+
+def _join_trials(plan: Plan, place: Path, plot: SweepPlot | None) -> list[Row]:
     whole = plans.done(plan, place)
-    rows: list[dict[str, Any]] = []
+    rows: list[Row] = []
     for trial in sorted(plan.trials, key=lambda trial: trial.index):
         if trial.index not in whole:
             raise TestbedError(f"{place}: trial {trial.index} is missing; run the sweep again")
@@ -397,19 +409,15 @@ def join(plan: Plan, place: Path, plot: SweepPlot | None = None) -> list[Row]:
         cells = cell_summary.rows(tables)
         if plot:
             plot.add(tables, cells)
-        for cell in cells:
-            rows.append(
-                {
-                    "trial": trial.index,
-                    **trial.point,
-                    **cell,
-                    "ok": bool(tables.health["ok"]),
-                    "seed": trial.seed,
-                    "run_dir": str(whole[trial.index].relative_to(place)),
-                }
-            )
-    _write(place, pd.DataFrame([_flat(row) for row in rows]))
-    return [*map(_row.merge, rows)]
+        of_trial = {
+            "trial": trial.index,
+            "ok": bool(tables.health["ok"]),
+            "seed": trial.seed,
+            "run_dir": str(whole[trial.index].relative_to(place)),
+        }
+        rows += [_row.add_point({**cell, **of_trial}, trial.point) for cell in cells]
+    _write(place, pd.DataFrame([_flat(_row.flatten(row)) for row in rows]))
+    return rows
 
 
 def _flat(row: dict[str, Any]) -> dict[str, Any]:

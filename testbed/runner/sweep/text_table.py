@@ -16,7 +16,7 @@ def show(sweep: Sweep, keys: list[str], *, details: bool = False) -> None:
     console = Terminal()
     _law_verdicts.show(console, sweep.verdicts)
     _effects_table.show(console, sweep._answer, details=details)
-    if line := _settings.fixed_line(sweep.rows, keys):
+    if line := _settings.fixed_line(sweep._rows or sweep.rows, keys):
         console.say(line, indent=2)
     for remark in sweep.remarks:
         console.say(remark, indent=_effects_table.INDENT)

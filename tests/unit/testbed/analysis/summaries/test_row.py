@@ -1,0 +1,65 @@
+"""A user's setting may have the name of any field of a row."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pandas as pd
+import pytest
+
+import testbed
+from testbed.analysis.summaries import _row, headline
+from testbed.progress import Progress
+from testbed.reports import frames
+from testbed.runner import sweep
+
+LATER = sorted(_row.Row.__optional_keys__ - _row._FirstFields.__optional_keys__ - {"_point"})
+PROTOCOL = """
+from dataclasses import dataclass
+from agents.options import option
+from agents.parts.retention import RumourOptions
+from agents.protocols.push import Push
+
+@dataclass(frozen=True)
+class Options(RumourOptions):
+{}
+
+class Mine(Push):
+    Options = Options
+"""
+
+
+def test_a_new_field_is_a_later_field() -> None:
+    assert len(_row._FirstFields.__optional_keys__) == 68, "move the new field to Row"
+
+
+@pytest.mark.parametrize("name", LATER)
+def test_a_later_field_never_replaces_a_swept_key(name: str) -> None:
+    row = _row.add_point({"trial": 0, "protocol": "mine", name: {}}, {name: 2, "protocol": "./m"})
+    assert _row.get_field(row, name) == {}
+    assert [*_row.flatten(row).items()] == [("trial", 0), (name, 2), ("protocol", "mine")]
+
+
+@pytest.mark.parametrize("name", LATER)
+def test_a_later_field_never_takes_the_column_of_an_option(name: str) -> None:
+    row = {"protocol": "mine", "nodes": 8, "options": {name: 2}, "parameters": {}, name: {}}
+    assert frames.cells([row])[name].tolist() == [2]
+
+
+@pytest.mark.long
+def test_a_sweep_over_the_names_of_fields_keeps_its_values_and_its_claim(tmp_path: Path) -> None:
+    file, over = tmp_path / "mine.py", ["laws=1,2", "slow_timer=3", "live=1"]
+    options = (f"    {key.partition('=')[0]}: int = option(1)" for key in over)
+    file.write_text(PROTOCOL.format("\n".join(options)))
+    asked = {"protocols": [str(file)], "settings": ["nodes=2,4,8,16,32"], "repeats": 2}
+    plan = sweep.prepare("latency", over, simulated=True, expect=["traffic = O(n)"], **asked)
+    found = sweep.run(plan, folder=tmp_path, progress=Progress())
+    stored = testbed.load(found.folder)
+    assert len(found.verdicts) == len(stored.verdicts) == 2
+    assert "in doubt" not in " ".join([found.headline, *found.remarks])
+    assert "laws = 1" in headline.of(found.rows, swept=found.keys)
+    for table in pd.DataFrame(found.rows), pd.read_csv(found.folder / "trials.csv"), stored.cells:
+        assert table["laws"].tolist() == [1] * 5 + [2] * 5
+        assert set(table["slow_timer"]) == {3}
+    for name in "t.md", "t.csv", "t.html":
+        assert "laws" in stored.report(tmp_path / name).read_text()
