@@ -1,11 +1,14 @@
 """Writes a name beside each point of a panel, where it covers nothing else.
 
+A name is nearest to its own point. If there is no such place, a line joins the two.
 Lengths are in font sizes, from the panel's lower left corner.
 """
 
 from __future__ import annotations
 
+import textwrap
 from collections.abc import Iterator, Sequence
+from itertools import product
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -42,30 +45,54 @@ def write_names(axes: Axes, names: Sequence[Name], panel_size: Sequence[float]) 
     bar_groups = [group for group in axes.collections if isinstance(group, LineCollection)]
     segments += [bar for group in bar_groups for bar in group.get_segments()]
     strokes = [Path(to_panel.transform(each) * panel_size) for each in segments if len(each)]
-    panel, omitted_count = Bbox.from_bounds(0, 0, *panel_size), 0
+    arrows = (line.get_xydata() for line in axes.lines if line.get_gid() == "censored")
+    for foot in (to_panel.transform(each)[0] * panel_size for each in arrows):
+        taken.append(Bbox([foot, foot + np.array([0, 1])]).padded(0.25))
+    omitted_count = 0
     for name in sorted(filter(lambda name: name.text, names), key=lambda name: not name.is_bold):
-        free_boxes = [
-            (step + sum(stroke.intersects_bbox(box, filled=False) for stroke in strokes), step, box)
-            for step, box in _list_boxes(name, centres[name])
-            if panel.count_contains(box.corners()) == 4 and not box.count_overlaps(taken)
-        ]
-        if not free_boxes:
+        places = []
+        for text, step, box in _list_places(name, centres[name], panel_size):
+            doubt = _rate_ambiguity(box, centres[name], [*centres.values()])
+            if (step or not doubt) and not box.count_overlaps(taken):
+                crossings = sum(stroke.intersects_bbox(box, filled=False) for stroke in strokes)
+                places.append((doubt, step + crossings + text.count("\n") / 2, step, text, box))
+        if not places:
             omitted_count += 1
             continue
-        _, step, box = min(free_boxes, key=lambda entry: entry[0])
+        *_, step, text, box = min(places, key=lambda place: place[:2])
         taken.append(box)
-        _write_name(axes, name, box.get_points() - centres[name], has_line=step > 0)
+        corners = box.get_points() - centres[name]
+        _write_name(axes, name._replace(text=text), corners, has_line=step > 0)
     return omitted_count
 
 
-def _list_boxes(name: Name, centre: np.ndarray) -> Iterator[tuple[int, Bbox]]:
-    """Yields the places for a name, the nearest first, each with the index of its distance."""
+def _list_places(
+    name: Name, centre: np.ndarray, panel_size: Sequence[float]
+) -> Iterator[tuple[str, int, Bbox]]:
+    """Yields the places for a name, the nearest first, each with its text and the index of its
+    distance. A name may be folded, and moved inside the panel."""
     boldness = 1.15 if name.is_bold else 1
-    size = SIZE * np.array([boldness * _frame.text_width(name.text) + 0.3, 1.3])
-    for step, distance in enumerate(_DISTANCES):
-        for direction in np.array(_DIRECTIONS):
+    longest_word = max(map(len, name.text.split()), default=1)
+    narrowest = textwrap.fill(name.text, longest_word, break_on_hyphens=False)
+    texts = dict.fromkeys([name.text, name.text.replace(", ", ",\n"), narrowest])
+    for (step, distance), text in product(enumerate(_DISTANCES), texts):
+        lines = len(text.splitlines())
+        size = SIZE * np.array([boldness * _frame.text_width(text) + 0.3, 1.2 * lines + 0.1])
+        for direction in np.array(_DIRECTIONS) if all(size < panel_size) else ():
             middle = centre + distance * direction + np.sign(direction) * size / 2
-            yield step, Bbox([middle - size / 2, middle + size / 2])
+            middle = np.clip(middle, size / 2, np.array(panel_size) - size / 2)
+            yield text, step, Bbox([middle - size / 2, middle + size / 2])
+
+
+def _rate_ambiguity(box: Bbox, own: np.ndarray, centres: Sequence[np.ndarray]) -> int:
+    """Returns 0 if no point is nearer than `own` to the middle of a box or to its edge. Otherwise
+    returns 1, or 2 if the box is as close to another point as that point's own name would be."""
+    points, corners = np.array([own, *centres]), box.get_points()
+    to_middle = np.linalg.norm(points - corners.mean(axis=0), axis=1)
+    to_edge = np.linalg.norm(points - np.clip(points, *corners), axis=1)
+    if to_middle.argmin() == to_edge.argmin() == 0:
+        return 0
+    return 2 if to_edge.min() < _DISTANCES[1] else 1
 
 
 def _write_name(axes: Axes, name: Name, corners: np.ndarray, has_line: bool) -> None:

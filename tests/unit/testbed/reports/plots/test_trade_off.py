@@ -144,3 +144,19 @@ def test_where_many_points_coincide_some_stay_without_a_name():
         omitted_count = point_names.write_names(axes, names, (35, 22))
         assert legibility.faults(figure) == []
     assert 0 < omitted_count == 30 - sum(bool(text.get_text()) for text in axes.texts) < 29
+
+
+@pytest.mark.parametrize("size", ["", "column"])
+def test_a_long_name_is_nearest_to_its_own_point(size):
+    texts = ["k_counter = 8, 99.9% arrives", "12", "16"]
+    names = [point_names.Name(t, (0.3 + 0.2 * at, 0.5), "k", not at) for at, t in enumerate(texts)]
+    with _style.sized(size), _style.style_context():
+        figure, axes = _style.canvas()
+        figure.draw_without_rendering()
+        panel_size = axes.bbox.size * 72 / figure.dpi / _style.text_size()
+        assert point_names.write_names(axes, names, panel_size) == 0
+        figure.draw_without_rendering()
+    centres = axes.transData.transform([name.xy for name in names])
+    written = [text for text in axes.texts if text.get_text()]
+    middles = [text.get_window_extent().get_points().mean(axis=0) for text in written]
+    assert [((centres - middle) ** 2).sum(axis=1).argmin() for middle in middles] == [0, 1, 2]
