@@ -86,7 +86,7 @@ def plot(
 
     With --x, --y, --hue or --col, it draws one plot, and chooses the roles that you leave out.
     Without these and without a PLOT, it draws all plots that fit the result. The numbers of each
-    plot are written beside it as CSV.
+    plot are written beside it as CSV. The PLOT infection_curve takes --hue.
     """
     from testbed.progress import progress_bar
     from testbed.runner import background, fast_imports

@@ -16,8 +16,8 @@ or for a validation.
 Plots load matplotlib, which takes half a second, so they are imported only when one is drawn.
 """
 
-from testbed.reports.plots._registry import PendingPlot, draw, every, load, names, sketches, write
-from testbed.reports.plots._view import PROTOCOL_ORDER, View
+from testbed.reports.plots._registry import PendingPlot, draw, every, load, sketches, write
+from testbed.reports.plots._view import PROTOCOL_ORDER, View, names
 
 __all__ = [
     "PROTOCOL_ORDER",

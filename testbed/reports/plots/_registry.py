@@ -4,9 +4,9 @@ data, and saves them."""
 from __future__ import annotations
 
 import importlib
-import pkgutil
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import nullcontext
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from types import ModuleType
@@ -16,7 +16,7 @@ from testbed.analysis.queries import _host_clock
 from testbed.errors import UsageError, suggest_names, warn_plugin_failed
 from testbed.experiment.files import spreadsheet
 from testbed.records.tables import RunTables
-from testbed.reports.plots._view import FORMATS, OVERVIEW, View
+from testbed.reports.plots._view import FORMATS, OVERVIEW, WITH_HUE, View, names
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -35,15 +35,6 @@ class PendingPlot(NamedTuple):
     figures: Mapping[str, Figure]
     """The plot's figures, by the suffix for each one's file name. The suffix of a single figure is
     ""."""
-
-
-def names() -> list[str]:
-    """Returns the names of all plots, sorted."""
-    return sorted(
-        module.name
-        for module in pkgutil.iter_modules([str(Path(__file__).parent)])
-        if module.name[0] != "_"
-    )
 
 
 def load(name: str) -> ModuleType:
@@ -88,8 +79,11 @@ def draw(
 
     `view` selects the axes of the overview plot. `start_task` is passed to `write` as `begun`.
     """
+    files = {OVERVIEW: view.file_name} if view else {}
+    if view and view.hue:
+        files |= {name: replace(view, y=(name,), x="", col="").file_name for name in WITH_HUE}
     pending_plots = (
-        plot._replace(name=view.file_name) if view and plot.name == OVERVIEW else plot
+        plot._replace(name=files.get(plot.name, plot.name))
         for plot in sketches(tables, chosen, of, view)
     )
     return write(pending_plots, folder, start_task, formats)
@@ -142,7 +136,7 @@ def _draw_in_memory(
                 with _style.style_context():
                     figures = (
                         module.draw(shown_tables, view)
-                        if name == OVERVIEW
+                        if name in (OVERVIEW, *WITH_HUE)
                         else module.draw(shown_tables)
                     )
         except Exception as error:

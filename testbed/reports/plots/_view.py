@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
+import pkgutil
 import re
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from pathlib import Path
 
+from testbed._spelling import either, option
 from testbed.errors import UsageError
 
 OVERVIEW = "overview"
 """The name of the general plot."""
+WITH_HUE = ("infection_curve",)
+"""The special plots that take the role `hue`, and no other. Their `draw` also gets the view."""
 FORMATS = ("png", "svg")
 """The formats that are written unless the user names others."""
 WIDTHS = {"column": 3.33, "page": 7.0}
@@ -21,6 +26,12 @@ PROTOCOL_ORDER = (
 """Protocols in the order of their colours, in plots and on pages."""
 BLUE, RED, ORANGE, INK = "#0072B2", "#D55E00", "#E69F00", "#1a1a1a"
 COLOURS = (BLUE, RED, "#009E73", "#CC79A7", "#56B4E9", ORANGE, INK, "#8c6d1f", "#999999")
+
+
+def names() -> list[str]:
+    """Returns the names of all plots, sorted."""
+    modules = pkgutil.iter_modules([str(Path(__file__).parent)])
+    return sorted(module.name for module in modules if module.name[0] != "_")
 
 
 @dataclass(frozen=True)
@@ -48,14 +59,32 @@ class View:
         return bool(self.x or self.y or self.hue or self.col)
 
     def plots(self, named: Sequence[str]) -> Sequence[str]:
-        """The plots to draw if the user `named` these. Raises `UsageError` if one has no roles."""
+        """The plots to draw if the user `named` these. Raises `UsageError` if one of them does not
+        take the chosen roles."""
         if not self.is_chosen:
             return named
-        if special := [name for name in named if name != OVERVIEW]:
-            raise UsageError(
-                f"plot {special[0]} has fixed axes; to choose them, leave out its name"
-            )
-        return [OVERVIEW]
+        for name in (name for name in named if name != OVERVIEW):
+            if name not in names():
+                raise UsageError(
+                    f"unknown plot {name!r}; `testbed list plots` has the names. To show two "
+                    f"settings, use {self._suggest_command()}"
+                )
+            if name not in WITH_HUE or replace(self, hue="").is_chosen:
+                but = f", and takes only {option('hue')}" if name in WITH_HUE else ""
+                raise UsageError(
+                    f"plot {name} has fixed axes{but}; to choose them, leave out its name"
+                )
+        return named or [OVERVIEW]
+
+    def _suggest_command(self) -> str:
+        """Returns the command of the general plot, with a setting that was given as y as hue."""
+        from testbed.analysis import metrics
+
+        settings = [name for name in self.y if name not in metrics.names()]
+        roles = [("x", self.x or "SETTING"), *(("y", n) for n in self.y if n not in settings)]
+        roles.append(("hue", self.hue or next(iter(settings), "SETTING")))
+        options = [option(*pair) for pair in roles]
+        return either(f"testbed plot RUN {' '.join(options)}", f"plot({', '.join(options)})")
 
     @property
     def file_name(self) -> str:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 from matplotlib.axes import Axes
@@ -17,6 +17,7 @@ from matplotlib.figure import Figure
 from matplotlib.ticker import FuncFormatter
 from numpy.typing import NDArray
 
+from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.queries.spread import delays, of_correct
 from testbed.analysis.summaries import _settings
 from testbed.analysis.theory import logistic
@@ -34,7 +35,10 @@ from testbed.reports.plots import (
     _selection,
     _style,
 )
+from testbed.reports.plots._general import labels, layout
+from testbed.reports.plots._general.cells import PlotCell, group_cells, make_comparable
 from testbed.reports.plots._renaming import rename
+from testbed.reports.plots._view import View
 
 TITLE = "how a multicast spreads"
 NEEDS = "it needs disseminations, such as those of the experiment latency"
@@ -52,45 +56,63 @@ def fits(tables: Sequence[RunTables]) -> bool:
     return _selection.count_largest(tables) <= 2 * PANELS
 
 
-def draw(tables: Sequence[RunTables]) -> Figure | None:
-    protocols = _selection.protocols(tables)
+class _Series(NamedTuple):
+    """The runs of one cell."""
+
+    arm: Arm
+    cell: Conditions
+    curves: Floats
+    style: _style.SeriesStyle
+    name: str = ""
+    """Its name in the legend, if cells share a panel."""
+
+
+def draw(tables: Sequence[RunTables], view: View | None = None) -> Figure | None:
+    """Draws a panel for each cell of the largest size. Cells that differ only in the setting
+    `view.hue` share a panel, and have no predictions there."""
+    hue, protocols = view.hue if view else "", _selection.protocols(tables)
     every = [arm for p in protocols for arm in dissemination(tables, p)]
-    if not every:
+    largest = max((n for arm in every for n in arm.sizes), default=0)
+    series = [
+        _Series(arm, arm.cell(n), curves, _style.protocol_style(arm.protocol, protocols))
+        for arm in every
+        for n in arm.sizes
+        if n == largest or hue == "nodes"
+        # No run that counts, or an engine that keeps no events: a panel would show predictions
+        # only. Without delays and rounds, all nodes have the multicast at once.
+        if (np.isfinite(curves := curves_of(tables, arm, n)) & (curves > 0)).any()
+    ]
+    if not series:
         return None
-    nodes = max(n for arm in every for n in arm.sizes)
-    every = [arm for arm in every if nodes in arm.sizes]
-    pairs = [(arm, curves_of(tables, arm, nodes)) for arm in every]
-    # No run that counts, or an engine that keeps no events: a panel would show predictions only.
-    # Without delays and rounds, all nodes have the multicast at once.
-    measured = [(arm, c) for arm, c in pairs if (np.isfinite(c) & (c > 0)).any()]
-    if not measured:
-        return None
-    arms = [arm for arm, _ in measured[: 2 * PANELS]]
-    curves = [curve for _, curve in measured[: 2 * PANELS]]
-    rows = math.ceil(len(arms) / PANELS)
-    across = math.ceil(len(arms) / rows)
+    groups = _overlay(tables, series, hue) if hue else _separate(series[: 2 * PANELS])
+    groups = groups[: 2 * PANELS]
+    series = [each for _, own in groups for each in own]
+    arms, cells = [each.arm for each in series], [each.cell for each in series]
+    rows = math.ceil(len(groups) / PANELS)
+    across = math.ceil(len(groups) / rows)
     figure, axes = _style.canvas(
         across, rows=rows, width=max(7.4, 3.9 * across), height=1 + 3.5 * rows
     )
     panels = axes if isinstance(axes, list) else [axes]
-    if len(panels) > len(arms):
+    if len(panels) > len(groups):
         panels.pop().set_visible(False)
-    finite = [c[np.isfinite(c)] for c in curves]
+    finite = [each.curves[np.isfinite(each.curves)] for each in series]
     end = 1.1 * max(float(np.quantile(c, 0.999)) for c in finite) or 1.0
     entries: dict[str, Any] = {}
-    for panel, arm, curve, name in zip(
-        panels, arms, curves, _settings.name_arms(arms), strict=True
-    ):
-        style = _style.protocol_style(arm.protocol, protocols)
-        for label, artist in _draw_panel(panel, arm, curve, nodes, end, style).items():
-            artist.set_label(label)
-            entries.setdefault(label, artist)
-        _numbers.record_clock(panel, arm.cells)
-        round_s = float(arm.values("round_s", nodes)[0])
-        entries |= _partitions.mark_healing(panel, tables, [arm.cell(nodes)], round_s)
-        panel.set_title(_style.wrap(rename(name), 36))
+    for panel, (name, own) in zip(panels, groups, strict=True):
+        rounds_s = [float(each.arm.values("round_s", each.cell.nodes)[0]) for each in own]
+        for each, round_s in zip(own, rounds_s, strict=True):
+            if end < 1:  # the axis has seconds, and its unit is the panel's longest round
+                each = each._replace(curves=each.curves * round_s / max(rounds_s))
+            for label, artist in _draw_series(panel, each, end, max(rounds_s)).items():
+                artist.set_label(label)
+                entries.setdefault(label, artist)
+            _numbers.record_clock(panel, each.arm.cells)
+        if len({*rounds_s}) == 1:
+            entries |= _partitions.mark_healing(panel, tables, [e.cell for e in own], rounds_s[0])
+        panel.set_title(_style.wrap(name, 36))
         panel.yaxis.set_major_formatter(_style.percents())
-    some_dead = any(np.isnan(curve).any() for curve in curves)
+    some_dead = any(np.isnan(each.curves).any() for each in series)
     # A restarted host may have forgotten the multicast.
     had = "had " if any(arm.faults for arm in arms) else ""
     for panel in panels[::across]:
@@ -99,27 +121,59 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     claims = _captions.claims(calm, {"push": "C1", "topology_aware": "C12"})
     if _MODEL in entries:
         claims += ", C21"
-    _style.title(figure, claims, f"{TITLE}, N = {nodes}")
-    counts = " and ".join(dict.fromkeys(str(len(curve)) for curve in curves))
-    absences = ""
+    _style.title(figure, claims, TITLE if hue == "nodes" else f"{TITLE}, N = {largest}")
+    counts = " and ".join(dict.fromkeys(str(len(each.curves)) for each in series))
+    absences, unit = "", "curve" if hue else "panel"
     if some_dead:
-        absent = [int(n) for arm in arms for n in nodes - arm.values("survivors", nodes)]
+        absent = [int(n) for each in series for n in np.isnan(each.curves).sum(axis=1)]
         absences = f"Left out: {_style.span(absent)} hosts a run that are dead or cut off. "
     shown = (
-        f"n = {counts} runs a panel, each a multicast from one host. Band: what "
+        f"n = {counts} runs a {unit}, each a multicast from one host. "
+        f"{'Line: the median run. ' if hue else ''}Band: what "
         f"{BAND[1] - BAND[0]:.0%} of the runs show at each time, without the slowest and the "
         "fastest tenth."
     )
-    if all(len(curve) == 1 for curve in curves):
-        shown = "A single run a panel: a multicast from one host."
+    if counts == "1":
+        shown = f"A single run a {unit}: a multicast from one host."
     _style.footnote(
         figure,
         f"{shown} {'Predicted: the independent reference. ' if _PREDICTED in entries else ''}"
-        f"{absences}{_captions.conditions(arm.cell(nodes) for arm in arms)}"
-        f"{_selection.left_out(tables, (arm.cell(nodes) for arm in arms))}",
+        f"{absences}{_captions.conditions(cells)}{_selection.left_out(tables, cells)}",
     )
     _captions.legend(figure, panels, [(artist, label) for label, artist in entries.items()])
     return figure
+
+
+def _separate(series: Sequence[_Series]) -> list[tuple[str, list[_Series]]]:
+    """Returns a panel with its title for each series."""
+    names = _settings.name_arms([each.arm for each in series])
+    return [(rename(name), [each]) for name, each in zip(names, series, strict=True)]
+
+
+def _overlay(
+    tables: Sequence[RunTables], series: Sequence[_Series], hue: str
+) -> list[tuple[str, list[_Series]]]:
+    """Returns the panels with their titles. Raises `UsageError` if `hue` is no setting."""
+    by_cell = {each.cell: each for each in series}
+    distinct = {cell.conditions: cell for cell in _selection.cells(tables, by_cell.__contains__)}
+    cells = make_comparable([*distinct.values()])
+    hue = layout.resolve_setting(cells, "hue", hue)
+    others = dict.fromkeys(["protocol", *layout.find_distinguishing_settings(cells, [hue])])
+    in_titles = [name for name in others if name != hue]
+    values = [value for (value,) in group_cells(cells, [hue])]
+
+    def name_series(cell: PlotCell) -> _Series:
+        each, value = by_cell[cell.conditions], cell.settings.get(hue)
+        style = _style.nth_style(values.index(value))
+        if hue == "protocol":
+            style = style._replace(colour=each.style.colour)
+        name = f"no {hue}" if value is None else labels.format_setting(hue, value)
+        return each._replace(style=style, name=name)
+
+    return [
+        (labels.describe_group(own[0], in_titles, cells), [*map(name_series, own)])
+        for own in group_cells(cells, in_titles).values()
+    ]
 
 
 def curves_of(tables: Sequence[RunTables], arm: Arm, nodes: int) -> Floats:
@@ -146,19 +200,12 @@ def share_of(curves: Floats, times: Floats) -> Floats:
     return share
 
 
-def _draw_panel(
-    axes: Axes,
-    arm: Arm,
-    curves: Floats,
-    nodes: int,
-    end: float,
-    style: _style.SeriesStyle,
-) -> dict[str, Any]:
-    """Draws one arm and its predictions. Returns the entries of the legend, by label."""
+def _draw_series(axes: Axes, series: _Series, end: float, round_s: float) -> dict[str, Any]:
+    """Draws one cell and its predictions. Returns the entries of the legend, by label."""
+    arm, nodes, curves, style = series.arm, series.cell.nodes, series.curves, series.style
     times = np.linspace(0, end, 300)
     axes.set(xlim=(0, end), ylim=(0, 1.03), xlabel="time (rounds)")
     if end < 1:  # nodes do not wait for rounds
-        round_s = float(arm.healthy["round_s"].iloc[0])
         axes.set_xlabel("time (s)")
         axes.xaxis.set_major_formatter(FuncFormatter(lambda rounds, _: f"{rounds * round_s:g}"))
     share = share_of(curves, times)
@@ -167,6 +214,9 @@ def _draw_panel(
     (line,) = axes.plot(
         times, np.median(share, axis=0), color=style.colour, lw=_style.scale_mark(2.6)
     )
+    if series.name:
+        line.set(ls=style.line)
+        return {series.name: line}
     entries: dict[str, Any] = {"median run": line, "80% of runs": band}
     if len(curves) == 1:
         entries = {"single run": line}

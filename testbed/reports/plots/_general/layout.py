@@ -101,7 +101,7 @@ def choose_layout(cells: Sequence[PlotCell], view: View) -> Layout:
     """Chooses the layout for some cells. Raises `UsageError` if the view names a setting or metric
     that the cells lack, or asks for too many lines or panels."""
     x, hue, col = (
-        [_resolve_setting(cells, role, name)] if name else []
+        [resolve_setting(cells, role, name)] if name else []
         for role, name in (("x", view.x), ("hue", view.hue), ("col", view.col))
     )
     for role, names in (("hue", hue), ("col", col)):
@@ -400,7 +400,7 @@ def _match_name_part(setting_names: Sequence[str], part: str) -> list[str]:
     )
 
 
-def _resolve_setting(cells: Sequence[PlotCell], role: str, name: str) -> str:
+def resolve_setting(cells: Sequence[PlotCell], role: str, name: str) -> str:
     """Returns the setting that the user means by `name`. Raises `UsageError` if none or several
     match."""
     matches = [
@@ -437,6 +437,11 @@ def resolve_metric(cells: Sequence[PlotCell], name: str, role: str = "y") -> str
     if name in measured_metrics:
         return name
     _refuse_course_of_run(role, name)
+    if name not in metrics.names() and match_settings(cells, name):
+        raise UsageError(
+            f"{option(role, name)}: that is a setting, and no metric; for a line with each of its "
+            f"values, use {option('hue', name)}"
+        )
     if any(_equal_terms.is_unmeasurable(name, cell.row) for cell in cells):
         reason, *_ = _equal_terms.unmeasurable_loads([cell.row for cell in cells])
         raise UsageError(f"{option(role, name)}: {reason}")

@@ -13,6 +13,7 @@ from matplotlib.colors import to_hex
 from pytest import approx
 
 from testbed.reports.plots import (
+    View,
     _style,
     core_load,
     dissemination_time,
@@ -113,6 +114,14 @@ def test_infection_curve_draws_median_band_and_predictions() -> None:
     is_clear = abs(times - 0.5) > SAMPLED
     assert predicted[is_clear, 1] == approx(np.where(times < 0.5, 0.5, 1)[is_clear])
     assert logistic[:, 1] == approx(1 / (1 + np.exp(-4 * times)))  # b N / (N - 1) = 4
+
+
+def test_infection_curve_overlays_the_values_of_a_setting() -> None:
+    """In the median run, the last host is infected after 2 rounds, and after 4."""
+    with _style.style_context():
+        (axes,) = infection_curve.draw([three_runs({2: 2, 3: 4})], View(hue="nodes")).axes
+    ends = {line.get_label(): min(x for x, y in line.get_xydata() if y == 1) for line in axes.lines}
+    assert ends == {"2 hosts": approx(2, abs=0.02), "3 hosts": approx(4, abs=0.02)}
 
 
 def test_half_the_packets_die_draws_means_and_twice_the_time_without_loss() -> None:

@@ -209,6 +209,13 @@ def test_a_number_inside_an_impairment_is_an_axis(tmp_path: Path) -> None:
         ({"x": "loss_ratio", "hue": "loss_ratio"}, "the x axis already"),
         ({"hue": "traffic"}, "is a metric"),
         ({"name": "core_load", "x": "nodes"}, "fixed axes"),
+        ({"name": "infection_curve", "x": "nodes", "hue": "protocol"}, "takes only hue"),
+        ({"name": "infection_curve", "hue": "protcol"}, "did you mean protocol"),
+        (
+            {"name": "heatmap", "x": "fan_out", "y": "loss_ratio"},
+            r'unknown plot .heatmap.*plot\(x="fan_out", hue="loss_ratio"\)',
+        ),
+        ({"x": "fan_out", "y": "loss_ratio"}, 'is a setting.*hue="loss_ratio"'),
     ],
 )
 def test_a_wrong_name_is_refused(result: testbed.Result, roles: Any, message: str) -> None:

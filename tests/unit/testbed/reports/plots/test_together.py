@@ -229,6 +229,19 @@ def test_directories_that_differ_in_a_setting_of_the_run_have_two_lines(
     assert sum("check_ms = " in text for text in labels(figure)) == 2
 
 
+def test_overlaid_infection_curves_have_a_panel_for_each_other_setting(
+    runs: Runs, tmp_path: Path
+) -> None:
+    one, view = (
+        runs("latency", "nodes=4", "repeats=2", "loss_ratio=0,0.3"),
+        plots.View(hue="protocol"),
+    )
+    drawn = plots.draw([one], tmp_path, ["infection_curve"], view=view, formats=["svg"])
+    numbers = pd.read_csv(drawn["infection_curve_hue_protocol"].with_suffix(".csv"))
+    curves = numbers.groupby("panel")["series"].unique().map(list).to_dict()
+    assert curves == {loss: ["push", "topology_aware"] for loss in ("loss 0%", "loss 30%")}
+
+
 @pytest.mark.parametrize(("losses", "fits"), [("0,0.3", True), ("0,0.1,0.2,0.3", False)])
 def test_infection_curves_show_all_cells_or_only_come_by_name(
     losses: str, fits: bool, runs: Runs
