@@ -45,9 +45,7 @@ def find_timers(protocol: type[api.Protocol], cell: Cell) -> tuple[Timer, ...]:
     that fails in the dry run has none."""
     if protocol.on_timer is api.Protocol.on_timer:
         return ()
-    in_one_subnet, setup = _dry_run.make_setups(protocol, cell)
-    if _dry_run.call_in_child(_watch_timers, setup) is None:
-        setup = in_one_subnet
+    setup = _dry_run.choose_setup(_watch_timers, _dry_run.make_setups(protocol, cell))
     timers = _search(setup)
     if timers and cell.nodes > setup.nodes:
         # A period may grow with the group. The sampled nodes get hardly any message, so their
