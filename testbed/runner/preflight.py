@@ -5,16 +5,16 @@ from __future__ import annotations
 import warnings
 from collections.abc import Callable, Iterable
 from dataclasses import replace
-from typing import Any, TypeVar
+from typing import TypeVar
 
 from agents import _large_messages, registry
 from agents.options import OptionError, make
 from agents.runtime.watchdog import Hung
 from testbed.errors import Notice, UsageError
-from testbed.experiment import Cell, Experiment
+from testbed.experiment import Cell, Experiment, _dry_run
 from testbed.experiment.programs import catalog
 from testbed.simulator.sandbox import captured_output, payload_probe
-from testbed.simulator.sandbox.watchdog import describe_hang, time_limit
+from testbed.simulator.sandbox.watchdog import call_time_limit, describe_hang, time_limit
 
 NODES, ROUNDS = payload_probe.NODES, payload_probe.ROUNDS
 """The size of the trial simulation: its maximum number of nodes, and its rounds."""
@@ -39,9 +39,8 @@ def preflight_check(cells: Iterable[Cell]) -> None:
             ]
         if failures and cell.run.messages:  # the probe multicasts
             warnings.warn(
-                f"{cell.protocol} fails: {failures[0]}. That was in a trial with all hosts in one "
-                "subnet, on which no result or verdict rests; `testbed check` shows the shortest "
-                "way to the error",
+                f"{cell.protocol} fails: {failures[0]}. That was in a short trial, on which no "
+                "result or verdict rests; `testbed check` shows the shortest way to the error",
                 Notice,
                 stacklevel=2,
             )
@@ -107,20 +106,27 @@ def _select_user_protocol_cells(cells: Iterable[Cell]) -> list[Cell]:
 
 
 @captured_output.capture_output()
-def _run_probe(cell: Cell, probe: Callable[[registry.Plugin, Any, int], _Result]) -> _Result | None:
-    """Calls `probe` with the cell's protocol, its options and a small number of nodes, and returns
-    the result. Returns None if the options do not fit so few nodes. Raises `UsageError` if the
-    protocol hangs."""
-    path = cell.protocol_source
-    plugin = registry.load(path)
-    nodes = min(cell.nodes, NODES)
+def _run_probe(cell: Cell, probe: Callable[..., _Result]) -> _Result | None:
+    """Calls `probe` with the cell's protocol, its options and a few nodes in the cell's subnets,
+    and returns the result. Returns None if the options do not fit so few nodes. Raises `UsageError`
+    if the protocol hangs in the cell's own network."""
+    plugin = registry.load(cell.protocol_source)
+    groups = _dry_run.shrink_groups(cell, NODES)
     try:
         options = make(plugin.protocol.Options, cell.options)
-        plugin.protocol.check(options, nodes)
+        plugin.protocol.check(options, len(groups))
     except OptionError:
         return None  # the loader has checked the options for the real number of nodes
     try:
-        with time_limit():
-            return probe(plugin, options, nodes)
+        try:
+            with time_limit():
+                return probe(plugin, options, len(groups), groups=groups)
+        except Hung:
+            if len(groups) == cell.nodes:
+                raise
+        # The protocol may have looked for more peers than the small subnets have.
+        with call_time_limit([str(plugin.path)]):
+            groups = _dry_run.shrink_groups(cell, cell.nodes)
+            return probe(plugin, options, cell.nodes, groups=groups)
     except Hung as error:
         raise UsageError(f"{cell.protocol}: {describe_hang(error, str(plugin.path))}") from None

@@ -5,9 +5,11 @@ They gossip only ids, or encode their payloads without `ENCODES`, as version 0.1
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import Any
 
-from agents.api import Broadcast, Send
+from agents.api import Broadcast, Send, View
+from agents.groups import subnets
 from agents.registry import Plugin
 from testbed.simulator.sandbox.driver import ROUND_S, Sandbox
 from testbed.simulator.sandbox.schedule import Schedule
@@ -15,27 +17,44 @@ from testbed.simulator.sandbox.schedule import Schedule
 NODES, ROUNDS = 16, 8
 PAYLOAD = b"payload"
 
+_Groups = tuple[tuple[range, ...], ...]
 
-def play(plugin: Plugin, options: Any, nodes: int, payload: bytes = PAYLOAD) -> Sandbox:
-    """A few rounds of one multicast, without faults."""
-    world = Sandbox(plugin, options, Schedule(nodes=nodes, delay_s=0.001, payloads=(payload,)))
+
+@dataclass(frozen=True)
+class _NestedSchedule(Schedule):
+    groups: _Groups = ()
+
+    @property
+    def views(self) -> tuple[View, ...]:
+        spans = subnets(self.groups)
+        views = (View(node, own, spans, self.seed) for node, own in enumerate(self.groups))
+        return tuple(views) or super().views
+
+
+def play(
+    plugin: Plugin, options: Any, nodes: int, payload: bytes = PAYLOAD, groups: _Groups = ()
+) -> Sandbox:
+    """A few rounds of one multicast, without faults. `groups` has the `View.groups` of each node;
+    by default all nodes share one subnet."""
+    schedule = _NestedSchedule(nodes=nodes, delay_s=0.001, payloads=(payload,), groups=groups)
+    world = Sandbox(plugin, options, schedule)
     world.advance(ROUNDS * ROUND_S)
     return world
 
 
-def hides_payloads(plugin: Plugin, options: Any, nodes: int = NODES) -> bool:
+def hides_payloads(plugin: Plugin, options: Any, nodes: int = NODES, groups: _Groups = ()) -> bool:
     """Whether nodes deliver although nobody sends the payload as it is. Messages that depend on
     the payload, but not up to its last byte, have cut it short: that is a mistake."""
     if plugin.protocol.ENCODES or plugin.protocol.AGREES:
         return False
-    world = play(plugin, options, nodes)
+    world = play(plugin, options, nodes, groups=groups)
     bodies = _bodies(world)
     unfounded = any(at.kind == "deliver" and at.text for at in world.history)
     if not unfounded or any(PAYLOAD in body for body in bodies):
         return False
 
     def changes_with(payload: bytes) -> bool:
-        return _bodies(play(plugin, options, nodes, payload)) != bodies
+        return _bodies(play(plugin, options, nodes, payload, groups)) != bodies
 
     return changes_with(PAYLOAD[:-1] + b"!") or not changes_with(PAYLOAD.upper())
 

@@ -44,8 +44,25 @@ def test_a_loop_that_begins_later_ends_a_simulation(
         simulation.simulate(loaded, seed=1, folder=tmp_path, progress=Progress())
 
 
+@pytest.mark.parametrize(
+    ("least", "settings"),
+    [(2, "nodes=16"), (2, "nodes=64 topology=star subnets=16"), (9, "nodes=20")],
+)
+def test_a_protocol_need_not_work_in_subnets_that_the_experiment_lacks(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, least: int, settings: str
+) -> None:
+    monkeypatch.setattr(watchdog, "PATIENCE_S", 1.0)
+    loop = f"while not {least} <= len(self.view.groups[0]) < self.view.nodes: pass"
+    (file := tmp_path / "mine.py").write_text(
+        RIGHT.replace("return sends", f"{loop}\n        return sends")
+    )
+    preflight_check(
+        experiment.load("latency", protocols=[str(file)], settings=settings.split()).cells
+    )
+
+
 def test_an_exception_is_told_at_once(tmp_path: Path) -> None:
-    with pytest.warns(Notice, match="mine fails: NameError: name 'sent'.* one subnet.* no result"):
+    with pytest.warns(Notice, match="mine fails: NameError: name 'sent'.* short trial.* no result"):
         preflight_check(latency(tmp_path, "return sends", "return sent").cells)
 
 
