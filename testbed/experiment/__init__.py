@@ -10,6 +10,7 @@ groups runs that share faults, and `orders` starts them. `expectations` are the 
 
 `horizon` decides when hosts and simulator stop a run. `_saturation` has the one rule for the length
 of a saturated run, and `_timer_search` finds the recurring timers, which each cell keeps.
+`_send_schedule` adds the periods of the sends, and `_early_load` finds what such a run misses.
 `_sources` copies the files that a user's script or protocol has opened; the audit hook
 `agents._opened_files` records them in every process.
 """

@@ -12,7 +12,9 @@ from agents._hooks import defines, find_owner, get_hook
 from agents.api import Protocol
 from agents.options import make
 from testbed.experiment._dry_run import keeps_sending
-from testbed.experiment._timer_search import find_timers
+from testbed.experiment._early_load import find_early_loads
+from testbed.experiment._steady_state import is_memoryless
+from testbed.experiment._timer_search import add_send_periods, find_timers
 from testbed.experiment.cells import Cell
 from testbed.experiment.programs import catalog
 
@@ -42,14 +44,19 @@ def runs_until_quiet(cell: Cell) -> bool:
 
 
 def with_timers(cell: Cell, *, has_bounds: bool = True) -> Cell:
-    """Returns the cell with its protocol's recurring timers. A shipped protocol is spared the dry
-    run unless the length of a run or a bound depends on them."""
+    """Returns the cell with its protocol's recurring timers, and a saturated cell also with the
+    periods of its sends and its `early_loads`. A shipped protocol is spared the dry run unless the
+    length of a run or a bound depends on it."""
     if catalog.find(cell.protocol_source):
         return cell
     plugin = catalog.load(cell.protocol_source)
     if plugin.path.parent == registry.FOLDER and cell.run.kind != "saturated" and not has_bounds:
         return cell
-    return replace(cell, timers=find_timers(plugin.protocol, cell))
+    cell = replace(cell, timers=find_timers(plugin.protocol, cell))
+    if cell.run.kind != "saturated" or is_memoryless(cell.protocol_source, cell.options):
+        return cell
+    cell = replace(cell, timers=add_send_periods(plugin.protocol, cell))
+    return replace(cell, early_loads=find_early_loads(plugin.protocol, cell))
 
 
 def knows_options(protocol: type[Protocol], hook: str) -> bool:

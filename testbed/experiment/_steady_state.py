@@ -21,6 +21,11 @@ LONG_RUN_ROUNDS = 100
 """A saturated run of this length sees the usual timers of a protocol several times."""
 
 
+def is_memoryless(protocol: str, options: Mapping[str, Any]) -> bool:
+    """Returns whether a host that has the multicast is known to do the same in every round."""
+    return protocol in MEMORYLESS_PROTOCOLS and options.get("retention") == "forever"
+
+
 def is_steady(
     protocol: str, options: Mapping[str, Any], settings: RunSettings, graph: Graph | None
 ) -> bool:
@@ -30,7 +35,7 @@ def is_steady(
     could carry all packets, and the warm-up covers the longest delay between two hosts.
     `graph` may be None if no link has a delay or a rate.
     """
-    if protocol not in MEMORYLESS_PROTOCOLS or options.get("retention") != "forever":
+    if not is_memoryless(protocol, options):
         return False
     if settings.sources != "all" or settings.transport == "tcp":
         return False

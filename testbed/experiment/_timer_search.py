@@ -2,15 +2,15 @@
 
 The group first runs as usual, until each timer has shown its period or is always cancelled. Then
 the timers fire on without rounds and messages. That is cheap even for a period of hours, and tells
-a few retries from an endless series. A schedule that counts rounds or firings is not seen.
+a few retries from an endless series. `_send_schedule.py` finds the schedules that count rounds
+or firings, and the timers that change no send.
 """
 
 from __future__ import annotations
 
-import re
 import time
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from heapq import heappop
@@ -19,10 +19,10 @@ from math import ceil, inf, isclose
 from statistics import fmean
 
 from agents import api
-from testbed.experiment import _dry_run
+from testbed.experiment import _dry_run, _send_schedule
 from testbed.experiment._dry_run import Setup
 from testbed.experiment._steady_state import LONG_RUN_ROUNDS
-from testbed.experiment._timers import Timer
+from testbed.experiment._timers import Timer, strip_numbers
 from testbed.experiment.cells import Cell
 
 _WATCHED_FIRINGS = 3
@@ -38,41 +38,72 @@ _PACE_GAP = 1.8
 such a gap, but levels of a hierarchy often double their periods."""
 _SAMPLED_NODES = 8
 """So many nodes of a large cell are tried with their true views."""
+_RANDOM_TOLERANCE = 0.2
+"""Two means of the same random intervals differ by less than this share."""
+
+_Search = Callable[[Setup], dict[tuple[str, int], Timer]]
+"""Returns timers by their kind, and their rank among the periods of that kind."""
 
 
 def find_timers(protocol: type[api.Protocol], cell: Cell) -> tuple[Timer, ...]:
-    """Returns the recurring timers that are slower than a round, with the slowest first. A protocol
-    that fails in the dry run has none."""
+    """Returns the recurring timers that are slower than a round and change the sends, with the
+    slowest first. A protocol that fails in the dry run has none."""
     if protocol.on_timer is api.Protocol.on_timer:
         return ()
     setup = _dry_run.choose_setup(_watch_timers, _dry_run.make_setups(protocol, cell))
-    timers = _search(setup)
+    timers = _search_cell(_watch_timers, setup, cell)
+    has_outages = bool(timers and (cell.faults or cell.losses()))
+    return tuple(
+        timer
+        for timer in timers
+        if not _dry_run.call_in_child(_send_schedule.SilenceTest(timer, has_outages), setup)
+    )
+
+
+def add_send_periods(protocol: type[api.Protocol], cell: Cell) -> tuple[Timer, ...]:
+    """Returns the cell's timers and the further periods of its sends, with the slowest first."""
+    smallest = _dry_run.make_setups(protocol, cell, _send_schedule.NODES)[0]
+    setups = smallest, *_dry_run.make_setups(protocol, cell)
+    setup = _dry_run.choose_setup(_send_schedule.find_periods, setups)
+    timers = [*cell.timers]
+    for period in _search_cell(_send_schedule.find_periods, setup, cell):
+        # A timer may leave its sends to the next round. Only a random period has no whole rounds.
+        rounds = period.period_s / setup.round_s
+        tolerance = 0.01 if isclose(rounds, round(rounds)) else _RANDOM_TOLERANCE
+        if not any(isclose(each.period_s, period.period_s, rel_tol=tolerance) for each in timers):
+            timers.append(period)
+    return tuple(sorted(timers, key=lambda timer: -timer.period_s))
+
+
+def _search_cell(search: _Search, setup: Setup, cell: Cell) -> list[Timer]:
+    """Returns the timers of a small group, with the periods that they have in the whole cell."""
+
+    def run(setup: Setup) -> dict[tuple[str, int], Timer]:
+        return _dry_run.call_in_child(search, setup) or {}
+
+    found = run(setup)
+    timers = {**found}
     if timers and cell.nodes > setup.nodes:
         # A period may grow with the group. The sampled nodes get hardly any message, so their
         # period counts only if such silence does not change it in the small group.
         groups = tuple(map(cell.graph().groups, range(cell.nodes)))
-        sample = replace(setup, nodes=_SAMPLED_NODES)
-        small, large = _search(sample), _search(replace(sample, groups=groups))
-        timers = {
-            key: large.get(key, timer) if _has_period(small.get(key), timer.period_s) else timer
-            for key, timer in timers.items()
-        }
+        sample = replace(setup, nodes=min(_SAMPLED_NODES, setup.nodes // 2))
+        for key, timer in run(replace(sample, groups=groups)).items():
+            has_changed = key in found and timer != found[key]
+            if has_changed and _has_period(run(sample).get(key), found[key].period_s):
+                timers[key] = timer
     if timers and cell.run.round_s is None:
-        slower = _search(replace(setup, round_s=2 * setup.round_s))
-        for key, timer in _search(setup).items():
+        slower = run(
+            replace(_send_schedule.shorten(setup, found.values()), round_s=2 * setup.round_s)
+        )
+        for key, timer in found.items():
             if _has_period(slower.get(key), 2 * timer.period_s):
                 timers[key] = replace(timers[key], round_s=setup.round_s)
-    return tuple(sorted(timers.values(), key=lambda timer: -timer.period_s))
+    return sorted(timers.values(), key=lambda timer: -timer.period_s)
 
 
 def _has_period(timer: Timer | None, period_s: float) -> bool:
-    """The tolerance allows for the mean of random intervals."""
-    return timer is not None and isclose(timer.period_s, period_s, rel_tol=0.2)
-
-
-def _search(setup: Setup) -> dict[tuple[str, int], Timer]:
-    """Returns the timers by their kind, and their rank among the periods of that kind."""
-    return dict(_dry_run.call_in_child(_watch_timers, setup) or {})
+    return timer is not None and isclose(timer.period_s, period_s, rel_tol=_RANDOM_TOLERANCE)
 
 
 def _watch_timers(setup: Setup) -> dict[tuple[str, int], Timer]:
@@ -83,11 +114,6 @@ def _watch_timers(setup: Setup) -> dict[tuple[str, int], Timer]:
             timer for alike in _group_by_pace(series) for timer in _summarise(alike, setup.round_s)
         )
     }
-
-
-def _strip_numbers(name: str) -> str:
-    """Returns a timer's kind. A name may have the number of a peer, a message or a firing."""
-    return re.sub(r"\d+", "", name)
 
 
 @dataclass(eq=False)
@@ -199,7 +225,7 @@ class _WatchedGroup(_dry_run.Group):
                 is_endless = series.recurs_at(series.times_s[-1]) and not series.is_backing_off()
                 found = series if is_endless else None
             if found:
-                recurring[_strip_numbers(series.name)].append(found.merge_cycles())
+                recurring[strip_numbers(series.name)].append(found.merge_cycles())
         return recurring
 
     def _run_rounds(self) -> None:
@@ -216,11 +242,11 @@ class _WatchedGroup(_dry_run.Group):
         """Returns the timers that are set, without the timeouts that are always cancelled."""
         cancelled = {kind for kind, at_s in self._cancelled_s.items() if at_s > self.now / 3}
         timeouts = cancelled - self._fired_kinds
-        return [key for key in self.timers if _strip_numbers(key[1]) not in timeouts]
+        return [key for key in self.timers if strip_numbers(key[1]) not in timeouts]
 
     def _run_timers_alone(self) -> None:
         self.timers = {key: self.timers[key] for key in self._list_awaited()}
-        awaited_kinds = self._fired_kinds | {_strip_numbers(name) for _, name in self.timers}
+        awaited_kinds = self._fired_kinds | {strip_numbers(name) for _, name in self.timers}
         timeouts = self._cancelled_s.keys() - awaited_kinds
         self.receivers = frozenset()
         while self.events and time.process_time() < 0.9 * _dry_run.TIMEOUT_S:
@@ -228,19 +254,19 @@ class _WatchedGroup(_dry_run.Group):
             if isinstance(name, tuple) or self.timers.get((me, name)) != serial:
                 continue
             is_known = len(self._series[me, name].times_s) >= _MAX_FIRINGS
-            if not is_known and _strip_numbers(name) not in timeouts:
+            if not is_known and strip_numbers(name) not in timeouts:
                 self.fire_timer(me, name)
 
     def fire_timer(self, me: int, name: str) -> None:
         self._firing = self._series[me, name]
         self._firing.times_s.append(self.now)
-        self._fired_kinds.add(_strip_numbers(name))
+        self._fired_kinds.add(strip_numbers(name))
         super().fire_timer(me, name)
         self._firing = None
 
     def set_timer(self, me: int, name: str, due_s: float) -> None:
-        kind, series = _strip_numbers(name), _Series(name)
-        if self._firing and _strip_numbers(self._firing.name) == kind:
+        kind, series = strip_numbers(name), _Series(name)
+        if self._firing and strip_numbers(self._firing.name) == kind:
             series = self._firing  # "sync 2" continues "sync 1"
         series = self._series.setdefault((me, name), series)
         if due_s > series.due_s:
@@ -250,5 +276,5 @@ class _WatchedGroup(_dry_run.Group):
 
     def cancel_timer(self, me: int, name: str) -> None:
         if (me, name) in self.timers:
-            self._cancelled_s[_strip_numbers(name)] = self.now
+            self._cancelled_s[strip_numbers(name)] = self.now
         super().cancel_timer(me, name)

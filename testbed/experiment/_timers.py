@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from itertools import count
@@ -26,9 +27,10 @@ _MAX_BIAS = 0.05
 
 @dataclass(frozen=True, slots=True)
 class Timer:
-    """A timer that fires again and again."""
+    """A timer that fires again and again, or another schedule by which the sends repeat."""
 
     name: str
+    """Empty for a schedule that counts rounds or firings, or that reads the time."""
     period_s: float
     """The mean time between two firings on one host."""
     warm_up_s: float = 0.0
@@ -55,7 +57,13 @@ class Timer:
 
 
 def _describe_period(name: str, rounds: float) -> str:
-    return f'the timer "{name}" fires every {round(rounds, 1):,.10g} rounds'
+    subject = f'the timer "{name}" fires' if name else "the protocol's sends repeat"
+    return f"{subject} every {round(rounds, 1):,.10g} rounds"
+
+
+def strip_numbers(name: str) -> str:
+    """Returns a timer's kind. A name may have the number of a peer, a message or a firing."""
+    return re.sub(r"\d+", "", name)
 
 
 def find_bias(
@@ -81,7 +89,7 @@ def describe_bias(slow_timer: Mapping[str, Any], cells: str = "") -> tuple[str, 
     ((setting, value),) = slow_timer["needs"].items()
     flaw = "not counted over two or more whole periods"
     if setting == "warmup_rounds":
-        flaw = "counted before the timer had settled"
+        flaw = f"counted before the {'timer' if slow_timer['name'] else 'sends'} had settled"
     return f"{timer}, and the load{cells} was {flaw}", f"measure it again with {setting} = {value}"
 
 

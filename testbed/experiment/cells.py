@@ -70,6 +70,9 @@ class Cell:
     may_share_faults: bool = False
     """Whether many runs may share one draw of random faults to save time, even in virtual time.
     `testbed.experiment.faults.sampling` says when that is harmless."""
+    early_loads: tuple[str, ...] = ()
+    """For a saturated cell, those of "core", "link" and "router" that a spreading multicast loads
+    with first copies or in its first rounds. The runs do not count these packets."""
 
     def graph(self) -> Graph:
         """Returns the network of this cell. Cells with the same network share one object."""
@@ -128,6 +131,8 @@ class Experiment:
                 del cell["dead_ratio"]
             if not cell["timers"]:
                 del cell["timers"], cell["max_run_rounds"]
+            if not cell["early_loads"]:
+                del cell["early_loads"]
             cell["run"] |= dict.fromkeys(cell.pop("fixed_autos"))
         for bound in values["expect"]:
             if not bound["grows"]:  # such bounds must equal those of older manifests

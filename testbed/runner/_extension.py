@@ -307,7 +307,7 @@ def _key(cell: StoredCell) -> str:
     """Equal for cells with the same conditions, wherever their files lie."""
     unlike = ["index", "protocol_source", "checked", "left_out", "first_repeat", "fixed_autos"]
     unlike.append("dead_ratio")  # it is also among the faults
-    unlike += ["timers", "max_run_rounds", "may_share_faults"]
+    unlike += ["timers", "max_run_rounds", "may_share_faults", "early_loads"]
     lengths = dict.fromkeys(_length_settings(cell["run"]["kind"]), 0)
     run = {**cell["run"], **lengths, "overlay": ""}
     conditions = {name: cell[name] for name in cell if name not in unlike} | {"run": run}
@@ -321,4 +321,6 @@ def _as_json(cell: Mapping[str, Any]) -> StoredCell:
         del stored["dead_ratio"]
     if not stored["timers"]:
         del stored["timers"], stored["max_run_rounds"]
+    if not stored["early_loads"]:
+        del stored["early_loads"]
     return stored

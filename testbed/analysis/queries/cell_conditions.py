@@ -87,6 +87,8 @@ class Conditions:
     results have none, and the switches of a live `Topo` cannot count them."""
     timers: tuple[Timer, ...] = ()
     """The protocol's known recurring timers, with the slowest first. Older results have none."""
+    early_loads: Sequence[str] = ()
+    """The kinds of place with a load that saturated runs miss. Older results have none."""
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, Conditions) and not differences([self, other])

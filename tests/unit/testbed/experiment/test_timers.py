@@ -8,6 +8,7 @@ import testbed
 from testbed import experiment
 from testbed.analysis.queries._independent_runs import find_unfired_timer
 from testbed.experiment import Cell, _saturation
+from testbed.experiment._send_schedule import find_cycle
 from testbed.experiment._timers import Timer, fit_periods
 
 PROTOCOL = """
@@ -108,6 +109,90 @@ SCHEDULES = {
 @pytest.mark.parametrize(("code", "periods_s"), SCHEDULES.values(), ids=SCHEDULES)
 def test_only_recurring_timers_count(tmp_path: Path, code, periods_s) -> None:
     assert [timer.period_s for timer in load(tmp_path, code).timers] == periods_s
+
+
+SENDS = """
+from agents.api import Send, SetTimer
+from agents.protocols.push import Push
+
+class Timed(Push):
+    k = fired = due = flag = heard = 0
+
+    def on_start(self, now):
+        return [SetTimer("tick", {period_s})] if {period_s} else []
+
+    def on_timer(self, name, now):
+        self.fired += 1
+        {timer}
+        return [SetTimer(name, now + {period_s})]
+
+    def on_message(self, message, sender, now):
+        self.heard = now
+        return super().on_message(message, sender, now)
+
+    def on_round(self, k, now):
+        self.k, self.now = k, now
+        return super().on_round(k, now)
+
+    def is_due(self, now, later):
+        if is_due := now >= self.due:
+            self.due = later
+        return is_due
+
+    def draw(self):
+        far, self.flag = {far}, 0
+        return [self.view.me ^ (self.view.nodes // 2 if far else 1)]
+"""
+"""Each host sends one packet a round, so only its target shows the schedule."""
+
+
+def load_sends(folder: Path, far: str, period_s=0, timer: str = "", settings: str = "") -> Cell:
+    path = write(folder, {})
+    (folder / "timed.py").write_text(SENDS.format(far=far, period_s=period_s, timer=timer))
+    return experiment.load(path, settings=settings.split()).cells[0]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("code", "rounds"),
+    [
+        (("self.k % 60 == 0",), 120),
+        (("self.k % 600 == 0",), 1200),
+        (("self.k % (5 * self.view.nodes) == 0", 0, "", "nodes=16"), 160),
+        (("self.is_due(self.now, self.now + 35)",), 140),
+        (("self.rng.random() < 0.02",), 100),
+        (("self.flag", 3, "self.flag = self.fired % 15 == 0"), 180),
+        (("self.flag", 600, "self.flag = 1"), 2400),
+        (("0", 600), 100),
+        (("self.rng.random() < 0.5", 600, "self.rng.random()"), 100),
+        (("self.flag", 600, "self.flag = now - self.heard > 1200"), 100),
+        (("self.flag", 600, "self.flag = now - self.heard > 1200", "loss_ratio=0.5"), 2400),
+    ],
+)
+def test_runs_last_whole_periods_of_the_sends(tmp_path: Path, code, rounds) -> None:
+    assert _saturation.plan_runs(load_sends(tmp_path, *code), 1)[1] == rounds
+
+
+@pytest.mark.parametrize(
+    ("far", "rounds"), [("self.k % 60 == 0", 120), ("self.is_due(self.now, self.now + 30)", 600)]
+)
+def test_a_schedule_in_rounds_follows_the_round_of_hosts(tmp_path: Path, far, rounds) -> None:
+    cell = load_sends(tmp_path, far, settings="round_s=auto")
+    assert _saturation.plan_runs(cell, 1, in_real_time=True, round_s=0.1) == (3, rounds)
+
+
+@pytest.mark.parametrize(
+    ("values", "cycle"),
+    [
+        ([2] * 8, (1, 0)),
+        ([0, 0, 1] * 2, (3, 0)),
+        ([5, 5, 5, *[0, 1] * 3], (2, 3)),
+        ([0, 0, 0, 0, 0, 1, 0, 0], (0, 0)),
+        ([*range(8)], (0, 0)),
+    ],
+)
+def test_a_cycle_repeats_until_the_end(values, cycle) -> None:
+    assert find_cycle(values) == cycle
 
 
 def test_a_fast_random_timer_hides_no_slow_one_of_its_name(tmp_path: Path) -> None:

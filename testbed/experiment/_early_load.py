@@ -1,0 +1,141 @@
+"""Finds the places that a spreading multicast loads more than a saturated run shows, in a dry run.
+
+A saturated run counts after its warm-up, when every host has the multicast. It misses the packets
+that a host forwards on its first copy, and an early phase with other targets.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from math import ceil, sqrt
+
+from agents import api, groups
+from testbed.experiment import _dry_run, _saturation
+from testbed.experiment._dry_run import Setup
+from testbed.experiment.cells import Cell
+from topologies.graph import Graph
+
+_MAX_NODES = 128
+"""An early load that grows with the group stands out better in a larger one."""
+_LARGEST_GROUP = 512
+"""The dry run of a larger group would not end in time."""
+_EARLY_ROUNDS = 24
+"""Gossip reaches such a group within half of these rounds."""
+_WINDOWS = (1, 4, 16)
+"""The numbers of rounds over which the early and the late load are compared."""
+_DEVIATIONS = 4
+"""The early load must exceed the highest late one by so many standard deviations of a Poisson
+count."""
+
+
+def find_early_loads(protocol: type[api.Protocol], cell: Cell) -> tuple[str, ...]:
+    """Returns those of "core", "link" and "router" that have an early load. A protocol that fails
+    in the dry run has none."""
+    round_s = cell.run.planned_round_s
+    warm_up = cell.run.warmup_rounds + _saturation.plan_timer_warm_up(cell)
+    rounds = min(max(_EARLY_ROUNDS, warm_up), _dry_run.MAX_ROUNDS)
+    places = _find_places(protocol, cell, rounds)
+    periods = (each.warm_up_rounds(round_s) + each.period_rounds(round_s) for each in cell.timers)
+    if places and (period := min(ceil(max(periods, default=0)), _dry_run.MAX_ROUNDS)) > rounds:
+        # The early peak may be the first of a schedule, which the runs do count.
+        longer = _find_places(protocol, cell, period)
+        return places if longer is None else longer
+    return places or ()
+
+
+def _find_places(protocol: type[api.Protocol], cell: Cell, rounds: int) -> tuple[str, ...] | None:
+    """Compares so many early rounds with as many late ones. Returns None if the protocol fails."""
+    # Small subnets may lack the peers that the protocol draws, and a large group may take too long.
+    for max_nodes in _MAX_NODES, _dry_run.MAX_NODES, _LARGEST_GROUP:
+        setup = _dry_run.make_setups(protocol, cell, max_nodes)[0]
+        kept = _dry_run.sample_nodes(cell, max_nodes)
+        subnets = [kept[span.start : span.stop] for span in groups.subnets(setup.groups)]
+        setup = replace(
+            setup,
+            rounds=2 * rounds,
+            all_hold=protocol.multicast is api.Protocol.multicast,
+            places=tuple(
+                tuple(
+                    _list_places(cell.graph(), senders[0], receivers[-1]) for receivers in subnets
+                )
+                for senders in subnets
+            ),
+        )
+        if (places := _dry_run.call_in_child(_compare_loads, setup)) is not None:
+            return places
+    return None
+
+
+def _list_places(graph: Graph, sender: int, receiver: int) -> tuple[str, ...]:
+    """Returns the kinds of place that count a packet between two nodes."""
+    path = graph.path(sender, receiver)
+    hops = (graph.host(sender).subnet, *path, graph.host(receiver).subnet)
+    counts = {
+        "core": any(map(graph.leaves_core, path, hops, hops[2:])),
+        "link": len(path) > 1,
+        "router": bool(path),
+    }
+    return tuple(place for place in counts if counts[place])
+
+
+def _compare_loads(setup: Setup) -> tuple[str, ...]:
+    loads, forwarded = _count_loads(setup)
+    half = setup.rounds // 2
+    late = {place: by_round[half:] for place, by_round in loads.items()}
+    if not any(map(any, late.values())) and setup.protocol.hold is not api.Protocol.hold:
+        # The protocol stops. Its saturated load is that of the rounds up to its last send.
+        held, _ = _count_loads(replace(setup, all_hold=True))
+        end = max(
+            (k for each in held.values() for k, load in enumerate(each, 1) if load), default=0
+        )
+        late = {place: held[place][end // 2 : end] for place in loads}
+    return tuple(
+        place
+        for place in sorted(loads)
+        if place in forwarded or has_higher_peak(loads[place][:half], late[place])
+    )
+
+
+def _count_loads(setup: Setup) -> tuple[dict[str, list[int]], set[str]]:
+    """Returns each place's packets by round, summed over a few multicasts, and the places that a
+    first copy was forwarded through."""
+    loads: dict[str, list[int]] = defaultdict(lambda: [0] * setup.rounds)
+    forwarded = set()
+    spans = groups.subnets(setup.groups)
+    subnet_of = [number for number, span in enumerate(spans) for _ in span]
+    for seed in range(min(_dry_run.MULTICASTS, ceil(_MAX_NODES / setup.nodes))):
+        for index, call in _list_calls(setup, seed):
+            is_first_copy = call.delivers and call.method in ("multicast", "on_message")
+            for to, _ in call.sends:
+                for place in setup.places[subnet_of[call.node]][subnet_of[to]]:
+                    loads[place][index] += 1
+                    if is_first_copy and to != call.argument:  # a reply forwards nothing
+                        forwarded.add(place)
+    return loads, forwarded
+
+
+def _list_calls(setup: Setup, seed: int) -> Iterator[tuple[int, _dry_run.Call]]:
+    """Yields each call of one multicast's run, with the index of its round."""
+    group = _dry_run.Group(setup, seed)
+    group.calls = []
+    group.start()
+    for index in range(setup.rounds):
+        group.sent = 0  # only messages that multiply may reach the group's limit
+        group.run_round(index + 1)
+        yield from ((index, call) for call in group.calls)
+        group.calls.clear()
+        if group.sent > _dry_run.MAX_MESSAGES:
+            return
+
+
+def has_higher_peak(early: Sequence[int], late: Sequence[int]) -> bool:
+    """Returns whether some early rounds carried clearly more packets than any as many late ones."""
+
+    def find_peak(loads: Sequence[int], width: int) -> int:
+        return max(sum(loads[at : at + width]) for at in range(len(loads) - width + 1))
+
+    widths = (width for width in _WINDOWS if width <= min(len(early), len(late)))
+    peaks = ((find_peak(early, width), find_peak(late, width)) for width in widths)
+    return any(first > last + _DEVIATIONS * sqrt(last) for first, last in peaks)
