@@ -19,6 +19,8 @@ from testbed.analysis.summaries._row import Row
 from testbed.experiment._sources import FOLDER, PLACEHOLDER, file_digest
 from testbed.experiment._typed_bounds import is_law_on
 
+_OF_SATURATED_RUNS = ("kind", "sources", "rounds", "warmup_rounds")
+
 
 def write_command(
     run_dir: Path, manifest: Mapping[str, Any], change: Change, rows: Sequence[Row]
@@ -42,8 +44,9 @@ def write_command(
         words.append(f"--{steps[0]['variant']}")
     for protocol in _list_typed(steps, "protocols"):
         words += ["--protocol", _locate(protocol, run_dir, manifest)]
+    replaced = {*settings, *(_OF_SATURATED_RUNS if change.experiment == "latency" else ())}
     for setting in _list_typed(steps, "settings"):
-        if setting.partition("=")[0].removeprefix("run.") not in settings:
+        if setting.partition("=")[0].removeprefix("run.") not in replaced:
             words += ["--set", _locate(setting, run_dir, manifest)]
     for metric in () if change.experiment else _list_typed(steps, "metrics"):
         words += ["--metric", metric]

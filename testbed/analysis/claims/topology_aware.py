@@ -41,6 +41,7 @@ from testbed.analysis.theory.topology_aware_crossings import topology_aware_cros
 from testbed.analysis.verdicts import (
     _constant_load,
     _larger_sizes,
+    _load_samples,
     _one_size,
     _predicted_load,
     _predicted_time,
@@ -264,7 +265,7 @@ def assess_load(arm: Arm) -> Finding:
         blocks += _size_series.too_few_sizes(arm, rules.LEAST_SPAN)
     if blocks:
         return CLAIM.finding(LOAD, arm, blocks=blocks)
-    rows = arm.healthy
+    rows = _load_samples.select_measured(arm.healthy)
     watched = rows["rounds"] * rows["runs"]
     predicted = float((watched * rows["nodes"].map(expected)).sum() / watched.sum())
     predicted = round(predicted, 9)

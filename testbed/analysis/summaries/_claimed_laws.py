@@ -134,6 +134,10 @@ def _judge_series(
 
 def _join_remedies(rows: Sequence[Row], entries: Sequence[dict[str, Any]]) -> Change | None:
     """Returns the settings against the blocks and doubts of all sizes. A script has none."""
+    for entry in entries:
+        if metric := entry.get("spread_metric"):
+            claim = f"{metric} = {entry['law']}"
+            return Change("Judge the packets a multicast", {}, "latency", claim)
     remedies = [remedy for entry in entries for remedy in entry.get("remedies", {}).items()]
     largest = dict(sorted(remedies))
     return Change("Measure it again", largest) if largest and not rows[0].get("live") else None

@@ -34,7 +34,8 @@ def describe(change: Change, rows: Sequence[Row]) -> str:
         return f"{remedy}, and each size {repeats} times" if repeats else remedy
     if change.experiment:
         other = f"the experiment {change.experiment}"
-        return f"{change.action}: use {_METHODS[change.experiment] if is_live else other}"
+        claim = f', and claim "{change.claim}"' if change.claim else ""
+        return f"{change.action}: use {_METHODS[change.experiment] if is_live else other}{claim}"
     if change.claim:
         return f'{change.action}: claim "{change.claim}" instead'
     settings = with_all_sizes(change, rows)

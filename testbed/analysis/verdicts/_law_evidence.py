@@ -62,11 +62,13 @@ def list_laws(tables: RunTables, cell: int, *, forwards_at_once: bool) -> Iterat
         if kind == "saturated" and len(tables.batches):
             batches = _load_samples.with_short_runs(_load_samples.batches(tables))
             batches = batches[(batches["cell"] == cell) & ~batches["voided"].astype(bool)]
+            batches = batches.drop(columns="load_omissions")  # they are about the core
             if bound.metric in batches or metric_kind == "peak":
                 batches = _load_samples.with_trend(tables, batches, bound.metric)
             entry["blocks"] += _load_samples.blocks(batches)
             entry["doubts"] += _load_samples.doubts(batches)
             entry["remedies"] |= _load_samples.suggest_settings(tables, cell, batches)
+            entry["spread_metric"] = _load_samples.suggest_metric(batches, bound.metric)
         elif is_rate or is_counted:
             entry["unfired_timer"] = _independent_runs.find_unfired_timer(tables, cell)
         if metric_kind == "time" and forwards_at_once and _has_instant_hops(conditions):

@@ -4,16 +4,21 @@ Rounds are independent only if nothing has a memory: the load is known to be ste
 targets confirms new draws in each round, and no link has bursts or a queue. Their counts then
 scatter at most like Poisson counts. All other loads have the interval of the tables.
 
-Claims and bounds share `blocks` and `doubts`.
+Claims and bounds share `list_omissions`, which has each reason with its remedy.
 """
 
 from __future__ import annotations
+
+import math
+from collections.abc import Iterator
+from typing import NamedTuple
 
 import pandas as pd
 from numpy.typing import ArrayLike
 
 from testbed.analysis import metrics
 from testbed.analysis.queries import _independent_runs, _load_trend, cell_conditions
+from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate
 from testbed.experiment import _timers
@@ -25,31 +30,91 @@ COLUMNS = ["sample", "has_memory"]
 
 SINGLE_RUN = "the interval of a single run describes that run alone"
 
-_BLOCKS = {
-    "spreading": "some hosts lacked the multicast after the warm-up; raise warmup_rounds",
-    "divided": "the runs were too short, and may have missed a timer or measured only the start; "
-    "run it again",
-    "later_rounds": "the load changed during the runs; raise warmup_rounds or rounds",
-}
-"""These loads are biased in an unknown direction, so they decide nothing."""
 
-_DOUBTS = {
-    "short": f"longer runs may have another load; set rounds to {LONG_RUN_ROUNDS} or more",
-    "other_runs": "other runs may have another load; raise repeats",
-    "links": "runs shared the bursts of their links; set concurrent = 1",
-}
-"""These loads may refute, but not support."""
+class Omission(NamedTuple):
+    """Something that the measurement of a saturated load leaves out, and its remedy."""
 
-REASONS = frozenset([*_BLOCKS.values(), *_DOUBTS.values()])
+    reason: str
+    blocks: bool = False
+    """Whether the load is biased in an unknown direction, and decides nothing. Otherwise it may
+    refute, but not support."""
+    settings: tuple[tuple[str, int], ...] = ()
+    """The settings with which to measure it again."""
+    needs_spread: bool = False
+    """Whether only the packets a multicast include it; see `suggest_metric`."""
+
+
+_WARM_UP = (("warmup_rounds", LONG_RUN_ROUNDS),)
+_OF_SPREAD = "judge the packets a multicast in latency"
+_OMISSIONS = {
+    "spreading": Omission(
+        "some hosts lacked the multicast after the warm-up; raise warmup_rounds",
+        blocks=True,
+        settings=_WARM_UP,
+    ),
+    "divided": Omission(
+        "the runs were too short, and may have missed a timer or measured only the start; "
+        "run it again",
+        blocks=True,
+    ),
+    "later_rounds": Omission(
+        "the load changed during the runs; raise warmup_rounds or rounds",
+        blocks=True,
+        settings=_WARM_UP,
+    ),
+    "silent": Omission(
+        f"all hosts fell silent in the warm-up; {_OF_SPREAD}", blocks=True, needs_spread=True
+    ),
+    "first_copies": Omission(
+        f"first copies or early rounds add a load that saturated runs miss; {_OF_SPREAD}",
+        needs_spread=True,
+    ),
+    "no_packets": Omission(
+        f"no packet crossed once all hosts had the multicast; {_OF_SPREAD}", needs_spread=True
+    ),
+    "short": Omission(
+        f"longer runs may have another load; set rounds to {LONG_RUN_ROUNDS} or more",
+        settings=(("rounds", LONG_RUN_ROUNDS),),
+    ),
+    "other_runs": Omission(
+        "other runs may have another load; raise repeats", settings=(("repeats", DEFAULT_RUNS),)
+    ),
+    "links": Omission(
+        "runs shared the bursts of their links; set concurrent = 1", settings=(("concurrent", 1),)
+    ),
+}
+
+REASONS = frozenset(omission.reason for omission in _OMISSIONS.values())
+
+
+class _Load(NamedTuple):
+    place: str
+    """Its name in `Cell.early_loads`."""
+    per_round: str
+    per_multicast: str
+
+
+_CORE = _Load("core", "core_packets_per_round", "added_core_packets")
+_LOADS = {"core_": _CORE} | {
+    name: _Load(place, f"{name}_packets_per_round", f"{name}_packets_per_multicast")
+    for name, place in [
+        ("between_groups", "link"),
+        ("busiest_link", "link"),
+        ("busiest_router", "router"),
+    ]
+}
+"""The loads, by the start of their metrics' names."""
 
 
 @cached_frame
 def batches(tables: RunTables) -> pd.DataFrame:
-    """Returns `metrics.per_batch` with the `COLUMNS`, and with the column `omissions`, which has
-    the keys of `_BLOCKS` and `_DOUBTS` that apply to a row's cell. The column `timer` has the
-    reason against a verdict if a timer biases the load."""
-    rows, with_memory, omissions = metrics.per_batch(tables), [], {}
-    timers = {}
+    """Returns `metrics.per_batch` with the `COLUMNS`, and with what `list_omissions` reads.
+
+    For a row's cell, `omissions` has keys of `_OMISSIONS`, and `load_omissions` those that apply
+    only to the core's load. `timer` has the omission of a timer that biases the load.
+    """
+    rows, with_memory = metrics.per_batch(tables), []
+    omissions, of_load, timers = {}, {}, {}
     for index, cell in cell_conditions.of(tables).items():
         if cell.run.kind != "saturated":
             continue
@@ -60,18 +125,21 @@ def batches(tables: RunTables) -> pd.DataFrame:
             if _independent_runs.is_divided_too_far(tables, index, valid):
                 keys.append("divided")
             if timer := _independent_runs.find_biasing_timer(tables, index, valid):
-                timers[index] = "; ".join(_timers.describe_bias(timer))
+                reason = "; ".join(_timers.describe_bias(timer))
+                timers[index] = Omission(reason, blocks=True, settings=(*timer["needs"].items(),))
                 keys.remove("slow_timers")
             # The user's own short runs have a true load, unless they saw no packet at all. A
             # script's cell does not record whether the user chose their length.
             if "slow_timers" in keys and ("script" in tables.manifest or _has_no_load(valid)):
                 keys.append("short")
             omissions[index] = " ".join(keys)
+            of_load[index] = " ".join(_find_missed_load(cell, valid, _CORE))
     return rows.assign(
         sample=_independent_runs.numbers(tables).to_numpy(),
         has_memory=rows["cell"].isin(with_memory),
-        timer=[timers.get(index, "") for index in rows["cell"]],
+        timer=pd.Series([timers.get(index) for index in rows["cell"]], rows.index, object),
         omissions=[omissions.get(index, "") for index in rows["cell"]],
+        load_omissions=[of_load.get(index, "") for index in rows["cell"]],
     )
 
 
@@ -80,56 +148,89 @@ def _has_no_load(rows: pd.DataFrame) -> bool:
     return bool(loads.astype(float).max().max() == 0)
 
 
+def _find_missed_load(cell: Conditions, rows: pd.DataFrame, load: _Load) -> Iterator[str]:
+    """Yields the omissions of a saturated cell that concern the spread of the multicast."""
+    has_core = rows["core_packets"].notna().any()
+    if cell.is_steady or load.per_round not in rows or (load is _CORE and not has_core):
+        return
+    highest = rows[load.per_round].astype(float).max()
+    if load is _CORE and math.isnan(highest):
+        yield "silent"
+    elif load.place in cell.early_loads:
+        yield "first_copies"
+    elif highest == 0 and len(cell.graph.subnets) > 1:
+        yield "no_packets"
+
+
+def _find_load(metric: str) -> _Load | None:
+    return next((load for start, load in _LOADS.items() if metric.startswith(start)), None)
+
+
+def list_omissions(rows: pd.DataFrame) -> list[Omission]:
+    """Returns what the load in some rows of `batches` leaves out. Several directories together may
+    have enough runs."""
+    texts = {*rows.get("omissions", ()), *rows.get("load_omissions", ())}
+    keys = {key for text in texts for key in text.split()} - {"other_runs"}
+    if any(rows.get("has_memory", ())) and has_single_run(rows):
+        keys.add("other_runs")
+    found = [omission for key, omission in _OMISSIONS.items() if key in keys]
+    timers = [each for each in dict.fromkeys(rows.get("timer", ())) if isinstance(each, Omission)]
+    if timers:  # they may look like any of the other biases
+        found = [*timers, *(each for each in found if not each.blocks)]
+    if "first_copies" in keys and any(each.blocks for each in found):
+        # It comes first, because no remedy of the others would let a claim hold.
+        first = _OMISSIONS["first_copies"]
+        return [first._replace(blocks=True), *(each for each in found if each != first)]
+    return found
+
+
 def blocks(rows: pd.DataFrame) -> tuple[str, ...]:
     """Returns the reasons against any verdict on the load in some rows of `batches`."""
-    if timers := tuple(filter(None, dict.fromkeys(rows.get("timer", ())))):
-        return timers
-    return tuple(text for key, text in _BLOCKS.items() if key in _collect_omissions(rows))
+    return tuple(each.reason for each in list_omissions(rows) if each.blocks)
 
 
 def doubts(rows: pd.DataFrame) -> tuple[str, ...]:
-    """Returns the reasons against support. Several directories together may have enough runs."""
-    keys = _collect_omissions(rows) - {"other_runs"}
-    if any(rows.get("has_memory", ())) and has_single_run(rows):
-        keys.add("other_runs")
-    return tuple(text for key, text in _DOUBTS.items() if key in keys)
+    """Returns the reasons against support."""
+    return tuple(each.reason for each in list_omissions(rows) if not each.blocks)
 
 
 def suggest_settings(tables: RunTables, cell: int, rows: pd.DataFrame) -> dict[str, int]:
     """Returns settings against the `blocks` and `doubts` of a cell's valid rows of `batches`."""
-    warm_up = max(LONG_RUN_ROUNDS, 4 * cell_conditions.of(tables)[cell].run.warmup_rounds)
-    remedies = (
-        (_BLOCKS["spreading"], "warmup_rounds", warm_up),
-        (_BLOCKS["later_rounds"], "warmup_rounds", warm_up),
-        (_DOUBTS["short"], "rounds", LONG_RUN_ROUNDS),
-        (_DOUBTS["other_runs"], "repeats", DEFAULT_RUNS),
-        (_DOUBTS["links"], "concurrent", 1),
-    )
-    reasons = (*blocks(rows), *doubts(rows))
-    settings = {name: value for reason, name, value in remedies if reason in reasons}
-    if any(rows["timer"]):
-        settings |= _independent_runs.find_biasing_timer(tables, cell, rows)["needs"]
-    return settings
+    longer = 4 * cell_conditions.of(tables)[cell].run.warmup_rounds
+    return {
+        name: max(value, longer) if omission.settings is _WARM_UP else value
+        for omission in reversed(list_omissions(rows))
+        for name, value in omission.settings
+    }
+
+
+def suggest_metric(rows: pd.DataFrame, metric: str) -> str:
+    """Returns the metric of the experiment latency that includes what saturated runs miss of this
+    load; "" if they miss nothing. The rows are those of `with_trend`."""
+    load = _find_load(metric)
+    is_needed = any(omission.needs_spread for omission in list_omissions(rows))
+    return load.per_multicast if load and is_needed else ""
 
 
 def has_doubted_load(tables: RunTables) -> bool:
     """Returns whether some cell has one of the `REASONS`."""
-    return any(blocks(rows) or doubts(rows) for _, rows in batches(tables).groupby("cell"))
-
-
-def _collect_omissions(rows: pd.DataFrame) -> set[str]:
-    return {key for keys in {*rows.get("omissions", ())} for key in keys.split()}
+    return any(list_omissions(rows) for _, rows in batches(tables).groupby("cell"))
 
 
 def with_trend(tables: RunTables, rows: pd.DataFrame, metric: str) -> pd.DataFrame:
-    """Returns some valid rows of `batches`, with a trend of this load among their omissions. Bytes,
-    or the packets of one router, can rise while the packets through the core stay the same."""
+    """Returns some valid rows of `batches`, with the omissions of this metric in place of those of
+    the core's load. Bytes, or the packets of one router, can rise while the packets through the
+    core stay the same, and first copies may load a link but not the core."""
+    keys: list[str] = []
+    load = _find_load(metric)
     for index in rows["cell"].unique():
         cell, valid = cell_conditions.of(tables)[index], rows[rows["cell"] == index]
-        is_unsteady = cell.run.kind == "saturated" and not cell.is_steady
-        if is_unsteady and _load_trend.has_trend(tables, index, valid, valid["sample"], metric):
-            return rows.assign(omissions=rows["omissions"] + " later_rounds")
-    return rows
+        if cell.run.kind != "saturated" or cell.is_steady:
+            continue
+        keys += _find_missed_load(cell, valid, load) if load else ()
+        if _load_trend.has_trend(tables, index, valid, valid["sample"], metric):
+            keys.append("later_rounds")
+    return rows.assign(load_omissions=" ".join(keys))
 
 
 def with_short_runs(rows: pd.DataFrame) -> pd.DataFrame:
@@ -147,7 +248,16 @@ def rate(rows: pd.DataFrame, counts: ArrayLike, exposures: ArrayLike) -> Estimat
 
 def core_rate(rows: pd.DataFrame) -> Estimate:
     """Returns the packets through the core in a round of one multicast."""
+    rows = select_measured(rows)
     return rate(rows, rows["core_packets"], rows["rounds"] * rows["runs"])
+
+
+def select_measured(rows: pd.DataFrame) -> pd.DataFrame:
+    """Returns the rows of `batches` that count in the table's load: not those after all hosts fell
+    silent. If the table has no such load, it returns all rows."""
+    if _CORE.per_round in rows and (is_measured := rows[_CORE.per_round].notna()).any():
+        return rows[is_measured]
+    return rows
 
 
 def has_single_run(rows: pd.DataFrame) -> bool:

@@ -147,7 +147,8 @@ def _finding(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
     if bound.metric == _PEAK and conditions.run.kind == "saturated":
         # Later rounds may have a higher peak, but they cannot undo the one that was seen.
         batches = _load_samples.with_trend(tables, _select_batches(cell, tables), _PEAK)
-        doubts = _load_samples.blocks(batches) or doubts
+        omissions = _load_samples.list_omissions(batches)
+        doubts = tuple(o.reason for o in omissions if o.blocks or o.needs_spread) or doubts
     return Finding(
         claim=BOUND,
         part=str(bound),

@@ -12,8 +12,9 @@ from testbed import cli
 from testbed.analysis import claims
 from testbed.analysis.queries import _independent_runs, _load_trend
 from testbed.analysis.verdicts import bounds
+from testbed.analysis.verdicts.selection import saturated
 from testbed.analysis.verdicts.verdict import VERIFIED
-from testbed.experiment import _saturation
+from testbed.experiment import _protocol_traits, _saturation
 from testbed.records import provenance
 
 pytestmark = pytest.mark.long
@@ -38,6 +39,13 @@ OWN = (
     f"{SATURATED}concurrent = 50\n[expect]\n{LOAD} = {{{{ most = {{}} }}}}"
 )
 ROUNDS = np.arange(1, 101)
+
+
+@pytest.fixture(autouse=True)
+def _miss_schedules(monkeypatch: pytest.MonkeyPatch) -> None:
+    """These rules are for a schedule that the dry run has not seen, as in an older result."""
+    monkeypatch.setattr(_protocol_traits, "add_send_periods", lambda _, cell: cell.timers)
+    monkeypatch.setattr(_protocol_traits, "find_early_loads", lambda *_: ())
 
 
 def simulate(folder: Path, text: str, **settings):
@@ -109,6 +117,16 @@ def test_a_fading_load_keeps_no_bound_with_or_without_a_core(tmp_path, topology)
     )
     verdict, reason = judge(simulate(tmp_path, text, repeats=3).tables)
     assert verdict == "inconclusive" and "the load changed" in reason
+
+
+def test_claims_and_table_have_one_load_if_hosts_fall_silent(tmp_path: Path) -> None:
+    text = (
+        f'[grid]\nnodes = 16\n[protocol.push]\nretention = "counter"\nk_counter = 10\n{SATURATED}'
+    )
+    result = simulate(tmp_path, text, repeats=3)
+    (arm,) = saturated([result.tables], "push")
+    assert arm.core_load().value == pytest.approx(result.summary[0][LOAD]["mean"])
+    assert arm.core_load().value == pytest.approx(2 * 16 * 8 / 15, rel=0.2)
 
 
 GROWING = """
