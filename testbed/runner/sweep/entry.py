@@ -196,19 +196,20 @@ def run(
     workers: int = 1,
     crew: ClusterWorkers | None = None,
     plots: bool = False,
+    resume: bool = False,
 ) -> Sweep:
     """Runs the trials that are not finished, joins all trials, and draws their `plots`.
 
     With a `crew`, its workers run them instead of this machine, one each.
-    Raises `UsageError` if another version of the code began the sweep, and `ResultsError` if the
-    disk is full.
+    Raises `UsageError` if another version of the code has left the sweep unfinished, or if there is
+    none to `resume`, and `ResultsError` if the disk is full.
     """
     if workers < 1:
         raise UsageError(f"{_spelling.option('workers', workers)}: give a whole number from 1")
     if crew is not None:
         plan = replace(plan, elsewhere=crew.facts())
         workers = crew.slots
-    with plans.opened(plan, folder) as place:
+    with plans.opened(plan, folder, resume=resume) as place:
         run_directory.remove_abandoned(place)
         whole = _kept(plan, place)
         running = _Running(plan, place, progress, workers, crew)

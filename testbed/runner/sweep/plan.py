@@ -2,28 +2,30 @@
 
 The folder's name is a digest of the request (experiment, points, seed, emulated or simulated). So
 the same command finds it again and continues. All trials must come from the same code and data
-and, on hosts, from the same kernel. Otherwise, or if the format of run directories differs, the
-sweep is refused.
+and, on hosts, from the same kernel. Otherwise, or if the format of run directories differs, an
+unfinished sweep is refused. A finished one stays, and the new folder's name gets a number.
 """
 
 from __future__ import annotations
 
 import fcntl
+import glob
 import hashlib
 import json
 import os
+import warnings
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import asdict, dataclass
 from functools import cache
-from itertools import chain
+from itertools import chain, count
 from pathlib import Path
 from random import Random
 from typing import Any
 
 from agents import _opened_files
 from testbed import _spelling
-from testbed.errors import UsageError
+from testbed.errors import Notice, UsageError
 from testbed.experiment import Experiment
 from testbed.experiment.programs import catalog
 from testbed.experiment.replicates import derive_seed
@@ -149,13 +151,13 @@ def _list_late_reads(modules: Iterable[str]) -> set[str]:
 
 
 @contextmanager
-def opened(plan: Plan, results_folder: Path) -> Iterator[Path]:
+def opened(plan: Plan, results_folder: Path, *, resume: bool = False) -> Iterator[Path]:
     """Opens the folder of a sweep, a new one or one that was begun before, and locks it.
 
-    Raises `UsageError` if another command is using it, or if it was begun with other code, other
-    data or another kernel.
+    Raises `UsageError` if another command is using it, if it is unfinished and was begun with other
+    code, other data or another kernel, or if there is nothing to `resume`.
     """
-    folder = plan.folder(results_folder)
+    folder = _choose_folder(plan, results_folder, resume)
     with atomic_files.catch_write_errors(folder):
         atomic_files.make(folder)
         lock = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
@@ -168,9 +170,7 @@ def opened(plan: Plan, results_folder: Path) -> Iterator[Path]:
             ) from None
         if (folder / FILE).exists():
             document = schema_checks.document(folder / FILE)
-            _check_data(document, folder)
-            check(document, plan.code, folder)
-            _check_machine(document, plan.machine(), folder)
+            _check_origin(document, plan, folder)  # another command may have been faster
             if (metrics := [*plan.trials[0].experiment.metrics]) != document.get("metrics", []):
                 _write(folder, {**document, "metrics": metrics})  # the latest command chooses
         else:
@@ -180,6 +180,39 @@ def opened(plan: Plan, results_folder: Path) -> Iterator[Path]:
         yield folder
     finally:
         os.close(lock)
+
+
+def _choose_folder(plan: Plan, results_folder: Path, resume: bool) -> Path:
+    """Returns the folder that this plan has begun, or else a new one."""
+    first = plan.folder(results_folder)
+    numbered = sorted(first.parent.glob(f"{glob.escape(first.name)}-[0-9]*"))
+    earlier = [each for each in (first, *numbered) if os.path.exists(each / FILE)]
+    refusal = None
+    for folder in earlier:
+        document = schema_checks.document(folder / FILE)
+        try:
+            _check_origin(document, plan, folder)
+            return folder
+        except UsageError as error:
+            if resume or len(run_directory.complete_runs(folder)) < len(document.get("trials", ())):
+                refusal = error
+    if refusal:
+        raise refusal
+    if resume and not first.is_dir():
+        flag = _spelling.option("resume", True)
+        raise UsageError(f"{flag}: there is no {first}; start without {flag}")
+    if earlier:
+        other = "other code, other data or another machine"
+        message = f"{earlier[-1]} has this sweep from {other}; it stays, and all trials run again"
+        warnings.warn(message, Notice, stacklevel=1)
+    folders = chain([first], (Path(f"{first}-{number}") for number in count(2)))
+    return next(each for each in folders if each not in earlier)
+
+
+def _check_origin(document: Mapping[str, Any], plan: Plan, folder: Path) -> None:
+    _check_data(document, folder)
+    check(document, plan.code, folder)
+    _check_machine(document, plan.machine(), folder)
 
 
 def _write(folder: Path, document: Mapping[str, Any]) -> None:

@@ -144,7 +144,7 @@ def test_a_sweep_opens_and_is_gone_on_with_by_its_own_code_only(stored: Path) ->
     place = plan.folder(stored)  # a later version may have more settings in its question
     folder.rename(place)
     with pytest.raises(UsageError, match=r"started by other code \(commit 8815552"):
-        sweeps.run(plan, folder=stored, progress=Progress())
+        sweeps.run(plan, folder=stored, progress=Progress(), resume=True)
     for path in (place / "sweep.json", *place.glob("*/*/manifest.json")):
         path.write_text(json.dumps(json.loads(path.read_text()) | {"code": plan.code}))
     found = sweeps.run(plan, folder=stored, progress=Progress())

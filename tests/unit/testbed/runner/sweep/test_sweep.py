@@ -14,7 +14,7 @@ import pytest
 
 from testbed.emulator import lab
 from testbed.emulator.shaping import backend_choice
-from testbed.errors import TestbedError, UsageError
+from testbed.errors import Notice, TestbedError, UsageError
 from testbed.progress import Progress
 from testbed.records import provenance, run_directory
 from testbed.records.atomic_files import PARTIAL, ResultsError
@@ -102,15 +102,17 @@ def test_a_trial_that_is_there_twice_counts_once(tmp_path: Path) -> None:
 
 
 def test_runs_of_other_code_or_format_are_not_mixed(tmp_path: Path) -> None:
-    folder = swept(tmp_path).folder
-    for file in (folder / "sweep.json", folder / "latency" / "latest" / "manifest.json"):
+    first = swept(tmp_path)
+    folder, latest = first.folder, (first.folder / "latency" / "latest").resolve()
+    run_directory.discard(next(p for r in first.rows if (p := folder / r["run_dir"]) != latest))
+    for file in (folder / "sweep.json", latest / "manifest.json"):
         text = file.read_text()
         for key, words in (("code", "started by other code"), ("format", "format 99")):
             file.write_text(json.dumps(json.loads(text) | {key: 99}))
             with pytest.raises(UsageError, match=words):
                 swept(tmp_path)
         file.write_text(text)
-    assert swept(tmp_path).resumed == 4
+    assert swept(tmp_path).resumed == 3
 
 
 def test_code_is_another_when_a_file_of_it_has_changed(tmp_path: Path) -> None:
@@ -311,9 +313,19 @@ def test_own_and_shipped_protocols_can_be_swept_together(tmp_path: Path, mine: P
 
 
 def test_a_changed_protocol_of_ones_own_is_other_code(tmp_path: Path, mine: Path) -> None:
-    swept(tmp_path, planned(f"protocol=push,{mine}", settings=("nodes=8",)))
+    old = planned(f"protocol=push,{mine}", settings=("nodes=8",))
+    first = swept(tmp_path, old)
     mine.write_text(mine.read_text() + "# changed\n")
+    new = planned(f"protocol=push,{mine}", settings=("nodes=8",))
     with pytest.raises(UsageError, match="started by other code"):
+        sweep.run(new, folder=tmp_path, progress=Progress(), resume=True)
+    with pytest.warns(Notice, match="it stays, and all trials run again"):
+        second = swept(tmp_path, new)
+    assert (second.folder, second.resumed) == (Path(f"{first.folder}-2"), 0)
+    assert (swept(tmp_path, old).resumed, swept(tmp_path, new).resumed) == (2, 2)
+    run_directory.discard(second.folder / second.rows[0]["run_dir"])
+    mine.write_text(mine.read_text() + "# changed again\n")
+    with pytest.raises(UsageError, match="-2: started by other code"):
         swept(tmp_path, planned(f"protocol=push,{mine}", settings=("nodes=8",)))
 
 
