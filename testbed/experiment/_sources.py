@@ -410,14 +410,14 @@ def _add_program(sources: Sources, program: str, description: Path) -> None:
     code = {file for file in code if is_users(file) and _SHIPPED not in file.parents}
     if is_command:
         environments = {*filter(None, map(find_environment, code))}
-        files = {file for file in code if os.path.isfile(file) and not find_environment(file)}
-        private = {file: why_private(file, [file.parent]) for file in files}
+        named = {file for file in code if os.path.isfile(file) and not find_environment(file)}
+        files, private, others = _program_files.divide_command(named)
     else:
         environments = _program_files.environments(description)
         files, private, others = _program_files.divide(description)
-        private |= {file: HIDDEN for file in others if file.name[0] == "." and file.is_file()}
+    private |= {file: HIDDEN for file in others if file.name[0] == "." and file.is_file()}
     sources.environments |= {*map(str, environments)}
-    files = {file for file in files if os.path.isfile(file) and not private.get(file)}
+    files = {file for file in files if os.path.isfile(file)}
     code = {file for file in code if os.path.isfile(file) and environments.isdisjoint(file.parents)}
     is_small = sum(file.stat().st_size for file in files) <= MAX_PROGRAM_BYTES
     if files and is_small:

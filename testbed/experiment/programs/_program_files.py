@@ -74,6 +74,14 @@ def divide(description: Path) -> tuple[set[Path], dict[Path, str], set[Path]]:
     return files - private.keys(), private, left
 
 
+def divide_command(named: set[Path]) -> tuple[set[Path], dict[Path, str], set[Path]]:
+    """`divide` for a program without a description, from the files that its command names."""
+    files, left = _with_mentioned(named)
+    folders = {file.parent for file in named}
+    private = {file: why for file in files if (why := why_private(file, folders))}
+    return files - private.keys(), private, left
+
+
 def environments(description: Path) -> set[Path]:
     """The virtual environments in which a description names something."""
     paths = (*_named_paths(description), *map(Path, catalog.files(str(description))))
