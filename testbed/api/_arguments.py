@@ -71,6 +71,9 @@ _LATER_KEYWORDS: dict[str, Callable[[Any], Any]] = {
 }
 """Keywords that the first version lacked, so a user's option may have their name. Each has the
 function that converts its value for `loader.load`."""
+_LAST_KEYWORDS = ("extend", "metrics")
+"""As options of a user, these have always come after all other settings. Others keep their place in
+the call, because the order of the axes decides the cells' seeds."""
 
 
 def in_python_terms(message: str) -> str:
@@ -236,6 +239,8 @@ class Arguments:
         """The file of each networkx graph or Topo, by its name."""
         self._keys: list[str] = []
         """The settings that were given."""
+        self._places: dict[str, int] = {}
+        """For each keyword of the call, the number of settings that come before it."""
 
     def experiment(
         self,
@@ -250,6 +255,7 @@ class Arguments:
         name = name_or_path("experiment", name, 'give a name such as "latency", or a TOML file')
         variant = choice("variant", variant, experiment_file.VARIANTS)
         keywords = dict(keywords)
+        order = keywords.pop("_order", ())
         if "protocol" in keywords:
             if several(protocols):
                 raise UsageError("protocol and protocols: give only one of them")
@@ -257,11 +263,15 @@ class Arguments:
         if not isinstance(_plain(repeats), int | None):  # one for each size or protocol
             keywords["repeats"], repeats = repeats, None
         files = [self.protocol(each, "protocols") for each in several(protocols)]
+        lines = self.settings(settings, keywords)
+        for index, keyword in enumerate(order):
+            later = {key: keywords[key] for key in keywords if key not in order[:index]}
+            self._places[keyword] = len(lines) - sum(not _kind(key) for key, _ in _flat(later))
         return {
             "name": name,
             "variant": variant,
             "protocols": [*dict.fromkeys(files)],
-            "settings": self.settings(settings, keywords),
+            "settings": lines,
             "repeats": whole("repeats", repeats),
         }
 
@@ -304,7 +314,9 @@ class Arguments:
                 if error and error != _find_load_error(asked, settings):
                     return None
                 names.warn(name, f'also give settings={{"{names.qualify(name)}": VALUE}}')
-                return asked | {"settings": [*asked["settings"], line]}
+                lines = [*asked["settings"]]
+                lines.insert(len(lines) if name in _LAST_KEYWORDS else self._places[name], line)
+                return asked | {"settings": lines}
         return None
 
     def stored_run(self, argument: str, value: Any) -> str | None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager, nullcontext
+from functools import wraps
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, TypeAlias, TypeVar, cast
 
@@ -19,10 +20,22 @@ if TYPE_CHECKING:
     from testbed.runner.tasks import Task
 
 _T = TypeVar("_T")
+_Function = TypeVar("_Function", bound=Callable[..., Any])
 _Protocol: TypeAlias = "str | Path | type[Protocol]"
 _Settings: TypeAlias = "Mapping[str, Any] | str | Iterable[str]"
 
 
+def _keep_order(function: _Function) -> _Function:
+    """Adds the order of a call's keywords to them, because a named argument loses its place."""
+
+    @wraps(function)
+    def call(*arguments: Any, **keywords: Any) -> Any:
+        return function(*arguments, **keywords, _order=[*keywords])
+
+    return cast(_Function, call)
+
+
+@_keep_order
 def run(
     experiment: str | Path,
     *,
@@ -78,6 +91,7 @@ def run(
         return _result(_carry_out(task, shown))
 
 
+@_keep_order
 def simulate(
     experiment: str | Path,
     *,
@@ -199,6 +213,7 @@ def validate(
 
 
 @also_a_module
+@_keep_order
 def sweep(
     experiment: str | Path,
     over: _Settings,

@@ -251,13 +251,28 @@ def names() -> list[str]:
 def _assign_settings(document: Document, settings: Sequence[str]) -> None:
     """Assigns the settings in their order. A key may come before the protocol or topology that has
     it."""
+    # The order of the axes decides the cells' seeds. An option `dead_ratio` has always come last.
+    typed = sorted(settings, key=lambda each: each.partition("=")[0].strip() == _dead_hosts.KEY)
     settings = document.find_users_names(settings).sort_settings(settings)
+    ranks: dict[tuple[str, str], int] = {}
     for place, setting in enumerate(settings):
+        before = _get_shared_options(document)
         try:
             document.assign_user_setting(*_parse_setting(document, setting))
         except UsageError:
             for each in (*filter(chooses_owner, settings[place + 1 :]), setting):
                 document.assign_user_setting(*_parse_setting(document, each))
+        after = _get_shared_options(document)
+        ranks |= {key: typed.index(setting) for key in after if after[key] is not before.get(key)}
+    for kind, name in sorted(_get_shared_options(document), key=lambda key: ranks.get(key, -1)):
+        table = getattr(document, kind)[DEFAULT]
+        table[name] = table.pop(name)
+
+
+def _get_shared_options(document: Document) -> dict[tuple[str, str], Any]:
+    """Returns the values for all protocols and for all topologies, by their kind and name."""
+    tables = {"protocol": document.protocol, "topology": document.topology}
+    return {(kind, k): v for kind, of in tables.items() for k, v in of.get(DEFAULT, {}).items()}
 
 
 def _add_baseline_protocol(protocols: Sequence[str], baseline: str) -> Sequence[str]:

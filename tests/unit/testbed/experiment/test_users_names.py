@@ -1,6 +1,7 @@
 """A setting of the testbed that is newer than its first version takes no name from a user."""
 
 import inspect
+from itertools import permutations
 from pathlib import Path
 
 import pytest
@@ -125,6 +126,24 @@ def test_a_keyword_means_the_option_of_the_user(function, name, owner, plan, tmp
         asked = plan(function, **keywords)
     assert f'{name}="{VALUES[name]}"' in asked["settings"] and not asked.get(name)
     assert plan(function, **keywords, settings={f"{owner}.{name}": "x"})[name]
+
+
+@pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
+@pytest.mark.parametrize("function", ["run", "simulate", "sweep"])
+def test_the_option_expect_keeps_its_place_in_the_call(function, plan, tmp_path: Path) -> None:
+    file = load(tmp_path, "expect").protocol_source
+    asked = plan(function, c=[1, 2], expect=[1, 2], protocol=file, k_counter=3, topology="star")
+    keys = [line.partition("=")[0] for line in asked["settings"]]
+    assert keys == ["topology", "nodes", "c", "expect", "k_counter"]
+
+
+@pytest.mark.parametrize("order", [*permutations(["width=1,2", "fan_out=1,3", "protocol={}"])])
+def test_the_axes_have_the_order_of_the_arguments(order, tmp_path: Path) -> None:
+    (file := tmp_path / "mine.py").write_text(PROTOCOL.format(name="width"))
+    settings = [each.format(file) for each in order]
+    second = experiment.load("latency", settings=["nodes=8", *settings]).cells[1].options
+    is_width_first = order.index("width=1,2") < order.index("fan_out=1,3")
+    assert (second["width"], second["fan_out"]) == ((1, 3) if is_width_first else (2, 1))
 
 
 def test_a_swept_protocol_keeps_its_keyword(plan, tmp_path: Path) -> None:
