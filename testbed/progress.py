@@ -26,6 +26,10 @@ if TYPE_CHECKING:
 _LINE_INTERVAL_S = 60.0
 """The time between two lines of progress in a log. A shorter command prints none."""
 
+_SAMPLE_SHARE, _SAMPLE_S = 0.1, 30.0
+"""The time left is unknown until this share of the work, or so many expected seconds, are done. The
+first steps only start a network, and their pace is not that of its runs."""
+
 
 class Progress:
     """Counts seconds of expected work. This base class shows nothing."""
@@ -56,41 +60,20 @@ class Progress:
         """Says how many packets the core router has forwarded since it was started."""
 
 
-class BarProgress(Progress):
-    """Shows the progress as a bar."""
-
-    def __init__(self, bar: Bar) -> None:
-        self._bar = bar
-        self._task = bar.add_task("starting", total=None)
-        self._total = 0.0
-
-    def expect(self, seconds: float) -> None:
-        self._total += seconds
-        self._bar.update(self._task, total=self._total)
-
-    def advance(self, seconds: float) -> None:
-        self._bar.advance(self._task, seconds)
-
-    def note(self, text: str) -> None:
-        self._bar.update(self._task, description=text)
-
-    def say(self, text: str) -> None:
-        console = self._bar.console
-        text = textwrap.fill(text, console.width, break_long_words=False, break_on_hyphens=False)
-        console.print(text, markup=False, emoji=False, highlight=False, soft_wrap=True)
-
-
 class Plain(Progress):
     """Only prints lines, for a log. `RemoteProgress` does that for another machine."""
 
     _total = _done = 0.0
     _text = ""
+    _began_s = _advanced_s = 0.0
 
     def expect(self, seconds: float) -> None:
         self._total += seconds
+        self._began_s = self._began_s or time.monotonic()
 
     def advance(self, seconds: float) -> None:
         self._done += seconds
+        self._advanced_s = time.monotonic()
 
     def note(self, text: str) -> None:
         self._text = text
@@ -98,27 +81,53 @@ class Plain(Progress):
     def say(self, text: str) -> None:
         print(text, file=sys.stderr, flush=True)
 
-    def _estimate(self, elapsed_s: float) -> tuple[float, str]:
+    def _estimate(self) -> tuple[float, str]:
         """Returns the share of the work that is done, and the time left in words, if known."""
         # Rounded, because the sum of all steps may fall just short of the total.
         share = min(1.0, round(self._done / self._total, 9)) if self._total else 0.0
-        if not 0 < share < 1 or self._text.endswith(" s"):  # a sweep names its own time
+        is_measured = share > 0 and (share >= _SAMPLE_SHARE or self._done >= _SAMPLE_S)
+        if not is_measured or self._text.endswith(" s"):  # a sweep names its own time
             return share, ""
-        left_s = elapsed_s * (1 / share - 1)
+        # Only finished steps show the pace. The time of the present step counts as spent.
+        left_s = self._began_s + (self._advanced_s - self._began_s) / share - time.monotonic()
         left = f"{left_s:.0f} s" if left_s < 120 else f"{left_s / 60:.0f} min"
-        return share, f"about {left} left"
+        return share, f"about {left} left" if left_s >= 1 else ""
 
     def _write_lines(self, finished: threading.Event) -> None:
         """Runs in a thread, so that a single long step is not silent either."""
-        began = time.monotonic()
         while not finished.wait(_LINE_INTERVAL_S):
-            share, left = self._estimate(time.monotonic() - began)
-            line = f"{int(100 * share)}% done" if 0 < share < 1 else "still working"
+            share, left = self._estimate()
+            line = f"{int(100 * share)}% done" if 0.01 <= share < 1 else "still working"
             line += f", {left}" if left else ""
             line += f" ({self._text})" if self._text else ""
             # Not through sys.stderr: a fork meanwhile would leave its lock held in the child.
             with suppress(OSError):
                 os.write(2, f"{line}\n".encode(errors="replace"))
+
+
+class BarProgress(Plain):
+    """Shows the progress as a bar."""
+
+    def __init__(self, bar: Bar) -> None:
+        self._bar = bar
+        self._task = bar.add_task("starting", total=None, estimate=self._estimate)
+
+    def expect(self, seconds: float) -> None:
+        super().expect(seconds)
+        self._bar.update(self._task, total=self._total)
+
+    def advance(self, seconds: float) -> None:
+        super().advance(seconds)
+        self._bar.advance(self._task, seconds)
+
+    def note(self, text: str) -> None:
+        super().note(text)
+        self._bar.update(self._task, description=text)
+
+    def say(self, text: str) -> None:
+        console = self._bar.console
+        text = textwrap.fill(text, console.width, break_long_words=False, break_on_hyphens=False)
+        console.print(text, markup=False, emoji=False, highlight=False, soft_wrap=True)
 
 
 class NotebookProgress(Plain):
@@ -128,12 +137,12 @@ class NotebookProgress(Plain):
     """The least time between two pictures. Jupyter drops messages that come too fast."""
 
     def __init__(self) -> None:
-        self._began = self._drawn = time.monotonic()
+        self._drawn = time.monotonic()
         display = sys.modules["IPython.display"].display
         self._place: Any = display(self._bundle(), raw=True, display_id=True)
 
     def advance(self, seconds: float) -> None:
-        self._done += seconds
+        super().advance(seconds)
         if time.monotonic() - self._drawn >= self.PAUSE_S:
             self.note(self._text)
 
@@ -144,7 +153,7 @@ class NotebookProgress(Plain):
             self._place.update(self._bundle(), raw=True)
 
     def _bundle(self) -> dict[str, str]:
-        share, left = self._estimate(time.monotonic() - self._began)
+        share, left = self._estimate()
         text = "; ".join(filter(None, (self._text, left))) or "starting"
         return {
             "text/html": f'<progress value="{share:.3f}"></progress> {html.escape(text)}',
@@ -221,14 +230,17 @@ def progress_bar() -> Iterator[Progress]:
 
 def bar(console: Console) -> Bar:
     """The text of the bar: the present step, the time that has passed, and the time left."""
-    from rich.progress import BarColumn, TextColumn, TimeElapsedColumn, TimeRemainingColumn
+    from rich.progress import BarColumn, ProgressColumn, Task, TextColumn, TimeElapsedColumn
     from rich.progress import Progress as Bar
+
+    class TimeLeftColumn(ProgressColumn):
+        def render(self, task: Task) -> str:
+            return task.fields["estimate"]()[1] if "estimate" in task.fields else ""
 
     columns = (
         TextColumn("{task.description}", markup=False),
         BarColumn(),
         TimeElapsedColumn(),
-        TextColumn("left"),
-        TimeRemainingColumn(),
+        TimeLeftColumn(),
     )
     return Bar(*columns, console=console, transient=True)

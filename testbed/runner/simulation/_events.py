@@ -145,7 +145,7 @@ class EventSimulation(Workloads):
                 new_network, batch_s = boot == known and left == total, run_s * len(runs)
                 left -= len(runs)
                 if runs[0][0].order.run <= self._done:
-                    self.progress.advance(batch_s)
+                    self.progress.expect(-batch_s)  # as a step, it would distort the pace
                     continue
                 chunk.append(PlannedBatch(number, cell, runs, batch_s, new_network, not left))
                 if not left or batch_s * len(chunk) >= self._chunk_s:

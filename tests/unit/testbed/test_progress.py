@@ -22,16 +22,20 @@ def test_a_long_line_breaks_between_words():
 
 
 @pytest.mark.parametrize(
-    ("done", "line"),
+    ("done", "at_s", "line"),
     [
-        (0, "still working (push, 32 nodes)"),
-        (10, "10% done, about 9 min left (push, 32 nodes)"),
-        (75, "75% done, about 20 s left (push, 32 nodes)"),
-        (100, "still working (push, 32 nodes)"),
+        (0, 60, "still working (push, 32 nodes)"),
+        (10, 60, "10% done, about 9 min left (push, 32 nodes)"),
+        (75, 60, "75% done, about 20 s left (push, 32 nodes)"),
+        (100, 60, "still working (push, 32 nodes)"),
+        (0.3, 2, "still working (push, 32 nodes)"),  # the network is up, and one long run goes on
+        (50, 35, "50% done, about 10 s left (push, 32 nodes)"),
+        (50, 20, "50% done (push, 32 nodes)"),
     ],
 )
-def test_a_line_after_a_minute_has_the_step_and_the_time_left(monkeypatch, capfd, done, line):
-    monkeypatch.setattr(progress, "time", SimpleNamespace(monotonic=iter([0, 60]).__next__))
+def test_a_line_after_a_minute_has_the_step_and_the_time_left(monkeypatch, capfd, done, at_s, line):
+    times = iter([1000, 1000 + at_s, 1060])
+    monkeypatch.setattr(progress, "time", SimpleNamespace(monotonic=times.__next__))
     log, is_finished = progress.Plain(), iter([False, True])
     log.expect(100)
     log.advance(done)
@@ -39,6 +43,27 @@ def test_a_line_after_a_minute_has_the_step_and_the_time_left(monkeypatch, capfd
     finished: Any = SimpleNamespace(wait=lambda _: next(is_finished))
     log._write_lines(finished)
     assert capfd.readouterr() == ("", f"{line}\n")
+
+
+def test_the_bar_counts_down_once_the_pace_is_known(monkeypatch):
+    now_s = 1000
+    monkeypatch.setattr(progress, "time", SimpleNamespace(monotonic=lambda: now_s))
+    console = Console(file=StringIO(), width=100)
+    steps = progress.BarProgress(bar := progress.bar(console))
+
+    def draw() -> str:
+        with console.capture() as capture:
+            console.print(bar.get_renderable())
+        return capture.get()
+
+    steps.expect(1000)
+    now_s += 2
+    steps.advance(0.2)
+    assert "left" not in draw()
+    now_s += 3
+    steps.advance(49.8)
+    now_s += 15
+    assert "about 80 s left" in draw()
 
 
 def test_lines_come_while_a_single_step_blocks(monkeypatch):
@@ -62,4 +87,4 @@ def test_steps_that_add_up_to_the_total_leave_no_time() -> None:
     log.expect(1.0)
     for _ in range(10):
         log.advance(0.1)
-    assert log._estimate(60.0) == (1.0, "")
+    assert log._estimate() == (1.0, "")
