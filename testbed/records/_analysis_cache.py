@@ -7,6 +7,7 @@ code have changed since, and it may be deleted. It is JSON, because run director
 from __future__ import annotations
 
 import json
+import os
 import zlib
 from collections.abc import Iterable
 from contextlib import suppress
@@ -28,7 +29,8 @@ _TUPLE = "(tuple)"
 
 def save(run_dir: Path, tables: RunTables) -> None:
     """Writes what has been computed so far. A full disk is no error here."""
-    if len(tables.runs) > _MAX_RUNS:
+    # A link in someone else's result must not make a mere reading overwrite a file.
+    if len(tables.runs) > _MAX_RUNS or os.path.islink(run_dir / FILE):
         return
     with suppress(OSError, TypeError, atomic_files.ResultsError):
         content = {

@@ -14,6 +14,7 @@ import errno
 import fcntl
 import os
 import shutil
+import stat
 import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
@@ -188,16 +189,22 @@ def write_atomically(path: Path, text: str) -> None:
 
 
 def write_atomically_by(path: Path, write: Callable[[Path], object]) -> None:
-    """The same for a file that `write` writes. Raises `ResultsError`."""
-    partial = path.with_name(f"{PARTIAL}{path.name}")
+    """The same for a file that `write` writes. A symbolic link stays, and its target is written.
+    Raises `ResultsError`."""
     with catch_write_errors(path):
+        with suppress(FileNotFoundError):  # `stat` raises for a link that the kernel protects
+            if stat.S_IFMT(path.stat().st_mode) in (stat.S_IFCHR, stat.S_IFIFO):
+                write(path)  # a rename would replace /dev/null itself
+                return
+        path = path.resolve()
+        partial = path.with_name(f"{PARTIAL}{path.name}")
         lock = _held(partial)
         try:
             write(partial)
             fsync(partial)
             chown_to_sudo_user(partial)
             durable_rename(partial, path)
-        except OSError:
+        except BaseException:
             partial.unlink(missing_ok=True)
             raise
         finally:

@@ -513,6 +513,7 @@ def _thin_out(axis: Axis, along: str) -> None:
 def write_whole(file: Path, write: Callable[[Path], object]) -> None:
     """Writes a file under another name until it is complete, so that a killed command leaves no
     half plot."""
+    file = file.resolve() if file.is_file() else file  # a symbolic link stays
     beside = file.with_name(f".partial-{file.name}")
     try:
         write(beside)

@@ -27,6 +27,14 @@ def run_dir(tmp_path_factory):
     return testbed.simulate(folder / "mine.toml", **options).run_dir
 
 
+def test_a_link_in_place_of_the_cache_is_not_followed(run_dir, tmp_path) -> None:
+    copy = shutil.copytree(run_dir, tmp_path / "copy")
+    (copy / _analysis_cache.FILE).unlink()
+    (copy / _analysis_cache.FILE).symlink_to(tmp_path / "notes")
+    _analysis_cache.save(copy, run_directory.load(copy))
+    assert not (tmp_path / "notes").exists()
+
+
 def test_the_stored_results_equal_new_ones(run_dir, monkeypatch) -> None:
     fresh = run_directory.load(run_dir)
     rows, per_run = cell_summary.rows(fresh), metrics.per_run(fresh)

@@ -33,6 +33,34 @@ def test_a_file_that_cannot_be_written_whole_stays_as_it_was(
     assert os.listdir(tmp_path) == ["verdicts.json"]
 
 
+@pytest.mark.parametrize("exists", [True, False])
+def test_the_target_of_a_symbolic_link_is_written(tmp_path: Path, exists: bool) -> None:
+    (tmp_path / "paper").mkdir()
+    (link := tmp_path / "t.tex").symlink_to("paper/t.tex")
+    if exists:
+        link.write_text("old")
+    atomic_files.write_atomically(link, "new")
+    assert link.is_symlink() and (tmp_path / "paper/t.tex").read_text() == "new"
+    assert len([*tmp_path.rglob("*")]) == 3
+
+
+def test_a_pipe_is_written_and_not_replaced(tmp_path: Path) -> None:
+    os.mkfifo(pipe := tmp_path / "t.txt")
+    with open(os.open(pipe, os.O_RDONLY | os.O_NONBLOCK)) as reader:
+        atomic_files.write_atomically(pipe, "new")
+        assert reader.read() == "new"
+
+
+def test_an_interrupt_leaves_no_file(tmp_path: Path) -> None:
+    def write(partial: Path) -> None:
+        partial.write_text("half")
+        raise KeyboardInterrupt
+
+    with pytest.raises(KeyboardInterrupt):
+        atomic_files.write_atomically_by(tmp_path / "t.tex", write)
+    assert os.listdir(tmp_path) == []
+
+
 def test_the_disk_knows_of_each_new_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     told: list[Path] = []
     monkeypatch.setattr(atomic_files, "fsync", told.append)
