@@ -23,6 +23,8 @@ _LATEX_SIGNS = str.maketrans(
     | {"<": "$<$", ">": "$>$", "|": "$|$", '"': r"\texttt{\char34}"}
     | {"±": r"$\pm$", "×": r"$\times$", "†": r"$\dagger$", "‡": r"$\ddagger$"}
 )
+_BEYOND_PDFLATEX = re.compile("[^\0-\u017f\u2013\u2014\u2018\u2019\u201c\u201d\u2026]")
+"""All but Latin letters, dashes, quotation marks and the ellipsis."""
 _PAGE_WIDTH, _PAGE_ROWS = 82, 45
 """So many characters and rows of small print fit a page of LaTeX's class `article`."""
 
@@ -69,6 +71,8 @@ def format_latex(document: Document) -> str:
                     lines += _draw_tabular(part, headings, start)
         notes = part.notes if isinstance(part, Texts) else [part]
         lines += (rf"{_escape_latex(note)}\par" for note in notes)
+    if letter := _BEYOND_PDFLATEX.search("".join(lines)):
+        lines[0] += f" Letters such as {letter[0]} need LuaLaTeX or XeLaTeX, and a font with them."
     return "\n".join([*lines, r"\end{flushleft}", ""])
 
 

@@ -39,6 +39,12 @@ def test_latex_escapes_names() -> None:
     assert r"with 95\% intervals" in text and r"\toprule" in text and text.isascii()
 
 
+@pytest.mark.parametrize(("name", "needs"), [("Москва", True), ("北京", True), ("Łódź", False)])
+def test_latex_says_first_if_a_name_needs_another_engine(name: str, needs: bool) -> None:
+    text = _table_formats.format_latex([tabulate([timed("push", 4), timed(name, 8)])])
+    assert ("LuaLaTeX or XeLaTeX" in text.splitlines()[0]) == needs
+
+
 def test_latex_divides_a_table_that_is_wider_or_longer_than_a_page() -> None:
     long = [timed("push", 4, fan_out=count) for count in range(1, 51)]
     for rows, blocks in (grid(), 1), (grid("a" * 40), 2), (long, 2):
