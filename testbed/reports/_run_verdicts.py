@@ -32,11 +32,14 @@ def judge_claims(tables: RunTables) -> list[Verdict]:
 
 
 def read_verdicts(run_dir: Path) -> list[Verdict]:
-    """Returns the verdicts stored in a run directory. They are computed here if a script saved the
-    runs without judging them. Those of another version are open if they rest on a doubted load."""
-    unjudged = run_directory.is_complete_run(run_dir) and not (run_dir / FILE).exists()
-    if unjudged and "script" in schema_checks.document(run_dir / run_directory.MANIFEST):
-        tables = run_directory.load(run_dir)
-        laws = _claimed_laws.judge(cell_summary.rows(tables))
-        return [*judge_claims(tables), *laws, *bounds.judge(tables)]
+    """Returns the verdicts stored in a run directory. If it has none, its bounds and laws are
+    judged here, and so are the claims of a script. Those of another version are open if they rest
+    on a doubted load."""
+    if run_directory.is_complete_run(run_dir) and not (run_dir / FILE).exists():
+        manifest = schema_checks.document(run_dir / run_directory.MANIFEST)
+        if "script" in manifest or manifest.get("experiment", {}).get("expect"):
+            tables = run_directory.load(run_dir)
+            laws = _claimed_laws.judge(cell_summary.rows(tables))
+            of_claims = judge_claims(tables) if "script" in manifest else []
+            return [*of_claims, *laws, *bounds.judge(tables)]
     return reopen_doubted(run_dir, [*map(Verdict.of_row, run_directory.verdicts(run_dir))])
