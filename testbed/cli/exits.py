@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import re
+import shlex
 import sys
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -65,7 +66,7 @@ def _describe_surviving_results(experiment_folder: Path, started_s: float) -> st
     latest = max(complete_runs, key=lambda path: path.stat().st_mtime, default=None)
     if latest is None or latest.stat().st_mtime < started_s:
         return ""
-    return f"the run itself is complete: testbed plot {latest}"
+    return f"the run itself is complete: testbed plot {shlex.quote(str(latest))}"
 
 
 def present(

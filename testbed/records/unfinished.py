@@ -13,6 +13,7 @@ from __future__ import annotations
 import fcntl
 import json
 import os
+import shlex
 import shutil
 from collections.abc import Iterator, Mapping
 from contextlib import closing, contextmanager
@@ -195,7 +196,8 @@ def resume_hint(path: Path, moved: Path | None = None) -> str:
     `moved` to another results folder."""
     options = _spelling.option("resume", True)
     if moved:
-        options += _spelling.either(" ", ", ") + _spelling.option("results", moved)
+        folder = _spelling.either(shlex.quote(str(moved)), str(moved))
+        options += _spelling.either(" ", ", ") + _spelling.option("results", folder)
     with _open_checkpoints(path) as run:
         return f"{progress(run)}; the same {_spelling.command_or_call()} with {options} continues"
 

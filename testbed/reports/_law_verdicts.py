@@ -7,6 +7,7 @@ Core packets a round = O(1), over 16 to 256 hosts
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -74,5 +75,6 @@ def _abbreviate(remedy: str, run_dir: Path) -> str:
     """Calls the run `latest` while it is. A stored remedy must keep the path."""
     with suppress(UsageError):
         if run_directory.find(run_directory.LATEST, run_dir.parent.parent) == run_dir.resolve():
-            return remedy.replace(f"--extend {_law_commands.shorten(run_dir)}", "--extend latest")
+            path = shlex.quote(_law_commands.shorten(run_dir))
+            return remedy.replace(f"--extend {path}", "--extend latest")
     return remedy

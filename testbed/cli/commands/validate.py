@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import shlex
 from pathlib import Path
 
 import click
@@ -138,7 +139,8 @@ def _write_page(run_dir: Path, *, quiet: bool) -> None:
     try:
         page = html.write(run_dir)
     except (TestbedError, OSError) as error:
-        say(f"no page was written, `testbed report {run_dir}` tries again: {error}", 0)
+        command = shlex.join(["testbed", "report", str(run_dir)])
+        say(f"no page was written, `{command}` tries again: {error}", 0)
         return
     if not quiet:
         click.echo(f"  {page}")

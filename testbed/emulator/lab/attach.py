@@ -12,6 +12,7 @@ import contextlib
 import json
 import os
 import pwd
+import shlex
 import shutil
 import signal
 import sys
@@ -226,7 +227,8 @@ def _elsewhere(host: str) -> str:
     by_sudo = [lab for lab in others if lab.owner == 0]
     if by_sudo:
         # sudo looks for commands only in its own folders, not in a virtual environment.
-        return f"for {_listed(by_sudo)} use `sudo {sys.executable} -m testbed attach {host}`"
+        python = shlex.quote(sys.executable)
+        return f"for {_listed(by_sudo)} use `sudo {python} -m testbed attach {host}`"
     return f"{_listed(others)} can be entered by the user who started it, without sudo"
 
 

@@ -11,6 +11,7 @@ import builtins
 import json
 import os
 import re
+import shlex
 import sys
 from functools import cache
 from pathlib import Path
@@ -51,7 +52,7 @@ def advice(name: str) -> str:
     path = Path(os.path.expanduser(name))
     interpreter = [INTERPRETERS[path.suffix]] if path.suffix in INTERPRETERS else []
     if b"broadcast_ok" in path.read_bytes():
-        command = " ".join([*interpreter, name])
+        command = shlex.join([*interpreter, name])
         return f'write "maelstrom:{command}" for this node of Maelstrom'
     words = [*interpreter, f"{{here}}/{path.name}", "{port}", "{peers}"]
     return (

@@ -27,6 +27,8 @@ def test_runs_that_were_complete_before_the_kill_are_named(
     os.utime(older / "parts.jsonl", (0, 0))
     monkeypatch.setattr(unfinished, "newest_first", lambda _: [older])
 
+    tmp_path /= "my results"
+
     def run(_: object) -> int:
         simulation.simulate(small, seed=1, folder=tmp_path, progress=Progress())
         return status
@@ -36,7 +38,7 @@ def test_runs_that_were_complete_before_the_kill_are_named(
     (path,) = (found.parent for found in tmp_path.glob("latency/[0-9]*/manifest.json"))
     said = capsys.readouterr().err
     assert said.startswith("testbed: killed, perhaps because the machine lacks memory; ")
-    assert said.endswith(f"; the run itself is complete: testbed plot {path}\n")
+    assert said.endswith(f"; the run itself is complete: testbed plot '{path}'\n")
 
     os.utime(path, (0, 0))
     monkeypatch.setattr(lab, "run", lambda _: status)
