@@ -264,7 +264,10 @@ class Result(_Judged):
     def runs(self) -> pd.DataFrame:
         """A row for each run, including `voided` ones, with a column for each metric, and its
         `core_packets` and `core_bytes`. The runs of a program have no loads of their own."""
-        return _runs_with_loads(self.tables)
+        runs = _runs_with_loads(self.tables)
+        cells = self.tables.manifest.get("experiment", {}).get("cells", ())
+        labels = {cell["index"]: cell["label"] for cell in cells if "label" in cell}
+        return runs.assign(label=runs["cell"].map(labels)) if labels else runs
 
     @property
     def events(self) -> pd.DataFrame:
@@ -523,13 +526,17 @@ def read(folder: Path, notes: Sequence[str] = ()) -> Result | Validation | Sweep
 def _experiment(
     folder: Path, notes: Sequence[str] = (), metrics: Sequence[str] | None = None
 ) -> Result:
-    from testbed.analysis.summaries import _chosen, _fault_line, cell_summary
+    from testbed.analysis.summaries import _chosen, _fault_line, _saves, cell_summary
     from testbed.records import run_directory
     from testbed.reports import _clock_lines
 
     tables = run_directory.load(folder)
     tables = tables if metrics is None else _chosen.with_choice(tables, metrics)
-    notes = notes or (*_clock_lines.of_runs([tables]), *_fault_line.describe_runs([tables]))
+    notes = notes or (
+        *_clock_lines.of_runs([tables]),
+        *_saves.describe(tables),
+        *_fault_line.describe_runs([tables]),
+    )
     return Result(folder, tables, _verdicts(folder), [*map(dict, cell_summary.rows(tables))], notes)
 
 

@@ -73,6 +73,8 @@ class Cell:
     early_loads: tuple[str, ...] = ()
     """For a saturated cell, those of "core", "link" and "router" that a spreading multicast loads
     with first copies or in its first rounds. The runs do not count these packets."""
+    label: str | float | None = None
+    """The name that a script has given to its conditions, with `Gossip.save`."""
 
     def graph(self) -> Graph:
         """Returns the network of this cell. Cells with the same network share one object."""
@@ -127,8 +129,9 @@ class Experiment:
         values = asdict(replace(self, sources=Sources(), origin={}))
         for cell in values["cells"]:
             del cell["first_repeat"], cell["may_share_faults"]
-            if cell["dead_ratio"] is None:  # such cells must equal those of older manifests
-                del cell["dead_ratio"]
+            for name in ("dead_ratio", "label"):
+                if cell[name] is None:  # such cells must equal those of older manifests
+                    del cell[name]
             if not cell["timers"]:
                 del cell["timers"], cell["max_run_rounds"]
             if not cell["early_loads"]:

@@ -111,6 +111,7 @@ def _settings(cell: Mapping[str, Any]) -> dict[str, Any]:
     settings = {key: cell[key] for key in _GRID}
     for group, prefix in _GROUPS.items():
         settings |= {prefix + key: value for key, value in cell[group].items()}
+    settings |= {"label": cell["label"]} if "label" in cell else {}
     for key, value in cell["parameters"].items():
         if (key, value) in cell["run"].items():  # a saved script repeats these as parameters
             del settings[_GROUPS["parameters"] + key]

@@ -45,7 +45,7 @@ def cells(rows: Sequence[Mapping[str, Any]]) -> pd.DataFrame:
 
 
 def _cell(row: Mapping[str, Any], varied: set[str], options: set[str]) -> dict[str, Any]:
-    row = _row.flatten(row, options | varied)
+    row = _row.flatten(row, (options | varied) - {"label"})  # only a script's own label is a field
     flat: dict[str, Any] = {}
     for name, value in row.items():
         if name == "options":

@@ -307,7 +307,7 @@ def _key(cell: StoredCell) -> str:
     """Equal for cells with the same conditions, wherever their files lie."""
     unlike = ["index", "protocol_source", "checked", "left_out", "first_repeat", "fixed_autos"]
     unlike.append("dead_ratio")  # it is also among the faults
-    unlike += ["timers", "max_run_rounds", "may_share_faults", "early_loads"]
+    unlike += ["timers", "max_run_rounds", "may_share_faults", "early_loads", "label"]
     lengths = dict.fromkeys(_length_settings(cell["run"]["kind"]), 0)
     run = {**cell["run"], **lengths, "overlay": ""}
     conditions = {name: cell[name] for name in cell if name not in unlike} | {"run": run}
@@ -316,7 +316,7 @@ def _key(cell: StoredCell) -> str:
 
 def _as_json(cell: Mapping[str, Any]) -> StoredCell:
     stored: dict[str, Any] = json.loads(json.dumps(cell, default=str))
-    del stored["first_repeat"], stored["fixed_autos"], stored["may_share_faults"]
+    del stored["first_repeat"], stored["fixed_autos"], stored["may_share_faults"], stored["label"]
     if stored["dead_ratio"] is None:
         del stored["dead_ratio"]
     if not stored["timers"]:

@@ -89,6 +89,10 @@ class Conditions:
     """The protocol's known recurring timers, with the slowest first. Older results have none."""
     early_loads: Sequence[str] = ()
     """The kinds of place with a load that saturated runs miss. Older results have none."""
+    label: str | float | None = None
+    """The name that a script has given to these conditions."""
+    is_live: bool = False
+    """Whether a script or the prompt made the runs."""
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, Conditions) and not differences([self, other])
@@ -111,6 +115,8 @@ class Conditions:
             "loss_ratio": self.loss_ratio,
             "timing": self.timing,
         }
+        if self.label is not None:  # otherwise a user's option of this name needs no prefix
+            values["label"] = self.label
         run = {each.name: getattr(self.run, each.name) for each in fields(self.run)}
         run |= {"round_s": self.run.round_s or "auto", "overlay": self.overlay}
         run |= {"sources": "one"} if self.run.sources == "1" else {}
@@ -449,6 +455,7 @@ def of(tables: RunTables) -> Mapping[int, Conditions]:
                 from_cell(cell, *origin),
                 rounds_s=rounds.get(index, ()),
                 counting_returns=counting.get(index),
+                is_live="script" in tables.manifest,
             )
             for index, cell in cells.items()
         }

@@ -17,8 +17,8 @@ The rows have further readers. `differences` compares two `_groups` of runs, `_p
 cells that no rival beats, and `varied` finds the main cells for a page. `_claimed_laws` judges a
 user's laws of growth, and `_law_remedies` says what would decide an open one.
 
-Below a table stand the `_fault_line`, the `network_line` with its `_hierarchy_line`, and any
-`_long_note`. `wording` and `_claim_lines` put verdicts into words.
+Below a table stand the `_fault_line`, the `network_line` with its `_hierarchy_line`, any line on a
+script's `_saves`, and any `_long_note`. `wording` and `_claim_lines` put verdicts into words.
 
 Plots that join several directories find their lines with `variant_names` or their own layout.
 `protocol_costs` compares protocols on one stream.

@@ -8,6 +8,7 @@ differ between cells are joined by "or".
 
 from __future__ import annotations
 
+import re
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
@@ -27,6 +28,17 @@ _MAX_FAULTS = 8
 _MAX_VALUES = 5
 """More values are given as a range, and more hosts as their number."""
 _SHARES = ("at_infected", "each_round", "share", "loss_ratio", "leave_ratio")
+_IN_ROWS = {
+    "kill": "{hosts} killed",
+    "restart": "{hosts} restarted",
+    "partition": "{hosts} cut off",
+    "heal": "healed",
+    "link_down": "link {hosts} down",
+    "link_up": "link {hosts} up",
+    "loss": "{loss} loss into {hosts}",
+    "weather": "links changed",
+}
+"""The words for each kind of fault that a script can cause."""
 
 
 class _Variant(NamedTuple):
@@ -71,6 +83,40 @@ def describe_cells(cells: Sequence[Conditions]) -> list[str]:
     if len(texts) > _MAX_FAULTS:
         texts[_MAX_FAULTS - 1 :] = [f"manifest.json has {len(texts) - _MAX_FAULTS + 1:,} more"]
     return [_LABEL + f";\n{' ' * len(_LABEL)}".join(texts)] if texts else []
+
+
+def name_live_faults(cell: Conditions) -> str:
+    """Returns the faults of a script as the name of a row: "h8 killed; healed in round 6". Faults
+    get different names unless they differ only in a weather's profile."""
+    names = []
+    for fault in cell.faults:
+        sides = (
+            join_words(_list_spans(side, cell)) if isinstance(side, tuple) else side
+            for side in fault.sets or [fault.link or fault.nodes]
+        )
+        hosts = ", and ".join("all hosts" if side == "all" else str(side) for side in sides)
+        loss = _format_numbers([fault.loss_ratio or 0], as_percent=True)
+        name = _IN_ROWS[fault.kind].format(hosts=hosts, loss=loss)
+        name += f" in round {fault.between_rounds[1]:g}" if fault.between_rounds else ""
+        if fault.for_rounds:
+            name += f" for {fault.for_rounds:g} round{'' if fault.for_rounds == 1 else 's'}"
+        names.append(name)
+    return "; ".join(names)
+
+
+def _list_spans(nodes: Sequence[int], cell: Conditions) -> list[str]:
+    """Returns the names of some hosts, with "h1-h4" for three or more names in a series."""
+    try:
+        names = [cell.graph.hosts[node].name for node in nodes]
+    except GraphError:  # a stored result whose topology is not known here
+        return [f"node {node}" for node in nodes]
+    spans: list[list[str]] = []
+    for name in sorted(names, key=lambda name: (len(name), name)):
+        previous = re.sub(r"\d+$", lambda number: str(int(number[0]) - 1), name)
+        if not spans or spans[-1][-1] != previous:
+            spans.append([])
+        spans[-1].append(name)
+    return [text for own in spans for text in ([f"{own[0]}-{own[-1]}"] if len(own) > 2 else own)]
 
 
 def _merge_repeats(cell: Conditions) -> Iterator[_Variant]:
@@ -139,6 +185,9 @@ def _describe_start(variants: Sequence[_Variant], infected: str) -> tuple[str, s
         return moment, f"from {moment}"
     if first.each_round is not None:
         return "in each round", "anew in each round"
+    if first.between_rounds and all(each.cell.is_live for each in variants):  # the script chose it
+        number = _format_numbers((each.fault.between_rounds or (0, 0))[1] for each in variants)
+        return f"in round {number}", f"from round {number}"
     if first.between_rounds:
         spans = ("{:g} and {:g}".format(*each.fault.between_rounds or ()) for each in variants)
         moment = f"a random time between rounds {_join_alternatives(spans)}"
@@ -168,7 +217,10 @@ def _name_targets(variants: Sequence[_Variant]) -> tuple[str, bool]:
         if isinstance(first.nodes, int | float):
             text = _count_hosts(selectors, of_live=any(v.spares_dead_hosts for v in variants))
         else:
-            text = _join_alternatives(_name_hosts(each.fault.nodes, each) for each in variants)
+            names = dict.fromkeys(_name_hosts(each.fault.nodes, each) for each in variants)
+            text = _join_alternatives(
+                f"({n})" if " and " in n and len(names) > 1 else n for n in names
+            )
     if first.within:
         text += f" of {_join_alternatives(each.fault.within or '' for each in variants)}"
     if not first.follows_source and all(each.fault.policy == "included" for each in variants):
@@ -196,12 +248,9 @@ def _name_hosts(selector: Selector | None, variant: _Variant) -> str:
     if isinstance(selector, int | float):
         return _count_hosts([selector])
     if isinstance(selector, tuple):
-        if not 0 < len(selector) <= _MAX_VALUES:
-            return f"{len(selector):,} chosen hosts"
-        try:
-            return join_words(variant.cell.graph.hosts[node].name for node in selector)
-        except GraphError:  # a stored result whose topology is not known here
-            return join_words(f"node {node}" for node in selector)
+        spans = _list_spans(selector, variant.cell)
+        is_short = 0 < len(spans) <= _MAX_VALUES
+        return join_words(spans) if is_short else f"{len(selector):,} chosen hosts"
     if (distance := after_source(selector)) is not None:
         named = {0: "the source", 1: "the host after the source"}
         return named.get(distance, f"the host {distance} after the source")

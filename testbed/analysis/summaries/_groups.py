@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from testbed.analysis.summaries import _settings, cell_summary
+from testbed.analysis.summaries._saves import advise_label
 from testbed.analysis.summaries.differences import Group
 from testbed.errors import UsageError, suggest_names
 from testbed.records.tables import RunTables
@@ -22,7 +23,10 @@ def choose_group(tables: RunTables, name: str) -> Group:
     rows = cell_summary.rows(tables)
     # A text such as `access` is there as a whole, and also as its numbers: `access.delay_ms`.
     settings = [
-        {key.replace(" ", "."): value for key, value in (row["parameters"] | own).items()}
+        {
+            key.replace(" ", "."): value
+            for key, value in (row["parameters"] | row["fault_settings"] | own).items()
+        }
         for row, own in zip(rows, _settings.all_differences(rows), strict=True)
     ]
     varied = _settings.differing([{key: str(own[key]) for key in own} for own in settings])
@@ -31,9 +35,13 @@ def choose_group(tables: RunTables, name: str) -> Group:
     key = next((end for end in ends if end in varied), setting.rpartition(".")[2])
     if key not in varied:
         remedy = suggest_names(setting, varied) if varied else "it has only one cell"
-        raise UsageError(f"{name}: the run did not vary {setting}; {remedy}")
+        raise UsageError(f"{name}: the run did not vary {setting}; {remedy}{advise_label(rows)}")
     having = [(row, own[key]) for row, own in zip(rows, settings, strict=True) if key in own]
-    cells = [row["cell"] for row, value in having if _is_value(text, value)]
+    cells = [
+        row["cell"]
+        for row, value in having
+        if _is_value(text, value) or (key == "faults" and _is_value(text, row["faults"]))
+    ]
     if not cells:
         values = dict.fromkeys(_settings.value_words(value) for _, value in having)
         raise UsageError(f"{name}: the run has no such cell; choose among {', '.join(values)}")

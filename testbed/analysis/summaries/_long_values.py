@@ -31,6 +31,8 @@ def without_digests(
     equal words. `parameters` has the whole texts of each cell's topology parameters."""
     copies = [{**own} for own in settings]
     for name in {name for own in settings for name in own if _has_digest(own[name])}:
+        if name == "label" and not any("... #" in str(own.get(name)) for own in settings):
+            continue  # a script's label, such as "#123456"
         texts = {
             own[name]: whole.get(name.removeprefix("topology."))
             for own, whole in zip(settings, parameters, strict=True)

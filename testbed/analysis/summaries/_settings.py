@@ -17,7 +17,7 @@ from typing import Any
 from testbed._spelling import join_words as join_words
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.queries.networks import UNIMPAIRED
-from testbed.analysis.summaries import _long_values, _optional_parameters, _row
+from testbed.analysis.summaries import _fault_line, _long_values, _optional_parameters, _row
 from testbed.analysis.summaries._row import Row
 from testbed.analysis.verdicts.selection import Arm
 from testbed.experiment.settings import RunSettings
@@ -200,7 +200,14 @@ def as_row(cell: Conditions) -> Row:
         settings["round_s"] = cell.run.round_s or "auto"
     names = (*IN_COLUMNS, "topology", "options", "parameters", "fault_settings")
     row = {name: getattr(cell, name) for name in (*names, "has_default_warm_up")}
-    return _row.merge({"settings": settings}, row)
+    return _row.merge({"settings": settings}, row, describe_script(cell))
+
+
+def describe_script(cell: Conditions) -> dict[str, Any]:
+    """The fields that only the rows of a script have."""
+    label = {} if cell.label is None else {"label": cell.label}
+    has_faults = cell.is_live and cell.faults
+    return label | ({"faults_in_words": _fault_line.name_live_faults(cell)} if has_faults else {})
 
 
 def label(protocol: str, variant: str) -> str:
@@ -336,11 +343,12 @@ def _split_impairments(rows: Sequence[Row], settings: Sequence[dict[str, Any]]) 
 
 def _choose_fault_settings(rows: Sequence[Row], settings: Sequence[dict[str, Any]]) -> None:
     """Faults with the same fields are told apart by these: `kill at_s = 3`. Otherwise the whole
-    description of the faults stands for their fields, except for a weather's profile."""
+    description of the faults stands for their fields, except for a weather's profile. So it does
+    for a script, which has not typed these fields."""
     field_names = {tuple(row.get("fault_settings", ())) for row in rows}
-    if len(field_names) > 1:
+    if len(field_names) > 1 or any("faults_in_words" in row for row in rows):
         for row, own in zip(rows, settings, strict=True):
-            own["faults"] = row.get("faults")
+            own["faults"] = row.get("faults_in_words") or row.get("faults")
             for name in row.get("fault_settings", ()):
                 if not name.endswith(" profile"):
                     own.pop(name, None)

@@ -176,6 +176,7 @@ def _compute_rows(tables: RunTables) -> list[Row]:
         for name, values in samples.items():
             row[name] = _intervals.fit_interval(name, row, values, LEVEL)
         row["live"] = "script" in tables.manifest
+        row |= _settings.describe_script(conditions)
         row["loss_is_initial"] = conditions._replaces_loss(is_live=row["live"])
         row["duration_s"] = conditions.run.duration_s
         row |= _summarise_endings(tables, valid_runs, conditions)

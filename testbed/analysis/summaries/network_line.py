@@ -11,7 +11,7 @@ from numpy import format_float_positional
 
 from testbed.analysis.queries import cell_conditions, networks
 from testbed.analysis.queries.cell_conditions import ENGINES_WITHOUT_NETWORK, from_cell
-from testbed.analysis.summaries import _fault_line
+from testbed.analysis.summaries import _fault_line, _saves
 from testbed.analysis.summaries._hierarchy_line import hierarchy_lines, name_cores
 from testbed.analysis.summaries._long_note import LongNote
 from testbed.experiment._path_ranges import (
@@ -28,17 +28,20 @@ from topologies.parts import _rule_version
 
 
 def of_runs(tables: Sequence[RunTables]) -> list[str]:
-    """The lines for stored runs of one experiment; none if their topology is not known here."""
+    """The lines for stored runs of one experiment; none if their topology is not known here. Those
+    on a script's saves come first."""
+    saves = [line for each in tables for line in _saves.describe(each)]
     manifests = [each.manifest for each in tables]
     cells = (
-        {**cell, "counting_returns": cell_conditions.of(each)[cell["index"]].counting_returns}
+        {**cell, "counting_returns": own.counting_returns, "is_live": own.is_live}
         for each in tables
         for cell in each.manifest["experiment"]["cells"]
+        for own in [cell_conditions.of(each)[cell["index"]]]
     )
     try:
-        return of_cells(cells, manifests[0].get("engine", "")) if manifests else []
+        return saves + of_cells(cells, manifests[0].get("engine", "")) if manifests else []
     except GraphError:
-        return []
+        return saves
 
 
 def of_cells(cells: Iterable[Mapping[str, Any]], engine: str = "") -> list[str]:

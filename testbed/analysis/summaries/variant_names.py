@@ -16,7 +16,7 @@ import pandas as pd
 
 from testbed.analysis.queries import cell_conditions
 from testbed.analysis.queries.cell_conditions import Conditions
-from testbed.analysis.summaries import _long_values, _optional_parameters, _settings
+from testbed.analysis.summaries import _fault_line, _long_values, _optional_parameters, _settings
 from testbed.experiment.settings import RunSettings
 from testbed.records.tables import RunTables
 
@@ -131,6 +131,11 @@ def _find_differences(
         elif setting.removeprefix("topology.") not in parameters or len({*values} - {None}) > 1:
             # If a topology lacks a parameter, the topologies' names differ already.
             differing[setting] = values
+    fault_fields = {name for each in conditions for name in each.fault_settings} & differing.keys()
+    if fault_fields and all(each.is_live for each in conditions):
+        named_fields = {name for name in fault_fields if not name.endswith(" profile")}
+        differing = {name: differing[name] for name in differing if name not in named_fields}
+        differing["faults"] = [*map(_fault_line.name_live_faults, conditions)]
     by_cell = [{name: differing[name][at] for name in differing} for at in range(len(cells))]
     by_cell = _long_values.without_digests(by_cell, [each.parameters for each in conditions])
     return {name: [own[name] for own in by_cell] for name in differing}

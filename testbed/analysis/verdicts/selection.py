@@ -182,12 +182,14 @@ class Arm:
 
 
 def _beside_run(*arms: Arm) -> set[str]:
-    """All settings but the network's file and those of `[run]` that change the course of a run."""
+    """All settings but the network's file, a script's label, and those of `[run]` that change the
+    course of a run."""
     cells = [cell for arm in arms for cell in arm.cells]
     run = {each.name for each in fields(RunSettings)} - {*cell_conditions.WINDOW}
     if hold(INSTANT, cells):  # times are compared in rounds
         run.remove("round_s")
-    return {name for cell in cells for name in cell.settings} - {*run, "network"}
+    labels = {"label" for cell in cells if cell.label is not None}
+    return {name for cell in cells for name in cell.settings} - {*run, *labels, "network"}
 
 
 def alike(arms: Sequence[Arm], but: Collection[str]) -> list[list[Arm]]:
@@ -347,9 +349,14 @@ def arms(frames: Sequence[pd.DataFrame], protocol: str) -> list[Arm]:
             cells=cells,
         )
         for key, group in rows.groupby(keys, dropna=False, sort=True)
-        for series, cells in _series(group)
+        for _, labelled in group.groupby(group["conditions"].map(_get_label), sort=False)
+        for series, cells in _series(labelled)
     ]
     return _told_apart(selected)
+
+
+def _get_label(cell: Conditions) -> str:
+    return "" if cell.label is None else str(cell.label)
 
 
 def _series(rows: pd.DataFrame) -> list[tuple[pd.DataFrame, tuple[Conditions, ...]]]:

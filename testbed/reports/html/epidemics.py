@@ -63,7 +63,7 @@ def _largest(runs: pd.DataFrame, cells: Mapping[int, Mapping[str, Any]]) -> list
 def _conditions(cell: Mapping[str, Any]) -> str:
     """A key for the conditions of a cell without its size."""
     names = ("protocol", "options", "topology", "parameters", "loss_ratio", "timing", "faults")
-    return repr([cell[name] for name in names])
+    return repr([cell.get("label"), *(cell[name] for name in names)])
 
 
 def _epidemic(

@@ -11,6 +11,7 @@ from matplotlib.figure import Figure
 from testbed.analysis.queries.cell_conditions import UNRECORDED, Conditions, loss_in_words
 from testbed.analysis.summaries import _long_values, _settings
 from testbed.analysis.summaries._equal_terms import round_words
+from testbed.analysis.summaries._fault_line import name_live_faults
 from testbed.analysis.verdicts.selection import Arm
 from testbed.experiment.faults import Fault
 from testbed.reports.plots import _frame, _style
@@ -88,6 +89,8 @@ def _shared_settings(cells: Sequence[Conditions], but: Collection[str]) -> Itera
             value = _TIMINGS.get(value, f"timing = {value}")
         if value and not others and name not in but and value != _settings.STOPS:
             yield text.format(value)
+    if len({cell.label for cell in cells}) == 1 and cells[0].label is not None:
+        yield f"label {cells[0].label}"
     for info in cells[0].run._changed():
         value, *others = {getattr(cell.run, info.name) for cell in cells}
         if info.words and not others and info.name not in (*but, *_LEFT_TO_PLOTS):
@@ -143,7 +146,10 @@ def _network(cells: Sequence[Conditions], in_bytes: bool) -> Iterator[str]:
 
 def _faults(cells: Sequence[Conditions]) -> str:
     """The faults of each cell, or only their kinds if there are many."""
-    described = {"; ".join(map(_describe_fault, cell.faults)) or "none" for cell in cells}
+    described = {
+        (name_live_faults(c) if c.is_live else "; ".join(map(_describe_fault, c.faults))) or "none"
+        for c in cells
+    }
     if len(described) > _MOST_FAULTS or any(len(cell.faults) > _MOST_FAULTS for cell in cells):
         return ", ".join(sorted({fault.kind for cell in cells for fault in cell.faults}))
     return ", or ".join(sorted(described))

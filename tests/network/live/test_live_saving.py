@@ -404,3 +404,18 @@ def test_a_claim_of_one_save_is_judged_by_later_ones(start_network) -> None:
     [verdict] = save(gossip).verdicts
     assert (verdict.part, wording.word(verdict), verdict.runs) == ("most_sends = O(N)", "open", 2)
     assert verdict.voided or verdict.remedy == "Add sizes: also run with 8, 16, 32 and 64 hosts"
+
+
+def test_a_label_names_the_runs_since_the_last_save(start_network) -> None:
+    gossip = start_network("two_subnets", nodes=4).start_gossip("push", round_s=ROUND_S)
+    for label in None, "idle", "busy", "idle":
+        gossip.multicast().wait(30)
+        with pytest.raises(testbed.UsageError):
+            gossip.save("mine", label="refused", claims=["C999"])
+        result = gossip.save("mine", label=label, plots=False)
+    assert [*result.runs["label"]] == ["unlabelled", "idle", "busy", "idle"]
+    assert [*result.cells["runs"]] == [1, 2, 1]
+    assert result.tables.manifest["script"]["runs_before"] == [0, 1, 2, 3]
+    with pytest.warns(Notice, match="label='other' is left out"):
+        copy = gossip.save("copy", label="other", plots=False)
+    assert [*copy.runs["label"]] == [*result.runs["label"]]

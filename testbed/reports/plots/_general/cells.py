@@ -12,7 +12,7 @@ from weakref import WeakKeyDictionary
 from testbed.analysis import metrics
 from testbed.analysis.queries import cell_conditions
 from testbed.analysis.queries.cell_conditions import Conditions
-from testbed.analysis.summaries import _long_values, _optional_parameters, cell_summary
+from testbed.analysis.summaries import _fault_line, _long_values, _optional_parameters, cell_summary
 from testbed.analysis.summaries._row import Row
 from testbed.analysis.verdicts import user_protocols
 from testbed.records.tables import RunTables
@@ -80,6 +80,8 @@ def from_rows(tables: RunTables, rows: Sequence[Row]) -> list[PlotCell]:
         is_valid_run = (runs["cell"] == row["cell"]) & ~runs["voided"].astype(bool)
         bounds = censoring.compute_lower_bounds(row, runs[is_valid_run])
         settings = {name.replace(" ", "."): value for name, value in conditions.settings.items()}
+        if conditions.is_live:
+            settings["faults"] = _fault_line.name_live_faults(conditions)
         cells.append(
             PlotCell(
                 conditions,

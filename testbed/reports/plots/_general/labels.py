@@ -162,6 +162,8 @@ def round_for_label(value: float) -> float:
 def format_value(name: str, value: Any) -> str:
     """Formats a setting's value with its unit, for an axis that names the setting: `30%`."""
     _, unit_text = describe_setting(name)
+    if name == "label" and isinstance(value, str):
+        return value
     if name == "evidence":
         return _captions.EVIDENCE.get(value, str(value))
     if name == "nodes":
@@ -285,6 +287,8 @@ def describe_conditions(cells: Sequence[PlotCell], layout: Layout) -> str:
             )
             footnote += f" Hosts {word} at the end{missed_remark}: {' to '.join(count_range)}."
     shown_settings += tuple(_captions.find_fixed_settings(conditions))
+    if "faults" in shown_settings and all(each.is_live for each in conditions):  # it has all fields
+        shown_settings += tuple(n.replace(" ", ".") for c in conditions for n in c.fault_settings)
     unshown_settings = [
         f"{describe_setting(name)[0]} ({_describe_range(cells, name)})"
         for name in find_multivalued_settings(cells)

@@ -18,6 +18,7 @@ from testbed.analysis import metrics
 from testbed.analysis.metrics._registry import shown_in
 from testbed.analysis.summaries import _chosen, _equal_terms, _loads, _results, _row, figures
 from testbed.analysis.summaries._row import Row
+from testbed.analysis.summaries._saves import advise_label
 from testbed.errors import UsageError
 from testbed.reports.plots._general.cells import (
     REPETITION,
@@ -38,7 +39,7 @@ panels."""
 MAX_LEGEND_COLOURS = 9
 """A numeric setting with more values than this is shown by a colour scale, not by legend
 entries."""
-_PRIMARY_SETTINGS = ("evidence", "engine", "protocol", "topology", "faults", "kind")
+_PRIMARY_SETTINGS = ("evidence", "engine", "protocol", "topology", "label", "faults", "kind")
 """The settings that get a role first, because they decide which other settings a cell has."""
 _DERIVED_SETTINGS = ("network", "round_s", "concurrent", "horizon_rounds", REPETITION)
 """The settings that get a role last, because other settings usually determine their values."""
@@ -407,7 +408,14 @@ def resolve_setting(cells: Sequence[PlotCell], role: str, name: str) -> str:
         setting for setting in match_settings(cells, name) if distinct_values(cells, setting)
     ]
     varied_settings = find_multivalued_settings(cells)
-    matches = [setting for setting in matches if setting in varied_settings] or matches
+    varied_matches = [setting for setting in matches if setting in varied_settings]
+    advice = advise_label([cell.row for cell in cells])
+    varied_words = f"the runs vary {', '.join(varied_settings) or 'nothing'}{advice}"
+    if name == "source" and not varied_matches and name not in matches:  # each fault has a `source`
+        raise UsageError(
+            f"{option(role, name)}: the source was not varied as a setting; {varied_words}"
+        )
+    matches = varied_matches or matches
     if len(matches) == 1:
         return matches[0]
     if matches:
@@ -424,9 +432,7 @@ def resolve_setting(cells: Sequence[PlotCell], role: str, name: str) -> str:
     problem = f"these runs have no such setting;{suggestion}"
     if name in metrics.names():
         problem = f"that is a metric, which only {option('x')} and {option('y')} take;"
-    raise UsageError(
-        f"{option(role, name)}: {problem} the runs vary {', '.join(varied_settings) or 'nothing'}"
-    )
+    raise UsageError(f"{option(role, name)}: {problem} {varied_words}")
 
 
 def resolve_metric(cells: Sequence[PlotCell], name: str, role: str = "y") -> str:

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import math
 from dataclasses import asdict, replace
 from typing import Any
 
+import numpy as np
 import pytest
 
 from testbed._interactive import saved_cells
 from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.errors import UsageError
 from testbed.experiment import Cell
 from testbed.experiment.faults import Fault
 from testbed.experiment.settings import RunSettings
@@ -101,3 +104,24 @@ def test_networks_of_another_shape_are_named_by_it() -> None:
     graphs = [build(8, hosts_per_subnet=sizes) for sizes in ((4, 4), (2, 6))]
     cells, _ = saved_cells.told_apart([*map(of_graph, graphs)])
     assert [each.parameters for each in cells] == [{"largest_subnet": n} for n in (4, 6)]
+
+
+@pytest.mark.parametrize(
+    ("given", "label"), [(" a b ", "a b"), (0, 0), (np.float32(2), 2), (0.5, 0.5), (None, None)]
+)
+def test_a_label_is_a_text_or_a_plain_number(given: Any, label: Any) -> None:
+    assert repr(saved_cells.check_label(given)) == repr(label)
+
+
+@pytest.mark.parametrize("label", ["", "a\nb", "a" * 41, True, math.nan, ["a"]])
+def test_a_label_that_fits_no_table_is_refused(label: Any) -> None:
+    with pytest.raises(UsageError, match="give a number, or one line of 1 to 40 characters"):
+        saved_cells.check_label(label)
+
+
+def test_a_stored_cell_without_a_label_takes_further_runs() -> None:
+    given = [cell(0), replace(cell(0), label=0)]
+    stored = [saved_cells.of_manifest(asdict(c), ()) for c in saved_cells.complete_labels(given)]
+    assert [each.label for each in stored] == ["unlabelled", 0]
+    one, other = map(saved_cells.identity, given)
+    assert [*map(saved_cells.identity, stored)] == [one, other] != [one, one]

@@ -106,3 +106,34 @@ def test_a_share_beside_dead_ratio_is_of_the_live_hosts() -> None:
 def test_a_long_list_of_faults_is_cut() -> None:
     faults = [Fault("pause", at_s=1, for_s=length, nodes=1) for length in range(1, 21)]
     assert describe(faults).endswith("for 7 s; manifest.json has 13 more")
+
+
+@pytest.mark.parametrize(
+    ("name", "fault"),
+    {
+        "h8 killed": Fault("kill", at_round=0, nodes=(7,)),
+        "h1-h3, h5 and h6 restarted in round 1": Fault(
+            "restart", between_rounds=(0, 1), nodes=(0, 1, 2, 4, 5)
+        ),
+        "s1, and h8 cut off": Fault("partition", at_round=0, sets=("s1", (7,))),
+        "healed in round 6": Fault("heal", between_rounds=(5, 6)),
+        "link r0-r1 down": Fault("link_down", at_round=0, link="r0-r1"),
+        "link h2 up in round 3": Fault("link_up", between_rounds=(2, 3), nodes=(1,)),
+        "50% loss into all hosts in round 2 for 3 rounds": Fault(
+            "loss", between_rounds=(1, 2), for_rounds=3, nodes="all", loss_ratio=0.5
+        ),
+        "links changed in round 2": Fault("weather", between_rounds=(1, 2), profile=()),
+    }.items(),
+)
+def test_the_row_of_a_script_has_the_names_of_its_hosts(name: str, fault: Fault) -> None:
+    assert _fault_line.name_live_faults(Conditions(nodes=8, faults=(fault,))) == name
+
+
+def test_the_time_that_a_script_chose_is_not_random() -> None:
+    cell = Conditions(faults=(Fault("heal", between_rounds=(5, 6)),), is_live=True)
+    assert _fault_line.describe_cells([cell]) == ["faults:  all partitions heal in round 6"]
+
+
+def test_alternative_lists_of_hosts_stay_apart() -> None:
+    cells = [[Fault("kill", at_round=0, nodes=nodes)] for nodes in ((0,), (1, 2))]
+    assert describe(*cells) == "h1 or (h2 and h3) crash at the start"
