@@ -139,6 +139,9 @@ def make(loaded: Sequence[tuple[Point, Experiment]], *, seed: int, evidence: str
     protocols = {cell.protocol_source for _, experiment in loaded for cell in experiment.cells}
     # A module keeps the records of earlier runs in this process. `_check_data` compares such files.
     data -= _list_late_reads(frozenset().union(*sources) - protocols)
+    if any(map(catalog.find, protocols)):  # nobody sees which of its kept files a program reads
+        for each in (experiment.sources for _, experiment in loaded):
+            data |= {str(path) for path, copy in each.names.items() if copy != each.experiment}
     return Plan(name, seed, evidence, code(data.union(*sources)), tuple(trials))
 
 

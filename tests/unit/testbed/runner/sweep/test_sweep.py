@@ -329,6 +329,15 @@ def test_a_changed_protocol_of_ones_own_is_other_code(tmp_path: Path, mine: Path
         swept(tmp_path, planned(f"protocol=push,{mine}", settings=("nodes=8",)))
 
 
+def test_a_changed_module_of_a_program_is_other_code(tmp_path: Path) -> None:
+    (tmp_path / "node.py").write_text("import wire")
+    node, codes = f"maelstrom:python3 {tmp_path}/node.py", []
+    for text in "a = 1", "a = 1", "a = 2":
+        (tmp_path / "wire.py").write_text(text)
+        codes.append(planned("nodes=4", settings=(), protocols=[node], simulated=False).code)
+    assert codes[0] == codes[1] != codes[2]
+
+
 @pytest.mark.parametrize("seed", [[1], None, "1"])
 def test_a_trial_whose_seed_is_no_number_is_named(tmp_path: Path, seed: object) -> None:
     file = swept(tmp_path).folder / "latency" / "latest" / "manifest.json"
