@@ -50,6 +50,7 @@ EXAMPLES = {
     "testbed validate --quick": "judge the lecture's claims",
     "testbed run latency --set nodes=16": "measure gossip on 16 hosts",
     "testbed simulate latency --protocol ./mine.py": "try a protocol of your own",
+    'testbed simulate latency --quick --expect "rounds_to_all = O(log N)"': "judge your own claim",
 }
 """The example commands at the end of `--help`, each with its purpose."""
 

@@ -203,8 +203,8 @@ def experiment_options(command: Callable[..., Any]) -> Callable[..., Any]:
                 "--expect",
                 multiple=True,
                 metavar="CLAIM",
-                help='Judge a claim, such as "rounds_to_all = O(log N)" or "seconds_to_all <= 5"; '
-                "repeatable.",
+                help='Judge a claim, such as "rounds_to_all = O(log N)", "seconds_to_all <= 5" or '
+                '"traffic <= 0.7 * push"; repeatable.',
             ),
             variant_option("quick", "Use the experiment's [quick] settings."),
             variant_option("full", "Use the experiment's [full] settings: more sizes and runs."),

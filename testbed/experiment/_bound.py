@@ -1,14 +1,16 @@
-"""One bound of `[expect]`. The analysis needs it without `expectations`, which reads files."""
+"""One claim of `[expect]`. The analysis needs it without `expectations`, which reads files."""
 
 from __future__ import annotations
 
 import math
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import asdict, dataclass
+from typing import Any
 
 SHARE = 0.95
 OF_MEAN = (
     *("busiest_router_packets_per_round", "busiest_link_packets_per_round"),
-    *("core_packets_per_round", "core_packets_per_multicast"),
+    *("core_packets_per_round", "core_packets_per_multicast", "added_core_packets"),
     *("core_mbit_per_second", "core_bytes_per_second"),
     *("between_groups_packets_per_round", "between_groups_packets_per_multicast"),
     *("between_groups_mbit_per_second", "between_groups_bytes_per_second"),
@@ -16,6 +18,11 @@ OF_MEAN = (
 """Metrics whose bounds are for the mean of all runs, because routers cannot tell runs apart."""
 WITH_HOSTS = ("seconds_to_reach", "rounds_to_reach")
 """Metrics whose bounds name a share of the hosts."""
+_ALPHA = 0.05
+"""The error rate of a verdict."""
+_LATER_FIELDS = ("grows", "strict", "cells", "baseline")
+"""They are stored only if they are set, so that a bound equals that of an older manifest."""
+_RELATIONS = {"at least": ">=", "over": ">", "at most": "<=", "under": "<"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,33 +35,93 @@ class Bound:
     most: float | None = None
     """The largest value that keeps the bound."""
     share: float = SHARE
-    """The share of the runs that must keep the bounds, 0..1; by default 0.95."""
+    """The share of the runs that must keep the bounds, 0..1; by default 0.95. If the metric is 0 or
+    1 in each run, a limit between these is itself the share of the runs."""
     hosts: float | None = None
     """For `seconds_to_reach` and `rounds_to_reach`: the share of the hosts to be reached, 0..1."""
     grows: str = ""
     """A law that bounds the growth of the mean with the number of hosts: "O(1)", "O(log N)",
     "O(sqrt N)", "O(N)", "O(N log N)" or "O(N^2)"."""
+    strict: bool = False
+    """If true, a value that equals `least` or `most` breaks the bound."""
+    cells: str = ""
+    """The cells that the claim is about, such as "mine" or "push, loss_ratio=0.5"; by default all
+    but those of the `baseline`."""
+    baseline: str = ""
+    """The cells to compare with, such as "push" or "loss_ratio=0". `least` and `most` are then
+    factors of their means."""
 
     @property
     def of_mean(self) -> bool:
         """Whether it bounds the mean of the runs, and has no `share`."""
-        return self.metric in OF_MEAN or bool(self.grows)
+        return self.metric in OF_MEAN or bool(self.grows or self.baseline)
 
     def keeps(self, value: float) -> bool:
         """Whether a run with this value keeps the bounds. NaN keeps none."""
         low, high = (math.nan if each is None else each for each in (self.least, self.most))
-        return not (math.isnan(value) or value < low or value > high)
+        is_excluded = self.strict and value in (low, high)
+        return not (math.isnan(value) or value < low or value > high or is_excluded)
 
     def __str__(self) -> str:
-        subject = self.metric + (f" {100 * self.hosts:.10g}%" if self.hosts else "")
-        if self.grows:
-            return f"{subject} = {self.grows}"
-        return f"{subject} {self.limits}"
+        limits = f"= {self.grows}" if self.grows else self.limits
+        return f"{_format_subject(self)} {limits}{_format_baseline(self)}"
 
     @property
     def limits(self) -> str:
         """The bounds in words: "at most 1"."""
-        if self.least == self.most:
-            return f"= {self.most:g}"
-        bounds = {"at least": self.least, "at most": self.most}
-        return " and ".join(f"{word} {x:g}" for word, x in bounds.items() if x is not None)
+        return " and ".join(f"{word} {_format_number(x)}" for word, x in list_limits(self))
+
+
+def list_limits(bound: Bound) -> list[tuple[str, float]]:
+    """Returns each limit after its relation in words, such as ("at most", 1)."""
+    if bound.most is not None and bound.least == bound.most:
+        return [("=", bound.most)]
+    words = ("over", "under") if bound.strict else ("at least", "at most")
+    limits = zip(words, (bound.least, bound.most), strict=True)
+    return [(word, limit) for word, limit in limits if limit is not None]
+
+
+def is_number(bound: Bound) -> bool:
+    """Whether each cell is held against a number, and not against a law or a baseline."""
+    return not (bound.grows or bound.baseline)
+
+
+def count_needed_runs(bound: Bound) -> int:
+    """Returns the fewest runs that can show a bound to be kept: 59 for 95% of the runs, because
+    0.95^59 = 0.049. It is 0 for a claim on a mean."""
+    return 0 if bound.of_mean else math.ceil(math.log(_ALPHA) / math.log(bound.share))
+
+
+def format_typed(bound: Bound) -> str:
+    """Returns the claim as `--expect` takes it. Of two limits, it has only the upper one."""
+    if bound.grows:
+        return str(bound)
+    word, limit = list_limits(bound)[-1]
+    text = f"{_format_subject(bound)} {_RELATIONS.get(word, word)} {_format_number(limit)}"
+    share = "" if bound.share == SHARE else f" in {100 * bound.share:.10g}% of the runs"
+    return (text + _format_baseline(bound)).replace(" 1 * ", " ") + share
+
+
+def to_fields(bound: Bound) -> dict[str, Any]:
+    """Returns the bound as manifests and verdicts store it."""
+    return {key: value for key, value in asdict(bound).items() if value or key not in _LATER_FIELDS}
+
+
+def read_bounds(manifest: Mapping[str, Any]) -> list[Bound]:
+    """Returns the claims of a stored experiment."""
+    return [Bound(**fields) for fields in manifest.get("experiment", {}).get("expect", ())]
+
+
+def _format_subject(bound: Bound) -> str:
+    cells = f"({bound.cells})" if bound.cells else ""
+    return bound.metric + cells + (f" {100 * bound.hosts:.10g}%" if bound.hosts else "")
+
+
+def _format_baseline(bound: Bound) -> str:
+    if "=" in bound.baseline or "," in bound.baseline:
+        return f" * {bound.metric}({bound.baseline})"
+    return f" * {bound.baseline}" if bound.baseline else ""
+
+
+def _format_number(value: float) -> str:
+    return f"{value:g}" if float(f"{value:g}") == value else f"{value:.12g}"

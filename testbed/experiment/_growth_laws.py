@@ -5,6 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Collection
 
+from testbed.errors import UsageError
+
 CONSTANT, LOG, LINEAR = "O(1)", "O(log N)", "O(N)"
 LAWS = (CONSTANT, LOG, "O(sqrt N)", LINEAR, "O(N log N)", "O(N^2)")
 """From the slowest."""
@@ -17,6 +19,10 @@ _MIN_STEP, _MIN_SPACED = 1.5, 4
 mean at 256 hosts from that at 240."""
 MIN_LOG_HOSTS = 256
 """Up to 128 hosts, gossip on a grid, which takes sqrt N rounds, often passes for O(log N)."""
+
+ONLY_UPPER = (
+    "only O is judged, because a few sizes can bound a growth from above, but not from below"
+)
 
 _N = r"(n|\(n\))"
 _LOG = rf"(log(_?2|_?10|₂)?|ln|lg){_N}"
@@ -37,6 +43,25 @@ def parse(text: str) -> str:
     spelt = (law for law, form in zip(LAWS, _SPELLINGS, strict=True) if re.fullmatch(form, plain))
     is_little_o = text.lstrip().startswith("o")  # o(N) excludes N, so it is another claim
     return "" if is_little_o else next(spelt, "")
+
+
+def read(text: str, place: str) -> str:
+    """Returns the law that a text spells. Raises `UsageError`, which begins with `place`."""
+    if law := parse(text):
+        return law
+    plain = re.sub(r"[\s\\]", "", text.lower())
+    other = re.fullmatch(r"(?:θ|ω|o|theta|omega)\((.*)\)", plain)
+    if other and (law := parse(other[1])):
+        raise UsageError(f"{place}: {ONLY_UPPER}; write {law}")
+    if re.search(r"(log|ln|lg)\(?(log|ln|lg)", plain):
+        raise UsageError(
+            f"{place}: log log N rises by only a half from 16 to 256 hosts, so no sizes here can "
+            f"tell it from other laws; claim {LOG}. `testbed validate C10` judges it for pull"
+        )
+    raise UsageError(
+        f"{place}: {text!r} is no known law; choose one of {', '.join(LAWS)}, or bound a number "
+        "or compare with <= or >="
+    )
 
 
 def space_out(sizes: Collection[int]) -> list[int]:

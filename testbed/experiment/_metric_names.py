@@ -1,11 +1,21 @@
-"""Checks the names of the metrics that a user has chosen, without importing the analysis."""
+"""Finds the metrics that a user has named, without importing the analysis."""
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
+from typing import Any
 
+from testbed._spelling import join_words
 from testbed.errors import UsageError, suggest_names
 from testbed.experiment import plugin_index
+from testbed.experiment._metric_traits import Traits, make_traits
+
+_PREFERRED = {"messages a host": "traffic", "messages sent a host": "traffic"}
+"""Heads that tables also give to a rarer metric."""
+_SYNONYMS = {"a": "per", "an": "per", "and": "per", "node": "host", "period": "round"}
+_SYNONYMS |= {"s": "second", "sec": "second", "datagram": "packet", "msg": "message"}
+_FILLERS = ("the", "live", "remaining")
 
 
 def check(typed: Sequence[str], place: str = "") -> tuple[str, ...]:
@@ -17,3 +27,56 @@ def check(typed: Sequence[str], place: str = "") -> tuple[str, ...]:
         if name not in known:
             raise UsageError(f"{place}unknown metric {name!r}; {suggest_names(name, known)}")
     return names
+
+
+def read_declarations() -> dict[str, dict[str, Any]]:
+    """Returns the arguments of each metric's `@metric`, by the metric's name."""
+    return {entry["name"]: entry for entry in plugin_index.entries("metrics")}
+
+
+def read_traits(metric: str) -> Traits:
+    """Returns the traits that follow from a metric's unit and its declared kind."""
+    declared = read_declarations()[metric]
+    return make_traits(declared["unit"], declared.get("kind"))
+
+
+def find_metric(text: str, place: str) -> str:
+    """Returns the metric that a name or the head of a column stands for; "" if there is none.
+    Raises `UsageError` if it stands for several; `place` begins that message."""
+    declarations, words = read_declarations(), _sort_words(text)
+    if text in declarations:
+        return text
+    if not words:
+        return ""
+    for head, metric in _PREFERRED.items():
+        if _sort_words(head) == words:
+            return metric
+    for key in ("name", "head", "shown_as", "words"):
+        found = [n for n, each in declarations.items() if _sort_words(each.get(key, "")) == words]
+        if len(found) > 1:
+            raise UsageError(f"{place}: {text} stands for {join_words(found)}; name one of them")
+        if found:
+            return found[0]
+    return ""
+
+
+def describe_unknown(name: str) -> str:
+    """Returns the error for a claim on a metric that does not exist."""
+    return (
+        f"no such metric; {suggest_names(name, read_declarations(), most=3)}, such as "
+        "rounds_to_all and core_packets_per_round; `testbed list metrics` describes them"
+    )
+
+
+def split_words(text: str) -> list[str]:
+    """Returns the words of a name or a unit, in the singular and with one spelling each: "Messages
+    a node" and "message/host" both give message, per, host."""
+    words = re.findall(r"[^\s_*]+", text.lower().replace("{s}", "").replace("/", " per "))
+    singulars = (word.removesuffix("s") if len(word) > 3 else word for word in words)
+    return [_SYNONYMS.get(word, word) for word in singulars if word not in _FILLERS]
+
+
+def _sort_words(text: str) -> str:
+    """Tables put the words of a metric in several orders, and may add whom a time is about."""
+    plain = re.sub(r"\b(all|half) (of )?host$", r"\1", " ".join(split_words(text)))
+    return " ".join(sorted(plain.split()))

@@ -1,87 +1,193 @@
-"""Parses the claims of `--expect`, and checks that an experiment has the sizes for its laws."""
+"""Parses the claims of `--expect`. The text is only matched against patterns, never evaluated.
+
+    METRIC[(CELLS)]  =  LAW
+    METRIC[(CELLS)]  <, <=, >, >=  NUMBER[UNIT] [in SHARE of the runs]
+    METRIC[(CELLS)]  <, <=, >, >=  [FACTOR *] BASELINE
+
+Each claim becomes a table of `[expect]`, which `expectations` checks.
+"""
 
 from __future__ import annotations
 
 import re
+import warnings
 from collections.abc import Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 from decimal import Decimal
-from typing import Any
+from typing import Any, NoReturn
 
 from testbed import _spelling
-from testbed.errors import UsageError
-from testbed.experiment import _growth_laws, expectations, plugin_index
+from testbed.errors import Notice, UsageError
+from testbed.experiment import _growth_laws, _metric_names, _units, expectations
 from testbed.experiment._bound import WITH_HOSTS, Bound
-from testbed.experiment.cells import Experiment
 
-_CLAIM = re.compile(r"\s*(\w+)(?:\s+(\d+\.?\d*)%)?\s*(<=|>=|≤|≥|==?)\s*(.*\S)\s*")
-"""A metric, perhaps a percentage of the hosts, a relation, and a law or a number."""
-_KEYS = {"<=": "most", "≤": "most", ">=": "least", "≥": "least"}
-_FORMS = 'write "rounds_to_all = O(log N)", or with <= or >= "seconds_to_all <= 5"'
+_NUMBER = r"(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][-+]?\d{1,3})?"
+_SUBJECT = r"(?P<name>[^()<>=≤≥]+?) ?(?:\((?P<cells>[^()]*)\))?(?: ?(?P<hosts>\d+\.?\d*) ?%)?"
+_CLAIM = re.compile(rf"{_SUBJECT} ?(?P<relation><=|>=|≤|≥|==?|<|>) ?(?P<value>[^<>≤≥]+)")
+_SHARE_OF_RUNS = re.compile(rf"(.+?),? in (?:at least )?({_NUMBER}) ?% of (?:the |all )?runs")
+_AMOUNT = re.compile(rf"({_NUMBER}) ?(%|[^\W\d][\w /]*)?")
+_TIMES = r" ?(?:[*×·]|x |times |of ) ?"
+_FACTOR_FIRST = re.compile(rf"(?P<factor>{_NUMBER} ?%?){_TIMES}(?P<baseline>.+)")
+_FACTOR_LAST = re.compile(rf"(?P<baseline>.+?) ?(?:[*×·]| x ) ?(?P<factor>{_NUMBER} ?%?)")
+_PROTOCOL = re.compile(r"[\w.~/][\w.~/:-]*")
+_LIMITS = {"<=": "most", "≤": "most", "<": "most", ">=": "least", "≥": "least", ">": "least"}
+_AS_SHARES = {"hosts_reached": "coverage", "hosts_missed": "residue"}
+"""The metrics that are meant if a number of hosts is given in percent."""
+_FORMS = (
+    'write a law, "rounds_to_all = O(log N)"; a number, "seconds_to_all <= 5"; or a comparison, '
+    '"traffic <= 0.7 * push"'
+)
+
+
+@dataclass(frozen=True)
+class _Claim:
+    """The parts of a typed claim, as text."""
+
+    place: str
+    """The option with its text, which begins each error."""
+    name: str
+    metric: str
+    relation: str
+    value: str
+
+    def refuse(self, reason: str) -> NoReturn:
+        raise UsageError(f"{self.place}: {reason}")
 
 
 def add(bounds: Sequence[Bound], texts: Sequence[str]) -> tuple[Bound, ...]:
     """Returns the bounds and those that the texts state, each once. Raises `UsageError`."""
     for text in texts:
-        bounds = (*bounds, *_parse(text, bounds))
+        bounds = (*bounds, *parse(text, bounds))
     return tuple(dict.fromkeys(bounds))
 
 
-def is_law_on(text: str, metric: str) -> bool:
-    """Whether a typed claim states a law of growth for this metric."""
-    match = _CLAIM.fullmatch(text)
-    return bool(match and match[1] == metric and match[3] not in _KEYS)
-
-
-def _parse(text: str, earlier: Sequence[Bound]) -> tuple[Bound, ...]:
+def parse(text: str, earlier: Sequence[Bound] = ()) -> tuple[Bound, ...]:
+    """Returns the bounds that one text states. It may take its share of the hosts from an `earlier`
+    bound. Raises `UsageError`."""
     place = _spelling.either(f"--expect {text!r}", f"expect={text!r}")
-    if not (match := _CLAIM.fullmatch(text)):
+    if not (match := _CLAIM.fullmatch(" ".join(text.split()))):
         raise UsageError(f"{place}: this is no claim; {_FORMS}")
-    metric, percent, relation, value = match.groups()
-    fields: dict[str, Any] = {"grows": value}
-    if relation in _KEYS:
-        with suppress(ValueError):
-            fields = {_KEYS[relation]: float(value)}
-        if "grows" in fields:
-            raise UsageError(f"{place}: {relation} takes a number without a unit; {_FORMS}")
-    elif re.fullmatch(r"[\d.]+", value) and not (value == "1" and _may_grow(metric)):
-        laws = ", ".join(_growth_laws.LAWS)
-        raise UsageError(f"{place}: = takes one of {laws}; bound a number with <= or >=")
+    metric, percent = _find_metric(match, place)
+    claim = _Claim(place, match["name"], metric, match["relation"], match["value"])
+    fields = _read_limit(claim) if claim.relation in _LIMITS else _read_equation(claim)
+    if match["cells"] is not None:
+        fields["cells"] = match["cells"]
     known = next((each.hosts for each in earlier if each.metric == metric), None)
     if percent or known:
-        fields["hosts"] = float(Decimal(percent) / 100) if percent else known
+        fields["hosts"] = _read_number(f"{percent}%") if percent else known
     elif metric in WITH_HOSTS:
-        example = f"{metric} 99% {relation} {value}"
-        raise UsageError(f'{place}: the share of the hosts is missing; write "{example}"')
+        example = f"{metric} 99% {claim.relation} {claim.value}"
+        claim.refuse(f'the share of the hosts is missing; write "{example}"')
     if known and fields["hosts"] != known:
-        raise UsageError(f"{place}: another bound has hosts = {known:g}; give both the same share")
+        claim.refuse(f"another bound has hosts = {known:g}; give both the same share")
     return expectations.read("", {metric: fields}, place=place)
 
 
-def _may_grow(metric: str) -> bool:
-    """A share cannot, so `reach = 1` is meant as a number. As O(1), it would always hold."""
-    units = (each["unit"] for each in plugin_index.entries("metrics") if each["name"] == metric)
-    return not next(units, "").startswith(("ratio", "share", "1 or 0"))
+def _find_metric(match: re.Match[str], place: str) -> tuple[str, str]:
+    """Returns the metric of a claim, and the percentage of the hosts if the metric takes one."""
+    name, percent = match["name"], match["hosts"] or ""
+    if percent and (metric := _metric_names.find_metric(f"{name} {percent}%", place)):
+        return metric, ""
+    metric = _metric_names.find_metric(re.sub(r" to$", " to reach", name), place)
+    if match["value"].endswith("%"):
+        metric = _AS_SHARES.get(metric, metric)
+    if not metric and (quantile := re.fullmatch(r"\w+_to_p?(100|\d\d?)(\d*)", name)):
+        percent = ".".join(filter(None, quantile.groups()))
+    if percent and metric not in WITH_HOSTS:
+        cells = f"({match['cells']})" if match["cells"] else ""
+        subject = f"{WITH_HOSTS[name.startswith('rounds')]}{cells} {percent}%"
+        example = f"{subject} {match['relation']} {match['value']}"
+        problem = "this metric takes no share of the hosts" if metric else "no such metric"
+        raise UsageError(f'{place}: {problem}; for any share of the hosts, write "{example}"')
+    if not metric:
+        raise UsageError(f"{place}: {_metric_names.describe_unknown(name)}")
+    return metric, percent
 
 
-def check_sizes(experiment: Experiment, *, sweeps_sizes: bool = False) -> None:
-    """Raises `UsageError` if a protocol has too few sizes for a claimed law, or if a sweep puts
-    them into different trials."""
-    if not (laws := [bound for bound in experiment.expect if bound.grows]):
-        return
-    bound = max(laws, key=lambda each: each.grows == _growth_laws.LOG)  # it needs the most hosts
-    for protocol in dict.fromkeys(cell.protocol for cell in experiment.cells):
-        sizes = sorted({cell.nodes for cell in experiment.cells if cell.protocol == protocol})
-        enough = _growth_laws.complete_sizes(sizes, bound.grows)
-        remedy = _spelling.either(f"--set nodes={','.join(map(str, enough))}", f"nodes={enough}")
-        if sweeps_sizes:
-            raise UsageError(
-                f"{bound}: a sweep over the size gives each trial only one; sweep another setting "
-                f"with {remedy}, or use {_spelling.subcommand('run')} or "
-                f"{_spelling.subcommand('simulate')}"
-            )
-        if protocol != experiment.baseline and (lack := _growth_laws.describe_lack(sizes)):
-            raise UsageError(
-                f"{bound}: {lack}, but {protocol} has only "
-                f"{_spelling.join_words(map(str, sizes))} hosts; use {remedy}"
-            )
+def _read_equation(claim: _Claim) -> dict[str, Any]:
+    """Reads a law, or a value that runs can meet exactly: none, or all of a share."""
+    is_share = _metric_names.read_traits(claim.metric).is_share
+    if claim.value == "1" and not is_share:
+        remark = f'this is the law O(1); for the number, write "{claim.name} <= 1"'
+        warnings.warn(f"{claim.place}: {remark}", Notice, stacklevel=1)
+    elif _AMOUNT.fullmatch(_SHARE_OF_RUNS.sub(r"\1", claim.value)):
+        fields = _read_amount(claim, "most")
+        if fields["most"] != 0 and not (is_share and fields["most"] == 1):
+            example = f"{claim.name} <= {claim.value}"
+            claim.refuse(f'runs scatter, so bound this number with <= or >=, as in "{example}"')
+        return fields | {"least": fields["most"]}
+    return {"grows": claim.value}
+
+
+def _read_limit(claim: _Claim) -> dict[str, Any]:
+    """Reads the right side of an inequality: a number, a comparison, or a law in O notation."""
+    key, is_strict = _LIMITS[claim.relation], claim.relation in ("<", ">")
+    if re.match(r"[OoΘθΩω] ?\(|(?i:theta|omega) ?\(", claim.value):
+        if key == "least" or is_strict:
+            claim.refuse(f"{_growth_laws.ONLY_UPPER}; write = in place of {claim.relation}")
+        return {"grows": claim.value}
+    with suppress(ValueError):  # also -1, 1_000 and inf
+        return {key: _scale_to_head(claim, float(claim.value)), "strict": is_strict}
+    product = _FACTOR_FIRST.fullmatch(claim.value) or _FACTOR_LAST.fullmatch(claim.value)
+    if not product and re.match(_NUMBER, claim.value):
+        return _read_amount(claim, key) | {"strict": is_strict}
+    factor, baseline = product.group("factor", "baseline") if product else ("1", claim.value)
+    fields = {key: _read_number(factor), "baseline": _read_baseline(claim, baseline)}
+    return fields | {"strict": is_strict}
+
+
+def _read_amount(claim: _Claim, key: str) -> dict[str, Any]:
+    """Reads a number with its unit, and the share of the runs that may follow it."""
+    text, fields = claim.value, {}
+    if with_share := _SHARE_OF_RUNS.fullmatch(text):
+        text, fields = with_share[1], {"share": _read_number(f"{with_share[2]}%")}
+    if not (amount := _AMOUNT.fullmatch(text)):
+        claim.refuse(f"{claim.relation} takes a number such as 1500 or 0.5; {_FORMS}")
+    number, unit = amount.groups()
+    own_unit = _metric_names.read_declarations()[claim.metric]["unit"]
+    if not unit:
+        return fields | {key: _scale_to_head(claim, float(number))}
+    if unit == "%" and _metric_names.read_traits(claim.metric).is_share:
+        return fields | {key: _read_number(text)}
+    if (value := _units.convert(number, unit, own_unit)) is None:
+        claim.refuse(_explain_wrong_unit(claim, number, unit, own_unit))
+    return fields | {key: value}
+
+
+def _explain_wrong_unit(claim: _Claim, number: str, unit: str, own_unit: str) -> str:
+    problem = f"{claim.metric} counts {own_unit.replace('period', 'round')}, not {unit}"
+    for one, other in (("rounds", "seconds"), ("seconds", "rounds")):
+        twin = _metric_names.read_declarations().get(claim.metric.replace(one, other, 1))
+        if twin and _units.convert(number, unit, twin["unit"]) is not None:
+            return f'{problem}; write "{twin["name"]} {claim.relation} {claim.value}"'
+    example = f"{claim.name} {claim.relation} {number}{'%' if unit == '%' else ''} * push"
+    return f'{problem}; write a number in that unit, or a comparison such as "{example}"'
+
+
+def _read_baseline(claim: _Claim, text: str) -> str:
+    """Returns the cells of `push` or of `traffic(loss_ratio=0)`."""
+    if law := _growth_laws.parse(text):
+        claim.refuse(f'a limit cannot grow with N; for a law, write "{claim.name} = {law}"')
+    if _PROTOCOL.fullmatch(text) and not _metric_names.find_metric(text, claim.place):
+        return text
+    if _PROTOCOL.fullmatch(text) or not (other := re.fullmatch(_SUBJECT, text)):
+        claim.refuse(f"{text} is no number and no protocol; {_FORMS}")
+    if not other["cells"] or _metric_names.find_metric(other["name"], claim.place) != claim.metric:
+        example = f"{claim.metric}(loss_ratio=0)"
+        claim.refuse(f"a baseline is a protocol, or the same metric in other cells: {example}")
+    return other["cells"]
+
+
+def _scale_to_head(claim: _Claim, number: float) -> float:
+    """Converts a bare number from the unit that a head names: "ms to all <= 500" means 0.5 s."""
+    declared = _metric_names.read_declarations()[claim.metric]
+    unit = declared.get("shown_as", "").partition(" ")[0]
+    is_in_head = unit.lower() in _metric_names.split_words(claim.name)
+    scaled = _units.convert(repr(number), unit, declared["unit"]) if is_in_head else None
+    return number if scaled is None else scaled
+
+
+def _read_number(text: str) -> float:
+    """Returns the value of "0.5" or "50%". It is exact, so that 99.9% equals 0.999."""
+    return float(Decimal(text.rstrip(" %")) / (100 if text.endswith("%") else 1))

@@ -8,6 +8,7 @@ from dataclasses import asdict, dataclass, field, replace
 from functools import lru_cache
 from typing import Any
 
+from testbed.experiment._bound import to_fields
 from testbed.experiment._sources import Sources
 from testbed.experiment._timers import Timer
 from testbed.experiment.expectations import Bound
@@ -123,6 +124,8 @@ class Experiment:
     metrics: tuple[str, ...] = field(default=(), compare=False)
     """The metrics that were chosen as the columns of the table. They change no run, so `manifest`
     leaves them out."""
+    fixed_size_topologies: tuple[str, ...] = field(default=(), compare=False)
+    """The names of the topologies that have a number of hosts of their own, and take no `nodes`."""
 
     def manifest(self) -> dict[str, Any]:
         """Returns every parameter, with defaults filled in, as plain values for the manifest."""
@@ -137,10 +140,8 @@ class Experiment:
             if not cell["early_loads"]:
                 del cell["early_loads"]
             cell["run"] |= dict.fromkeys(cell.pop("fixed_autos"))
-        for bound in values["expect"]:
-            if not bound["grows"]:  # such bounds must equal those of older manifests
-                del bound["grows"]
-        left_out = ("by_size", "sources", "origin", "metrics")
+        values["expect"] = tuple(map(to_fields, self.expect))
+        left_out = ("by_size", "sources", "origin", "metrics", "fixed_size_topologies")
         return {key: values[key] for key in values if key not in left_out}
 
 

@@ -6,6 +6,7 @@
     false_convictions = { most = 0, share = 0.99 }
     busiest_link_packets_per_round = { most = 20 }       # the mean of the runs
     rounds_to_all = { grows = "O(log N)" }               # the mean, over the sizes
+    traffic = { most = 0.7, baseline = "push" }          # the mean, against that of push
 
 `testbed.analysis.verdicts.bounds` judges the runs by them.
 """
@@ -14,73 +15,132 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+from decimal import Decimal
 from typing import Any
 
 from testbed.errors import UsageError, suggest_names
-from testbed.experiment import _growth_laws, plugin_index
+from testbed.experiment import _growth_laws, _metric_names
 from testbed.experiment._bound import OF_MEAN as OF_MEAN
 from testbed.experiment._bound import SHARE as SHARE
-from testbed.experiment._bound import WITH_HOSTS
+from testbed.experiment._bound import WITH_HOSTS, list_limits
 from testbed.experiment._bound import Bound as Bound
 
 EXAMPLE = "{ most = 10 }"
 _HOSTS_EXAMPLE = "{ hosts = 0.999, most = 1 }"
-_KEYS = ("least", "most", "share", "hosts", "grows")
+_TYPES: dict[str, tuple[tuple[type, ...], str]] = {
+    **dict.fromkeys(("least", "most", "share", "hosts"), ((int, float), "a number")),
+    "grows": ((str, int), 'a law, such as "O(log N)"'),
+    "strict": ((bool,), "true or false"),
+    **dict.fromkeys(("cells", "baseline"), ((str,), 'cells, such as "push" or "loss_ratio=0"')),
+}
+"""The types that each key takes, and their description."""
 
 
 def read(source: str, table: Mapping[str, Any], *, place: str = "") -> tuple[Bound, ...]:
     """The bounds of a table [expect]. Raises `UsageError`, which names the `place` of the bounds
     if they are not from a file."""
-    entries = (
-        _read_entry(place or f"{source}: [expect] {name}", name, table[name]) for name in table
-    )
-    return tuple(bound for entry in entries for bound in entry)
+    bounds: list[Bound] = []
+    for metric, value in table.items():
+        own_place = place or f"{source}: [expect] {metric}"
+        for fields in value if isinstance(value, list) and value else [value]:
+            bounds += _read_entry(own_place, metric, fields)
+        if len({bound.hosts for bound in bounds if bound.metric == metric}) > 1:
+            raise UsageError(f"{own_place}: give all its bounds the same share of the hosts")
+    return tuple(bounds)
 
 
-def _read_entry(place: str, metric: str, fields: Any) -> tuple[Bound, ...]:
-    """The bounds on one metric. A law is a bound of its own, because it has its own verdict."""
-    known = {entry["name"]: entry["of"] for entry in plugin_index.entries("metrics")}
-    with_hosts = f"{WITH_HOSTS[metric.startswith('rounds')]} = {_HOSTS_EXAMPLE}"
-    if metric not in known and re.fullmatch(r"(seconds|rounds)_to_p?\d.*", metric):
-        raise UsageError(f"{place}: no such metric; for any share of the hosts, write {with_hosts}")
-    if metric not in known:
-        raise UsageError(
-            f"{place}: no such metric; {suggest_names(metric, known, most=3)}, such as "
-            "rounds_to_all and core_packets_per_round; `testbed list metrics` describes them"
-        )
+def _read_entry(place: str, metric: str, fields: Any) -> Iterator[Bound]:
+    """Yields the bounds on one metric. A law is a bound of its own, because it has its own verdict.
+    So is each limit of a comparison, and of a share of the runs."""
+    _check_keys(place, metric, fields)
+    values: dict[str, Any] = {
+        key: float(x) if float in _TYPES[key][0] else x for key, x in fields.items()
+    }
+    law = _growth_laws.read(str(values.pop("grows")), place) if "grows" in values else ""
+    bound = Bound(metric, **values)
+    has_number = bool(values.keys() & {"least", "most"})
+    _check_limits(place, bound, has_number=has_number, has_share="share" in values)
+    if law and bound.baseline:
+        raise UsageError(f"{place}: a law has no baseline; give a list of two tables")
+    is_run_share = _metric_names.read_traits(metric).kind == "run_share" and "share" not in values
+    if bound.baseline:
+        yield from _split_limits(bound)
+    elif is_run_share and (
+        bound.strict or any(0 < (x or 0) < 1 for x in (bound.least, bound.most))
+    ):
+        yield from (_limit_share_of_runs(place, each) for each in _split_limits(bound))
+    elif has_number:
+        yield bound
+    if law:
+        yield Bound(metric, hosts=bound.hosts, grows=law, cells=bound.cells)
+
+
+def _check_keys(place: str, metric: str, fields: Any) -> None:
+    if metric not in _metric_names.read_declarations():
+        problem = _metric_names.describe_unknown(metric)
+        if re.fullmatch(r"(seconds|rounds)_to_p?\d.*", metric):
+            problem = f"no such metric; for any share of the hosts, write {_add_hosts(metric)}"
+        raise UsageError(f"{place}: {problem}")
     if not isinstance(fields, dict) or not fields.keys() & {"least", "most", "grows"}:
         raise UsageError(f"{place} = {fields!r}: write {metric} = {EXAMPLE}")
-    fields, law = {**fields}, ""
-    if "grows" in fields and not (law := _growth_laws.parse(text := str(fields.pop("grows")))):
-        laws = ", ".join(_growth_laws.LAWS)
-        raise UsageError(f"{place}: {text!r} is no known law; choose one of {laws}")
-    has_number = bool(fields.keys() & {"least", "most"})
-    if has_number and known[metric] != "run" and metric not in OF_MEAN:
-        raise UsageError(f"{place}: this load takes no bound; choose one of {', '.join(OF_MEAN)}")
     for key, value in fields.items():
-        if key not in _KEYS:
-            raise UsageError(f"{place}: unknown key {key}; {suggest_names(key, _KEYS)}")
-        if type(value) not in (int, float) or math.isnan(value):
-            raise UsageError(f"{place}: {key} = {value!r}: write a number")
-    numbers: dict[str, Any] = {key: float(value) for key, value in fields.items()}
-    bound = Bound(metric, **numbers)
+        if key not in _TYPES:
+            raise UsageError(f"{place}: unknown key {key}; {suggest_names(key, _TYPES)}")
+        types, description = _TYPES[key]
+        is_empty = not value.strip(" ,") if isinstance(value, str) else False
+        if type(value) not in types or is_empty or (type(value) is float and math.isnan(value)):
+            raise UsageError(f"{place}: {key} = {value!r}: write {description}")
+
+
+def _check_limits(place: str, bound: Bound, *, has_number: bool, has_share: bool) -> None:
+    metric = bound.metric
+    is_load = _metric_names.read_declarations()[metric]["of"] != "run"
+    if has_number and is_load and not bound.of_mean:
+        raise UsageError(f"{place}: this load takes no bound; choose one of {', '.join(OF_MEAN)}")
     if bound.least is not None and bound.most is not None and bound.least > bound.most:
         raise UsageError(f"{place}: least is above most; exchange them")
+    if bound.baseline and not all(0 < factor < math.inf for _, factor in list_limits(bound)):
+        raise UsageError(f"{place}: the factor of a comparison must be above 0, such as 0.7")
     if bound.hosts is not None and metric not in WITH_HOSTS:
-        raise UsageError(f"{place}: this metric takes no share of the hosts; write {with_hosts}")
+        raise UsageError(
+            f"{place}: this metric takes no share of the hosts; write {_add_hosts(metric)}"
+        )
     if bound.hosts is None and metric in WITH_HOSTS:
-        raise UsageError(f"{place}: the share of the hosts is missing; write {with_hosts}")
+        raise UsageError(f"{place}: the share of the hosts is missing; write {_add_hosts(metric)}")
     if bound.hosts is not None and not 0 < bound.hosts <= 1:
         raise UsageError(
             f"{place}: hosts = {bound.hosts:g}: choose a share above 0 and up to 1, such as 0.999"
         )
-    if (bound.of_mean or not has_number) and "share" in fields:
+    if (bound.of_mean or not has_number) and has_share:
         raise UsageError(f"{place}: this bound is for the mean of all runs; leave share out")
     if not 0 < bound.share < 1:
         raise UsageError(
             f"{place}: share = {bound.share:g}: choose it between 0 and 1; no number of runs can "
             "show that all runs keep a bound"
         )
-    of_growth = (Bound(metric, hosts=bound.hosts, grows=law),) if law else ()
-    return (bound, *of_growth) if has_number else of_growth
+
+
+def _add_hosts(metric: str) -> str:
+    """Returns an example of a bound on the time to a share of the hosts, in the metric's unit."""
+    return f"{WITH_HOSTS[metric.startswith('rounds')]} = {_HOSTS_EXAMPLE}"
+
+
+def _split_limits(bound: Bound) -> Iterator[Bound]:
+    if bound.least is not None:
+        yield replace(bound, most=None)
+    if bound.most is not None:
+        yield replace(bound, least=None)
+
+
+def _limit_share_of_runs(place: str, bound: Bound) -> Bound:
+    """Returns a bound on a metric that is 0 or 1 in each run, with its limit as the share of the
+    runs: `died_out <= 0.01` must be kept by 99% of them."""
+    [(_, limit)] = list_limits(bound)
+    if 0 < limit < 1:
+        share = limit if bound.most is None else float(1 - Decimal(repr(limit)))
+        return replace(bound, share=share)
+    if bound.strict:
+        raise UsageError(f"{place}: give a share of the runs between 0 and 1, such as 0.9 or 90%")
+    return bound

@@ -20,6 +20,7 @@ from agents.api import Protocol
 from agents.options import OptionError, OptionInfo, describe, make
 from testbed.errors import Notice, PluginWarning, UsageError
 from testbed.experiment import (
+    _claim_defaults,
     _dead_hosts,
     _defaults,
     _engines,
@@ -117,7 +118,10 @@ def load(
         cells = _program_settings.with_their_period([*_make_cells(document, network)])
         if not cells:
             raise UsageError(f"{name}: [run] repeats: 0 for every protocol and size; raise one")
+        if repeats is None and _defaults.is_ours(document, "repeats", document.run):
+            cells = _claim_defaults.raise_repeats(cells, document.expect)
         if network:
+            cells = _claim_defaults.fix_rounds(cells, document.expect)
             has_bounds = bool(document.expect)
             cells = tuple(_protocol_traits.with_timers(c, has_bounds=has_bounds) for c in cells)
         if "rounds" in document.run and not document.is_default("rounds"):
@@ -152,11 +156,14 @@ def load(
         tuple(document.variants),
         variant,
         cells,
-        document.expect,
+        _claim_defaults.fit_metrics(document.expect, cells),
         programs.load(document.names("protocol")[0]).name if has_baseline else "",
         by_size=document.settings_by_size(),
         sources=collect_sources(document, (cell.protocol_source for cell in cells)),
         metrics=_metric_names.check(metrics) or document.metrics,
+        fixed_size_topologies=tuple(
+            map(_shorten_topology_name, filter(_defaults.has_own_size, document.names("topology")))
+        ),
     )
 
 

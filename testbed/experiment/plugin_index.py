@@ -27,6 +27,8 @@ FOLDERS = {
 }
 KEYS = ("id", "name")
 """The fields by which a claim may be named on the command line."""
+_METRIC_TEXTS = ("kind", "head", "shown_as", "words")
+"""The arguments of `@metric` by which a typed claim is read."""
 
 
 def entries(kind: str) -> list[dict[str, Any]]:
@@ -181,6 +183,7 @@ def _metrics(path: Path) -> Iterator[dict[str, Any]]:
                     str(each.arg): ast.literal_eval(each.value)
                     for each in call.keywords
                     if each.arg in ("unit", "of", "traced")
+                    or (each.arg in _METRIC_TEXTS and isinstance(each.value, ast.Constant))
                 }
                 yield {"name": function.name, "about": _about(function), "of": "run", **given}
 

@@ -10,7 +10,7 @@ from typing import Any
 from testbed.analysis import metrics
 from testbed.analysis.summaries import _cheapest, figures
 from testbed.analysis.summaries._row import Row
-from testbed.analysis.verdicts.verdict import REFUTED, SUPPORTED, VERIFIED, Verdict
+from testbed.analysis.verdicts.verdict import REFUTED, SUPPORTED, VERIFIED
 from testbed.reports import _marks, text_tables
 from testbed.reports._table_layout import Heading
 from testbed.reports.text_tables import Column
@@ -23,13 +23,13 @@ def name_verdict(bound: Mapping[str, Any]) -> str:
     return _WORDS.get(bound["verdict"], "open")
 
 
-def count_cells(bounds: Sequence[Verdict]) -> Iterator[str]:
-    """A line for each bound: "traffic at most 3: broken in 1 of 4 cells, kept in 3"."""
-    for name in dict.fromkeys(each.part for each in bounds):
-        counts = Counter(_WORDS.get(each.verdict, "open") for each in bounds if each.part == name)
-        parts = [f"{word} in {count:,}" for word, count in sorted(counts.items())]
-        parts[0] += f" of {counts.total():,} {'cells' if counts.total() > 1 else 'cell'}"
-        yield f"{name}: {', '.join(parts)}"
+def count_verdicts(cells: Sequence[Mapping[str, Any]]) -> str:
+    """Sums up one bound: "broken in 1 of 4 cells, kept in 3", or "broken by 6 of 14 runs"."""
+    if len(cells) == 1:
+        return _format_verdict(cells[0])
+    parts = [f"{word} in {n:,}" for word, n in sorted(Counter(map(name_verdict, cells)).items())]
+    parts[0] += f" of {len(cells):,} cells"
+    return ", ".join(parts)
 
 
 def make_headings(rows: Sequence[Row], stated: Collection[str]) -> Iterator[Heading]:
@@ -56,13 +56,6 @@ def make_headings(rows: Sequence[Row], stated: Collection[str]) -> Iterator[Head
             yield Heading(means.head, columns, subjects=(metric,))
         else:
             yield Heading(name, [Column("bound", texts, note=note)], subjects=(metric,))
-
-
-def describe_verdicts(row: Row) -> Iterator[str]:
-    """The same as lines, for a single cell."""
-    for bound in row.get("bounds", ()):
-        if bound.get("runs"):
-            yield f"{bound['bound']}: {_format_verdict(bound)}; {_percent(bound)} must keep it"
 
 
 def describe_means(row: Row) -> Iterator[str]:
@@ -95,8 +88,4 @@ def _format_verdict(bound: Mapping[str, Any]) -> str:
 
 
 def _state_share(bound: Mapping[str, Any]) -> str:
-    return f"{_percent(bound)} of the runs must keep the bound"
-
-
-def _percent(bound: Mapping[str, Any]) -> str:
-    return f"{100 * bound['share']:.10g}%"
+    return f"{100 * bound['share']:.10g}% of the runs must keep the bound"

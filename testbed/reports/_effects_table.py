@@ -63,7 +63,7 @@ Rows = Sequence[TableCell | Change]
 def show(
     console: Terminal, answer: Answer, *, details: bool = False, max_cells: int | None = MAX_CELLS
 ) -> None:
-    """Prints the verdicts on bounds, the table, and the notes on it. `details` adds the caveats on
+    """Prints the table with the sentences above and below it. `details` adds the caveats on
     figures that are not shown."""
     signs = _ASCII if console.options.ascii_only else {}
     opening = list_opening(answer)
@@ -83,13 +83,11 @@ def show(
 def list_opening(answer: Answer) -> list[str]:
     """The lines above the table; without a table, the whole answer."""
     if answer.tables or answer.given_headline is not None:
-        statements = filter(None, _caveat.select(answer.statements, Place.LINE))
-        return [*_bound_columns.count_cells(answer.bounds), *statements]
+        return [*filter(None, _caveat.select(answer.statements, Place.LINE))]
     lines = _caveat.select(answer.statements, Place.LINE, Place.DETAILS)
     lines[-1:] = filter(None, [" ".join([*lines[-1:], answer.caption]).strip()])
     lines += _caveat.select(answer.caveats, Place.LINE, Place.DETAILS)
     for row in (table.grid.cells[0].row for table in answer.single_cells):
-        lines[1:1] = _bound_columns.describe_verdicts(row)
         lines += _bound_columns.describe_means(row)
     return lines
 
@@ -128,7 +126,7 @@ def for_template(answer: Answer) -> dict[str, Any]:
     """The values that the macro `answer` of a page needs."""
     return {
         "answer": answer,
-        "laws": _law_verdicts.make_blocks(answer.laws),
+        "laws": _law_verdicts.make_blocks(answer),
         "effects": [tabulate(table) for table in answer.tables],
         "all_effects": [_list_comparisons(table) for table in answer.tables if table.lines],
     }

@@ -1,23 +1,25 @@
-"""Writes the command that would decide an open claim on growth, for a stored result."""
+"""Writes the command that would decide an open claim, for a stored result."""
 
 from __future__ import annotations
 
 import os
 import shlex
+import warnings
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
 from testbed import _spelling
 from testbed.analysis.summaries._law_remedies import (
-    Change,
     describe,
     has_size_in_parameters,
     with_all_sizes,
 )
 from testbed.analysis.summaries._row import Row
+from testbed.analysis.verdicts._remedies import Change
+from testbed.experiment import _typed_bounds
+from testbed.experiment._bound import read_bounds
 from testbed.experiment._sources import FOLDER, PLACEHOLDER, file_digest
-from testbed.experiment._typed_bounds import is_law_on
 
 _OF_SATURATED_RUNS = ("kind", "sources", "rounds", "warmup_rounds")
 
@@ -51,8 +53,10 @@ def write_command(
     for metric in () if change.experiment else _list_typed(steps, "metrics"):
         words += ["--metric", metric]
     claims = [change.claim] if change.experiment else _list_typed(steps, "expect")
-    if change.metric:
-        claims = [change.claim if is_law_on(each, change.metric) else each for each in claims]
+    if change.replaces:
+        claims = [
+            change.claim if _states(each, change.replaces, manifest) else each for each in claims
+        ]
         if change.claim not in claims:  # the open claim is in the file, and would stay open
             return describe(change, rows)
     words += [word for claim in claims for word in ("--expect", claim)]
@@ -64,6 +68,12 @@ def write_command(
         return describe(change, rows)
     command = f"{change.action}: {shlex.join([*words, *_spelling.format_options(settings)])}"
     return _spelling.either(command, describe(change, rows))
+
+
+def _states(text: str, name: str, manifest: Mapping[str, Any]) -> bool:
+    """Whether a typed claim is the bound of that name."""
+    with warnings.catch_warnings(action="ignore"):  # the command has given them
+        return name in map(str, _typed_bounds.parse(text, read_bounds(manifest)))
 
 
 def _list_typed(steps: Sequence[Mapping[str, Any]], key: str) -> list[str]:

@@ -1,25 +1,28 @@
-"""The verdicts on a user's laws of growth, which stand above the table.
+"""The verdicts on a user's claims, which stand above the table.
 
-Core packets a round = O(1), over 16 to 256 hosts
+Core packets a round = O(1), once all hosts have the multicast, over 16 to 256 hosts
   gateway  holds    2.0 to 2.0
   leaky    refuted  3.2 to 51; O(N) holds
+
+At most 5 s to all, in 95% of the runs, with rounds of 0.5 s: kept in 10 of 10 cells
 """
 
 from __future__ import annotations
 
 import shlex
-from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from testbed.analysis.summaries import _claimed_laws, wording
+from testbed.analysis.summaries import wording
+from testbed.analysis.summaries._answer import Answer
 from testbed.analysis.summaries._axes import group
+from testbed.analysis.summaries._claim_text import describe_claim
 from testbed.analysis.summaries._settings import capitalize
 from testbed.analysis.verdicts.verdict import INCONCLUSIVE, REFUTED, Verdict
 from testbed.errors import UsageError
 from testbed.records import run_directory
-from testbed.reports import _law_commands
+from testbed.reports import _bound_columns, _law_commands
 from testbed.reports.terminal import Terminal
 
 _STYLES = {REFUTED: "red", INCONCLUSIVE: "yellow"}
@@ -33,22 +36,29 @@ class SeriesLine(NamedTuple):
 
 
 class Block(NamedTuple):
-    """The verdicts on one claim over one range of sizes."""
+    """The verdicts on one claim. A bound on a number has them in its title, and no lines."""
 
     title: str
     lines: list[SeriesLine]
     remedies: list[str]
 
 
-def make_blocks(verdicts: Sequence[Verdict]) -> list[Block]:
-    return [
+def make_blocks(answer: Answer) -> list[Block]:
+    """Returns the blocks of the laws and comparisons, and then those of the bounds on numbers."""
+    of_means = [
         Block(
-            capitalize(_claimed_laws.describe_claim(alike[0])),
+            capitalize(describe_claim(alike[0])),
             [*map(_make_line, alike)],
             [*dict.fromkeys(each.remedy for each in alike if each.remedy)],
         )
-        for alike in group(verdicts, _claimed_laws.describe_claim)
+        for alike in group(answer.laws, describe_claim)
     ]
+    of_numbers = []
+    for index, (words, cells, remedies) in enumerate(answer.bounds):
+        later = {remedy for each in answer.bounds[index + 1 :] for remedy in each.remedies}
+        title = capitalize(f"{words}: {_bound_columns.count_verdicts(cells)}")
+        of_numbers.append(Block(title, [], [each for each in remedies if each not in later]))
+    return [*of_means, *of_numbers]
 
 
 def _make_line(verdict: Verdict) -> SeriesLine:
@@ -57,18 +67,21 @@ def _make_line(verdict: Verdict) -> SeriesLine:
     return SeriesLine(verdict.details[0]["series"], wording.word(verdict), text, style)
 
 
-def show(console: Terminal, verdicts: Sequence[Verdict], run_dir: Path | None = None) -> None:
+def show(console: Terminal, answer: Answer, run_dir: Path | None = None) -> None:
     """Prints a block for each claim. A command stays in one line, so that it can be copied."""
-    for block in make_blocks(verdicts):
+    signs = {ord("×"): "x"} if console.options.ascii_only else {}
+    blocks = make_blocks(answer)
+    for block in blocks:
         console.say(block.title, style="bold", indent=4)
-        width = max(len(line.name) for line in block.lines)
+        width = max((len(line.name) for line in block.lines), default=0)
         for line in block.lines:
             start = f"  {line.name:<{width}}  {line.word:<{len(REFUTED)}}  "
             indent = len(start) if 2 * len(start) < console.width else 4
-            console.say(start + line.text, style=line.style, indent=indent)
+            console.say(start + line.text.translate(signs), style=line.style, indent=indent)
         for remedy in block.remedies:
             console.unbroken(_abbreviate(remedy, run_dir) if run_dir else remedy)
-        console.line()
+        if block.lines or block is blocks[-1]:
+            console.line()
 
 
 def _abbreviate(remedy: str, run_dir: Path) -> str:

@@ -5,8 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from testbed.analysis import claims
-from testbed.analysis.summaries import _claimed_laws, cell_summary
-from testbed.analysis.verdicts import bounds
+from testbed.analysis.summaries import _user_claims, cell_summary
 from testbed.analysis.verdicts.verdict import Verdict
 from testbed.records import run_directory, schema_checks
 from testbed.records.tables import RunTables, select_runs
@@ -39,7 +38,6 @@ def read_verdicts(run_dir: Path) -> list[Verdict]:
         manifest = schema_checks.document(run_dir / run_directory.MANIFEST)
         if "script" in manifest or manifest.get("experiment", {}).get("expect"):
             tables = run_directory.load(run_dir)
-            laws = _claimed_laws.judge(cell_summary.rows(tables))
             of_claims = judge_claims(tables) if "script" in manifest else []
-            return [*of_claims, *laws, *bounds.judge(tables)]
+            return [*of_claims, *_user_claims.judge_all(tables, cell_summary.rows(tables))]
     return reopen_doubted(run_dir, [*map(Verdict.of_row, run_directory.verdicts(run_dir))])

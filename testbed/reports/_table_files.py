@@ -53,7 +53,7 @@ def _list_parts(
 ) -> Iterator[Texts | str]:
     """A single cell is a table with one row here."""
     yield ", ".join(stored.origin.values())
-    for block in _law_verdicts.make_blocks(answer.laws):
+    for block in _law_verdicts.make_blocks(answer):
         yield block.title
         yield from (f"{line.name}: {line.word}, {line.text}" for line in block.lines)
     if answer.tables or not answer.single_cells:
@@ -70,7 +70,7 @@ def _print_screen(answer: Answer, stored: StoredRows, warnings: Sequence[str]) -
     console.record = True  # its export has no colours
     if stored.origin:
         console.say(", ".join(stored.origin.values()))
-    _law_verdicts.show(console, answer.laws)
+    _law_verdicts.show(console, answer)
     _effects_table.show(console, answer, max_cells=None)
     if line := _settings.fixed_line(stored.rows, stored.swept):
         console.say(line, indent=2)

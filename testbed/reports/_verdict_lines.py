@@ -30,8 +30,10 @@ _UNJUDGED = (_standing.NOT_JUDGED, _standing.WAS_NOT_RUN)
 
 
 def of_bounds(bounds: Sequence[Verdict]) -> Iterator[ScreenLine]:
-    """A line on the open bounds that only lack runs. It has their remedy, if they share it."""
+    """A line on the open bounds that have a figure, but no command. It has their reason, if they
+    share it."""
     undecided = [row for row in bounds if row.verdict == INCONCLUSIVE and not row.blocked]
+    undecided = [row for row in undecided if not row.remedy]
     if undecided:
         remedies = {reason for row in undecided for reason in row.reasons[-1:]}
         why = remedies.pop() if len(remedies) == 1 else _point_to_details()

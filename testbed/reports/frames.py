@@ -58,7 +58,14 @@ def _cell(row: Mapping[str, Any], varied: set[str], options: set[str]) -> dict[s
             flat["path_loss_low"], flat["path_loss_high"] = value
         elif name in ("fault_kinds", "other_losses", "chosen_metrics"):
             flat[name] = ", ".join(value)
-        elif name in ("late_faults", "fault_settings", "bounds", "laws", "missed_pattern"):
+        elif name in (
+            "late_faults",
+            "fault_settings",
+            "bounds",
+            "laws",
+            "comparisons",
+            "missed_pattern",
+        ):
             flat[name] = json.dumps(value)
         elif isinstance(value, dict) and value.keys() >= _OF_METRIC:
             parts = (part for part in value if part not in _intervals.EXTRA_KEYS)

@@ -129,7 +129,7 @@ class Outcome:
         """Prints the answer with its table. For an experiment, this can be done before
         claims are judged."""
         console = Terminal()
-        _law_verdicts.show(console, self._answer.laws, self.run_dir)
+        _law_verdicts.show(console, self._answer, self.run_dir)
         _effects_table.show(console, self._answer, details=self.details)
         if not self.brief:
             if line := _settings.fixed_line(self.summary):
@@ -187,7 +187,8 @@ class Outcome:
         for text in (*text_tables.health_remarks(self.health), *warnings):
             console.say(text, indent=_effects_table.INDENT)
         console.line()
-        claim_lines = _verdict_lines.of_claims(self._shown_verdicts)
+        # Beside the user's own claims, the lecture's would read as a second answer.
+        claim_lines = _verdict_lines.of_claims(() if self.bounds else self._shown_verdicts)
         for line in (*_verdict_lines.of_bounds(bounds), *claim_lines):
             console.say(line.text, style=line.style, indent=line.indent)
         for note in _long_note.shorten(self.notes):

@@ -21,11 +21,11 @@ from testbed import _spelling
 from testbed.analysis.queries.cell_conditions import from_cell
 from testbed.analysis.queries.networks import UNIMPAIRED
 from testbed.errors import UsageError
-from testbed.experiment import Cell, Experiment, _saturation, _typed_bounds, load
+from testbed.experiment import Cell, Experiment, _saturation, load
 from testbed.experiment._sources import PLACEHOLDER, file_digest
 from testbed.experiment.programs import catalog as programs
 from testbed.records import provenance, run_directory, schema_checks, unfinished
-from testbed.runner import _message_types
+from testbed.runner import _claim_checks, _message_types
 from testbed.runner._repetition import Arguments, with_arguments
 from testbed.runner._stored_result import StoredResult
 
@@ -147,7 +147,7 @@ class Extension:
             if len(added.expect) > len(self._manifest["experiment"].get("expect", ())):
                 reason += ", and a new claim is judged only with further runs"
             self._refuse(reason, f"ask for more with {more}")
-        _typed_bounds.check_sizes(whole)
+        _claim_checks.check_claims([whole])
         numbers = _message_types.numbers(whole)
         if any(numbers[name] != own for name, own in _message_types.numbers(added).items()):
             self._refuse("its protocols share message types", "ask for more runs of all of them")

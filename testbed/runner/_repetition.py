@@ -79,7 +79,7 @@ def commands(plan: Mapping[str, Any], sources: Sources) -> list[list[str]]:
         [
             *_make_command_prefix(sources),
             subcommand,
-            *_format_arguments(arguments),
+            *format_arguments(arguments),
             *options,
             *endings[step > 0],
         ]
@@ -159,7 +159,7 @@ def _make_command_prefix(sources: Sources) -> list[str]:
     return ["env", MODULE_PATH, "testbed"] if sources.has_modules else ["testbed"]
 
 
-def _format_arguments(arguments: Arguments) -> list[str]:
+def format_arguments(arguments: Arguments) -> list[str]:
     words = [arguments["name"]] if arguments["name"] else []
     if arguments["variant"] != "default":
         words.append(f"--{arguments['variant']}")

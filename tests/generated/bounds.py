@@ -48,16 +48,19 @@ def check(screen: Screen, sentence: str, cells: Sequence[Cell], goes_on: tables.
 
 
 def count_cells(screen: Screen) -> list[str]:
-    """The lines that are due above the table, from the verdicts that `check` recounts."""
+    """Patterns of the lines that are due above the table, from the verdicts of `check`."""
     verdicts: dict[str, list[str]] = {}
     for row in (row for row in screen.verdicts if HEAD in row):
         verdicts.setdefault(row[HEAD].partition(" (")[0], []).append(row["verdict"])
     require(verdicts, "there is no table of bounds")
     lines = []
-    for name, own in verdicts.items():
+    for own in verdicts.values():
         counts = {word: own.count(WORDS.get(word, word)) for word in ("broken", "kept", "open")}
         first, *others = (f"{word} in {count}" for word, count in counts.items() if count)
-        lines.append(", ".join([f"{name}: {first} of {len(own)} cells", *others]))
+        count = (
+            ", ".join([f"{first} of {len(own)} cells", *others]) if own[1:] else first.split()[0]
+        )
+        lines.append(f"% of the runs[^:]*: {count}")
     return lines
 
 

@@ -155,11 +155,14 @@ def check_printed(sentences: Sequence[str], effects: Sequence[Effect], screen: S
         if re.match("The experiment (also )?has the fault", sentence):
             due = "faults: "
         elif breach := re.match(r".(.+): (\d+ of \d+) runs broke it", sentence):
-            due = f"{breach[1]}: broken by {breach[2]} run"
+            due = f": broken by {breach[2]} run"
         elif screen.table and sentence.startswith("The answer leaves out"):
             due = sentence.replace("The answer leaves out", "No factor for")
-        elif re.match(r"(\d+ of|The) \d+ bounds ", sentence) and due not in screen.text:
-            due = " ".join(bounds.count_cells(screen))
+        elif re.match(r"((\d+ of|The) \d+ bounds|The bound is) ", sentence):
+            *others, due = bounds.count_cells(screen)
+            for each in others:
+                require(re.search(each, screen.text), f"the screen lacks {each!r}")
+            due = found[0] if (found := re.search(due, screen.text)) else due
             require("counted" not in sentence or "counted" in screen.text, "a cost seems a total")
         elif screen.table and (hosts := re.fullmatch(WITH_MISSED, sentence)):
             title, _ = next(iter(screen.table[0].entries))

@@ -129,6 +129,7 @@ def test_the_page_names_the_fields_that_are_printed(tmp_path, capfd, monkeypatch
     single = [*load, "--set", "repeats=1"]  # its interval leaves out other runs
     claimed = ["latency", "--protocol", "push", "--set", "nodes=3,6,12,24,48"]
     claimed += ["--repeats", "2", "--expect", "traffic = O(N)"]  # it stays open
+    claimed += ["--expect", "traffic(nodes=6) <= traffic(nodes=3)"]
     aside = ["--seed", "1", "--no-plots", "--results", str(tmp_path / "aside")]
 
     def printed(*arguments):

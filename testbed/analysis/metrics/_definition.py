@@ -11,7 +11,7 @@ from typing import Literal
 import pandas as pd
 
 from testbed.analysis.metrics._display import Display, ShownIn, factor, ranks
-from testbed.analysis.metrics._traits import Better, IfMissed, Kind, Traits, make_traits
+from testbed.experiment._metric_traits import Better, IfMissed, Kind, Traits, make_traits
 from testbed.records.tables import RunTables
 
 Compute = Callable[[RunTables], "pd.Series[float]"]

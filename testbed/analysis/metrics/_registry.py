@@ -13,9 +13,9 @@ import pandas as pd
 
 from testbed.analysis.metrics._definition import Metric, always
 from testbed.analysis.metrics._display import Display
-from testbed.analysis.metrics._traits import Traits, make_traits
 from testbed.analysis.queries import program_runs
 from testbed.errors import UsageError, suggest_names, warn_plugin_failed
+from testbed.experiment._metric_traits import Traits, make_traits
 from testbed.records import _computed
 from testbed.records.tables import RunTables, cached_frame
 

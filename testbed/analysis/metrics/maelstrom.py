@@ -111,7 +111,7 @@ def msgs_per_op(tables: RunTables) -> pd.Series[float]:
     return _if_wanted(tables, streams.exchanged(tables) / 2)
 
 
-@metric(unit="1 or 0", needs=_wanted, better="more")
+@metric(unit="1 or 0", needs=_wanted, better="more", kind="run_share")
 def maelstrom_valid(tables: RunTables) -> pd.Series[float]:
     """Whether all correct nodes have every multicast at the end, as Maelstrom demands.
 

@@ -61,7 +61,7 @@ def multicasts_sent(tables: RunTables) -> pd.Series[float]:
     return outcomes.by_run(tables)["multicasts"]
 
 
-@metric(unit="ratio of runs", better="less")
+@metric(unit="ratio of runs", better="less", kind="run_share")
 def censored(tables: RunTables) -> pd.Series[float]:
     """1 if the run stopped at its horizon while the multicast might still spread, else 0.
 
@@ -70,7 +70,7 @@ def censored(tables: RunTables) -> pd.Series[float]:
     return outcomes.by_run(tables)["censored"]
 
 
-@metric(unit="ratio of runs", better="less")
+@metric(unit="ratio of runs", better="less", kind="run_share")
 def died_out(tables: RunTables) -> pd.Series[float]:
     """1 if nodes were missed and nothing spread any more, else 0."""
     return outcomes.by_run(tables)["died_out"]

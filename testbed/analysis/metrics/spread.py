@@ -67,6 +67,20 @@ def rounds_to_all(tables: RunTables) -> pd.Series[float]:
 
 
 @metric(
+    unit="periods",
+    needs=spread.has_single_multicast,
+    words="time from half of the hosts to all",
+    head="rounds from half to all",
+    shown_as="round{s}",
+    if_missed="infinite",
+)
+def rounds_second_half(tables: RunTables) -> pd.Series[float]:
+    """Time from half of the correct nodes to all of them; infinite if the run missed one."""
+    to_half, to_all = (_read_or_compute(tables, each) for each in (rounds_to_half, rounds_to_all))
+    return to_all - to_half.where(np.isfinite(to_all), 0.0)
+
+
+@metric(
     unit="seconds",
     needs=spread.has_single_multicast,
     words="time to reach half the hosts",
@@ -110,6 +124,12 @@ def residue(tables: RunTables) -> pd.Series[float]:
     return shares.where(no_stream(tables) & outcomes.has_multicast(tables))
 
 
+@metric(unit="ratio of nodes", better="more", kind="delivery_share")
+def coverage(tables: RunTables) -> pd.Series[float]:
+    """Share of the correct nodes that have the multicast at the end: 1 - `residue`."""
+    return (1.0 - _read_or_compute(tables, residue)).round(12)
+
+
 @metric(unit="ratio of nodes", words="hosts reached", better="more", kind="delivery_share")
 def reach(tables: RunTables) -> pd.Series[float]:
     """Share of all nodes that ever had the multicast, including nodes that failed later.
@@ -121,14 +141,14 @@ def reach(tables: RunTables) -> pd.Series[float]:
     return shares.where(no_stream(tables) & outcomes.has_multicast(tables))
 
 
-@metric(unit="ratio of runs", words="runs that reached all hosts", better="more")
+@metric(unit="ratio of runs", words="runs that reached all hosts", better="more", kind="run_share")
 def reached_all(tables: RunTables) -> pd.Series[float]:
     """1 if all correct nodes have the multicast at the end, else 0."""
     missed = _read_or_compute(tables, residue)
     return (missed == 0).astype(float).where(missed.notna())
 
 
-@metric(unit="ratio of runs", words="runs that died out early", better="less")
+@metric(unit="ratio of runs", words="runs that died out early", better="less", kind="run_share")
 def died_early(tables: RunTables) -> pd.Series[float]:
     """1 if the multicast reached fewer than a tenth of the nodes, else 0.
 

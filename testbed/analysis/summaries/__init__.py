@@ -14,8 +14,11 @@ The answer of a result is made in five steps:
    of `_remarks`. `headline` is the answer as one text.
 
 The rows have further readers. `differences` compares two `_groups` of runs, `_pareto` finds the
-cells that no rival beats, and `varied` finds the main cells for a page. `_claimed_laws` judges a
-user's laws of growth, and `_law_remedies` says what would decide an open one.
+cells that no rival beats, and `varied` finds the main cells for a page.
+
+`_user_claims` judges the user's own claims: `_claimed_laws` of growth, `_claimed_ratios` to a
+baseline, and `_claimed_bounds` on numbers. `_obstacles` finds the reasons against a verdict,
+`_law_remedies` words their remedies, and `_claim_text` words the claims.
 
 Below a table stand the `_fault_line`, the `network_line` with its `_hierarchy_line`, any line on a
 script's `_saves`, and any `_long_note`. `wording` and `_claim_lines` put verdicts into words.

@@ -80,9 +80,11 @@ def available(rows: Sequence[Row]) -> list[str]:
 
 
 def list_claimed(rows: Sequence[Row]) -> list[str]:
-    """The metrics with a claimed law that some row has."""
-    claimed = (law["metric"] for row in rows for law in row.get("laws", ()) if law["metric"] in row)
-    return [*dict.fromkeys(claimed)]
+    """The metrics with a claimed law or comparison that some row has."""
+    claims = (
+        (row, each) for row in rows for each in (*row.get("laws", ()), *row.get("comparisons", ()))
+    )
+    return [*dict.fromkeys(each["metric"] for row, each in claims if each["metric"] in row)]
 
 
 def measures(rows: Sequence[Row], shown: Figures, usual: list[Measure]) -> list[Measure]:

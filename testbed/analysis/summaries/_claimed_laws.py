@@ -7,10 +7,10 @@ sweep, a script's runs and a stored result are judged alike. `stats/_laws.py` ha
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
-from typing import Any, NamedTuple
+from typing import Any
 
 import numpy as np
 
@@ -18,34 +18,30 @@ from testbed.analysis.metrics._registry import traits
 from testbed.analysis.stats import _laws
 from testbed.analysis.stats._growth import TOLERANCE, Growth
 from testbed.analysis.stats.estimates import Estimate
-from testbed.analysis.summaries import _chosen, _kinds, _law_remedies, _settings, figures, wording
+from testbed.analysis.summaries import (
+    _kinds,
+    _law_remedies,
+    _obstacles,
+    _settings,
+    figures,
+    wording,
+)
 from testbed.analysis.summaries._axes import Grid, TableCell, group
-from testbed.analysis.summaries._comparability import ALIKE, Mismatch, find_mismatches
-from testbed.analysis.summaries._equal_terms import in_seconds
-from testbed.analysis.summaries._law_remedies import Change
-from testbed.analysis.summaries._loads import CROSSINGS
+from testbed.analysis.summaries._claim_text import describe_claim
+from testbed.analysis.summaries._law_remedies import Advise
+from testbed.analysis.summaries._obstacles import Evidence
 from testbed.analysis.summaries._row import Row
-from testbed.analysis.summaries.cell_summary import at_once
 from testbed.analysis.verdicts import _curves
+from testbed.analysis.verdicts._remedies import Change, Obstacle
 from testbed.analysis.verdicts.verdict import BOUND, INCONCLUSIVE, Curve, Finding, Verdict, decide
 from testbed.experiment import _growth_laws
-
-Advise = Callable[[Change, Sequence[Row]], str]
-"""Words a change to the series with these rows as a remedy."""
 
 _ENOUGH_RUNS = 20
 """With 5 or 10 runs of gossip a size, a further size alone often leaves a claim open."""
 
 
-class _Obstacle(NamedTuple):
-    """A reason against any verdict, and the change that removes it."""
-
-    reason: str
-    change: Change | None = None
-
-
 def is_law(verdict: Verdict) -> bool:
-    """Whether a verdict is on a claimed law, and not on a number's bound or a shipped claim."""
+    """Whether a verdict is on a user's law or comparison, and so spans several cells."""
     return verdict.claim == BOUND and "sizes" in verdict.conditions
 
 
@@ -54,45 +50,71 @@ def judge(
 ) -> list[Verdict]:
     """Returns a verdict for each claimed law and each series of sizes among the summary rows."""
     verdicts = []
-    rows = [row for row in rows if row.get("laws")]
-    for at, law in enumerate(rows[0]["laws"] if rows else ()):
-        kinds = _kinds.answering(rows)
-        measuring = {k: own for k, own in kinds.items() if any(law["metric"] in r for r in own)}
-        for kind, own in (measuring or kinds).items():
-            grid = Grid(own, swept)
-            axes = ["protocol", *(axis for axis in grid.axes if axis != "nodes")]
-            for cells in group(grid.cells, partial(TableCell.values, names=axes)):
-                cells.sort(key=lambda cell: cell.row["nodes"])
-                settings = {a: cells[0].settings[a] for a in axes if a in cells[0].settings}
-                name = " ".join(_name_series(cells[0], axes, kind if len(measuring) > 1 else ""))
-                series = [cell.row for cell in cells]
-                verdicts.append(_judge_series(series, at, name, settings, advise))
+    metrics = {law["bound"]: law["metric"] for row in rows for law in row.get("laws", ())}
+    for law, metric in metrics.items():
+        kinds = _kinds.select_measuring([row for row in rows if _find_entry(row, law)], metric)
+        for kind, own in kinds.items():
+            for settings, series in split_series(Grid(own, swept)):
+                name = " ".join(_name_series(settings, kind if len(kinds) > 1 else ""))
+                cells = [
+                    Evidence(r, _find_entry(r, law), f"with {r['nodes']:,} hosts") for r in series
+                ]
+                verdicts.append(_judge_series(cells, name, settings, advise))
     return verdicts
 
 
-def _name_series(cell: TableCell, axes: Sequence[str], kind: str) -> Iterator[str]:
-    yield cell.row["protocol"]
-    if words := [_settings.words(a, cell.settings[a]) for a in axes[1:] if a in cell.settings]:
+def _find_entry(row: Row, law: str) -> Mapping[str, Any]:
+    return next((each for each in row.get("laws", ()) if each["bound"] == law), {})
+
+
+def split_series(grid: Grid) -> Iterator[tuple[dict[str, Any], list[Row]]]:
+    """Yields the settings that tell each series of sizes from the others, and its rows by size."""
+    axes = ["protocol", *_list_series_axes(grid)]
+    for cells in group(grid.cells, partial(TableCell.values, names=axes)):
+        settings = {axis: cells[0].settings[axis] for axis in axes if axis in cells[0].settings}
+        yield settings, sorted((cell.row for cell in cells), key=lambda row: row["nodes"])
+
+
+def _list_series_axes(grid: Grid) -> list[str]:
+    """If several parameters of the topology each set the size, a series follows the one with the
+    most values, and each value of the others has a series of its own."""
+    settings = [cell.settings for cell in grid.cells]
+    names = {name for cell in grid.cells for name in cell.row.get("parameters", ())}
+    parameters = [name for name in grid.varied if name.removeprefix("topology.") in names]
+
+    def varies_size(fixed: Sequence[str]) -> bool:
+        keys = (cell.values(["protocol", "topology", *fixed]) for cell in grid.cells)
+        return _settings.varies_within(settings, "nodes", keys)
+
+    sizing = [name for name in parameters if varies_size([p for p in parameters if p != name])]
+    axes = [axis for axis in grid.axes if axis != "nodes"]
+    if len(sizing) < 2 or varies_size(parameters):
+        return axes
+    longest = max(sizing, key=lambda name: len({own.get(name) for own in settings}))
+    return [name for name in dict.fromkeys([*axes, *sizing]) if name != longest]
+
+
+def _name_series(settings: Mapping[str, Any], kind: str) -> Iterator[str]:
+    yield settings["protocol"]
+    if words := [_settings.words(name, value) for name, value in settings.items()][1:]:
         yield f"({', '.join(words)})"
     if kind:
         yield kind
 
 
 def _judge_series(
-    rows: Sequence[Row], at: int, name: str, settings: Mapping[str, Any], advise: Advise
+    cells: Sequence[Evidence], name: str, settings: Mapping[str, Any], advise: Advise
 ) -> Verdict:
-    entries = [row["laws"][at] for row in rows]
+    rows, entries = [cell.row for cell in cells], [cell.entry for cell in cells]
     bound, metric, law = (entries[0][key] for key in ("bound", "metric", "law"))
     figure = figures.figure(metric)
     means = {row["nodes"]: replace(figure, factor=1.0).mean(row).estimate for row in rows}
-    growth, obstacle = Growth(means), next(_find_obstacles(rows, entries), None)
+    growth, obstacle = Growth(means), next(_find_obstacles(cells), None)
     decision = _laws.Decision(_laws.OPEN) if obstacle else _laws.judge(means, law)
     slowest = _laws.find_slowest(means) if decision.word == _laws.REFUTED else ""
-    doubts = [doubt for entry in entries for doubt in entry["doubts"]]
-    if any(row.get("runs_before_fault") for row in rows):
-        doubts.append("some runs ended before their fault; let it begin earlier")
+    doubts = _obstacles.list_doubts(cells)
     ends = [figure.mean(row).value for row in (rows[0], rows[-1])]
-    until = "" if entries[0]["during_spread"] else figure.counted(rows)
+    has_misses = traits(metric).kind == "time" and any(figures.hosts("missed", r) for r in rows)
     finding = Finding(
         claim=BOUND,
         part=bound,
@@ -105,20 +127,16 @@ def _judge_series(
         p_support=decision.p if decision.word == _laws.HOLDS else 1.0,
         p_refute=decision.p if decision.word == _laws.REFUTED else 1.0,
         blocks=(obstacle.reason,) if obstacle else (),
-        doubts=tuple(dict.fromkeys(doubts)),
+        doubts=tuple(doubts),
         refutation=f"{slowest} holds" if slowest and not doubts else "no law is shown to hold",
-        notes=(f"counted {until}",) if until else (),
+        notes=("missed hosts are left out",) if has_misses and not obstacle else (),
         runs=sum(row["runs"] for row in rows),
         voided=sum(row["voided"] for row in rows),
         evidence=entries[0]["evidence"],
         clock=entries[0]["clock"],
         shown=" to ".join(map(_format_mean, ends)) if math.isfinite(sum(ends)) else "",
         curves=() if obstacle else _draw_law(means, law, metric, name),
-        details=tuple(
-            {"cell": row["cell"], "nodes": row["nodes"], "series": name}
-            | {key: entries[0][key] for key in ("metric", "law", "hosts", "during_spread")}
-            for row in rows
-        ),
+        details=tuple(_obstacles.describe_cell(cell, name) for cell in cells),
     )
     [verdict] = decide([finding], {})
     if verdict.verdict != INCONCLUSIVE:
@@ -126,100 +144,26 @@ def _judge_series(
     if obstacle:
         reasons, change = [obstacle.reason], obstacle.change
     elif doubts:
-        reasons, change = [*finding.doubts], _join_remedies(rows, entries)
+        reasons, change = [*finding.doubts], _obstacles.join_remedies(cells)
     else:
         reasons, change = [decision.reason], _choose_addition(rows, means, law, decision)
     return replace(verdict, reasons=tuple(reasons), remedy=advise(change, rows) if change else "")
-
-
-def _join_remedies(rows: Sequence[Row], entries: Sequence[dict[str, Any]]) -> Change | None:
-    """Returns the settings against the blocks and doubts of all sizes. A script has none."""
-    for entry in entries:
-        if metric := entry.get("spread_metric"):
-            claim = f"{metric} = {entry['law']}"
-            return Change("Judge the packets a multicast", {}, "latency", claim)
-    remedies = [remedy for entry in entries for remedy in entry.get("remedies", {}).items()]
-    largest = dict(sorted(remedies))
-    return Change("Measure it again", largest) if largest and not rows[0].get("live") else None
 
 
 def _format_mean(value: float) -> str:
     return f"{value:.1f}" if 1 <= value < 9.95 else figures.number(value)
 
 
-def _find_obstacles(rows: Sequence[Row], entries: Sequence[dict[str, Any]]) -> Iterator[_Obstacle]:
-    """Yields the reasons why the means of a series decide nothing. Only the first one is valid,
-    because each check relies on those before it."""
-    metric, sizes = entries[0]["metric"], [row["nodes"] for row in rows]
-    for reason in (reason for entry in entries for reason in entry["blocks"]):
-        yield _Obstacle(reason, _join_remedies(rows, entries))
-    if not any(metric in row for row in rows):
-        yield _explain_missing(entries[0], rows)
-    shown = figures.of(rows)
-    measure = _chosen.make_measure(metric, rows, shown)
-    has_coverage = shown.topic is not None and shown.topic.best is not None
-    for row in rows:
-        where = f"with {row['nodes']:,} hosts"
-        if (figures.stopped(row) and not row.get("stalled_rounds")) or measure.is_lower_bound(row):
-            longest = max(each.get("last_stopped_after_rounds") or 0 for each in rows)
-            longer = Change("Let them run longer", {"horizon_rounds": max(100, 4 * longest)})
-            yield _Obstacle(f"runs {where} were cut short", longer)
-        if has_coverage and shown.share(row) < 1 - ALIKE:
-            yield _Obstacle(f"runs {where} missed over a tenth of them; gossip for longer")
-        if math.isinf(measure.value(row)) and traits(metric).is_infinite_if_missed:
-            yield _explain_missed(f"{where}, a run missed a host", entries[0], rows)
-        if metric not in row:
-            yield _Obstacle(f"runs {where} have no {metric}; choose another size")
-        if not measure.applies(row):
-            yield _Obstacle(f"{where}: {measure.obstacle(row) or 'hosts missed'}")
-    for timer in filter(None, (entry["unfired_timer"] for entry in entries)):
-        rounds = 2 * max(entry["timer_rounds"] for entry in entries)
-        change = Change(
-            "Let them run longer", {"linger_rounds": rounds, "horizon_rounds": 2 * rounds}
-        )
-        if entries[0]["during_spread"]:
-            claim = entries[0]["bound"].replace(CROSSINGS, figures.LOAD)  # core_load lacks it
-            change = Change("Measure the steady load", {}, "core_load", claim)
-        yield _Obstacle(f"{timer}, and the runs ended before that", change)
-    mismatches = [*find_mismatches(metric, rows, shown)]
-    is_in_rounds = traits(metric).kind == "time" and not in_seconds(metric)
-    if is_in_rounds and len({row["round_s"] for row in rows if at_once(row)}) > 1:
-        mismatches.append(Mismatch.ROUND_LENGTHS)  # the same time is fewer of the longer rounds
-    for mismatch in mismatches:
-        same = Change("Use one length", {"round_s": max(row["round_s"] or 0 for row in rows)})
-        yield _Obstacle(str(mismatch), same if mismatch == Mismatch.ROUND_LENGTHS else None)
+def _find_obstacles(cells: Sequence[Evidence]) -> Iterator[Obstacle]:
+    """Yields the reasons why the means of a series decide nothing. Only the first one is valid."""
+    yield from _obstacles.find_obstacles(cells)
+    sizes = [cell.row["nodes"] for cell in cells]
     if len({*sizes}) < len(sizes):
-        yield _Obstacle("several cells have the same size and settings")
+        yield Obstacle("several cells have the same size and settings")
     if lack := _growth_laws.describe_lack(sizes):
-        enough = _growth_laws.complete_sizes(sizes, entries[0]["law"])
-        more = Change("Add sizes", {"nodes": [n for n in enough if n not in sizes]})
-        yield _Obstacle(lack, more)
-    for row in rows:
-        mean = measure.figure.mean(row)
-        if mean.samples < _laws.MIN_RUNS or not math.isfinite(mean.estimate.se):
-            more = Change("Add runs", {"repeats": 10 * row["runs"] // max(1, mean.samples)})
-            if row["runs"] >= _laws.MIN_RUNS and not figures.is_saturated(rows):
-                more = Change("Run them one by one", {"concurrent": 1})
-            yield _Obstacle(f"too few independent runs with {row['nodes']:,} hosts", more)
-
-
-def _explain_missed(reason: str, entry: Mapping[str, Any], rows: Sequence[Row]) -> _Obstacle:
-    if not all(math.isfinite(figures.figure("rounds_to_half").mean(row).value) for row in rows):
-        return _Obstacle(f"{reason}, and some runs did not reach half of the hosts")
-    claim = f"rounds_to_half = {entry['law']}"
-    return _Obstacle(reason, Change("Judge a weaker claim", {}, "", claim, entry["metric"]))
-
-
-def _explain_missing(entry: Mapping[str, Any], rows: Sequence[Row]) -> _Obstacle:
-    metric = entry["metric"]
-    reason = f"these runs have no {metric}"
-    if metric == "core_packets_per_multicast" and "added_core_packets" in rows[0]:
-        claim = f"added_core_packets = {entry['law']}"  # tables give both the same head
-        return _Obstacle(reason, Change("Judge it outside a stream", {}, "", claim, metric))
-    if figures.is_saturated(rows) and traits(metric).is_infinite_if_missed:
-        change = Change("Measure the spread", {}, "latency", entry["bound"])
-        return _Obstacle(f"{reason}, because they measure only the load", change)
-    return _Obstacle(f"{reason}; `testbed list metrics` describes it")
+        enough = _growth_laws.complete_sizes(sizes, cells[0].entry["law"])
+        yield Obstacle(lack, Change("Add sizes", {"nodes": [n for n in enough if n not in sizes]}))
+    yield from _obstacles.find_too_few_runs(cells)
 
 
 def _choose_addition(
@@ -248,19 +192,6 @@ def _draw_law(means: _laws.Means, law: str, metric: str, name: str) -> tuple[Cur
     between = dict.fromkeys(map(round, np.geomspace(min(means), max(means), 16)))
     label = f"{law} through the smaller sizes"
     return (_curves.curve(wording.metric(metric), {**between, **means}, label, line, name=name),)
-
-
-def describe_claim(verdict: Verdict) -> str:
-    """Such as "core packets a round = O(1), over 16 to 256 hosts"."""
-    about, sizes = verdict.details[0], verdict.conditions["sizes"]
-    head = figures.figure(about["metric"]).head.replace(" per round", " a round")
-    if about["metric"] in figures.BUSIEST.values():  # their heads name only the place
-        head = f"packets a round {head}"
-    if about["hosts"]:
-        head += f" {100 * about['hosts']:.10g}%"
-    span = " to ".join(dict.fromkeys(f"{nodes:,}" for nodes in (sizes[0], sizes[-1])))
-    window = ", measured during the spread" if about["during_spread"] else ""
-    return f"{head} = {about['law']}, over {span} hosts{window}"
 
 
 def sum_up(verdicts: Sequence[Verdict]) -> Iterator[str]:

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any
-
+from testbed.analysis.queries._cell_choice import means_value
 from testbed.analysis.summaries import _settings, cell_summary
 from testbed.analysis.summaries._saves import advise_label
 from testbed.analysis.summaries.differences import Group
@@ -40,19 +39,9 @@ def choose_group(tables: RunTables, name: str) -> Group:
     cells = [
         row["cell"]
         for row, value in having
-        if _is_value(text, value) or (key == "faults" and _is_value(text, row["faults"]))
+        if means_value(text, value) or (key == "faults" and means_value(text, row["faults"]))
     ]
     if not cells:
         values = dict.fromkeys(_settings.value_words(value) for _, value in having)
         raise UsageError(f"{name}: the run has no such cell; choose among {', '.join(values)}")
     return Group(f"{key} = {text}", tables, cells=cells)
-
-
-def _is_value(text: str, value: Any) -> bool:
-    """Whether a user's text means a value: `0.20` means 0.2."""
-    if type(value) not in (int, float):
-        return text.replace(" ", "") in (_settings.value_words(value).replace(" ", ""), value)
-    try:
-        return bool(float(text) == value)
-    except ValueError:
-        return False

@@ -37,3 +37,9 @@ def answering(rows: Sequence[Row]) -> dict[str, Sequence[Row]]:
     if 2 < rumors == len(kinds.get(SATURATED, ())):
         del kinds[SPREADING]
     return kinds
+
+
+def select_measuring(rows: Sequence[Row], metric: str) -> dict[str, Sequence[Row]]:
+    """Returns the kinds of `answering` that have a metric; all of them if none has it."""
+    kinds = answering(rows)
+    return {kind: own for kind, own in kinds.items() if any(metric in row for row in own)} or kinds

@@ -1,28 +1,21 @@
-"""Words what would decide an open claim on growth. `reports/_law_commands.py` makes commands."""
+"""Words what would decide an open claim. `reports/_law_commands.py` makes commands."""
 
 from __future__ import annotations
 
 import shlex
-from collections.abc import Mapping, Sequence
-from typing import Any, NamedTuple
+from collections.abc import Callable, Sequence
+from typing import Any
 
 from testbed import _spelling
 from testbed.analysis.summaries._row import Row
+from testbed.analysis.verdicts._remedies import Change
 
 _METHODS = {"core_load": "measure_load", "latency": "measure_spread"}
 """The method by which a script measures the same as each experiment."""
 
 
-class Change(NamedTuple):
-    """Settings, another experiment or another claim. `nodes` are further sizes."""
-
-    action: str
-    settings: Mapping[str, Any]
-    experiment: str = ""
-    claim: str = ""
-    """The claim to judge instead of the open one. Another experiment judges only this claim."""
-    metric: str = ""
-    """The metric of the open claim, if the experiment stays the same."""
+Advise = Callable[[Change, Sequence[Row]], str]
+"""Words a change to the cells with these rows as a remedy."""
 
 
 def describe(change: Change, rows: Sequence[Row]) -> str:
@@ -34,6 +27,7 @@ def describe(change: Change, rows: Sequence[Row]) -> str:
         return f"{remedy}, and each size {repeats} times" if repeats else remedy
     if change.experiment:
         other = f"the experiment {change.experiment}"
+        other += f" with {_spelling.format_keywords(change.settings)}" if change.settings else ""
         claim = f', and claim "{change.claim}"' if change.claim else ""
         return f"{change.action}: use {_METHODS[change.experiment] if is_live else other}{claim}"
     if change.claim:
@@ -51,5 +45,5 @@ def has_size_in_parameters(rows: Sequence[Row]) -> bool:
 def with_all_sizes(change: Change, rows: Sequence[Row], *, always: bool = False) -> dict[str, Any]:
     settings = {**change.settings}
     if always or "nodes" in settings:
-        settings["nodes"] = sorted([*(row["nodes"] for row in rows), *settings.get("nodes", ())])
+        settings["nodes"] = sorted({*(row["nodes"] for row in rows), *settings.get("nodes", ())})
     return settings

@@ -126,6 +126,7 @@ class Row(_FirstFields, total=False):
     """In a sweep, the value of each swept key."""
     slow_timer: dict[str, Any]
     laws: list[dict[str, Any]]
+    comparisons: list[dict[str, Any]]
     label: str | float
     faults_in_words: str
     """These two are only in the rows of a script, see `_settings.describe_script`."""

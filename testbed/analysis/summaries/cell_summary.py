@@ -181,8 +181,8 @@ def _compute_rows(tables: RunTables) -> list[Row]:
         row["duration_s"] = conditions.run.duration_s
         row |= _summarise_endings(tables, valid_runs, conditions)
         row["bounds"] = bound_verdicts.get(row["cell"], [])
-        if laws := [*_law_evidence.list_laws(tables, row["cell"], forwards_at_once=at_once(row))]:
-            row["laws"] = laws
+        for entry in _law_evidence.list_laws(tables, row["cell"], forwards_at_once=at_once(row)):
+            row.setdefault("laws" if entry["law"] else "comparisons", []).append(entry)
         row["missed_pattern"] = missed_patterns.get(row["cell"])
         if in_ms(row) and "receive_p99_s" in tables.runs:
             receive_lag_s = tables.runs["receive_p99_s"][
@@ -199,13 +199,12 @@ def _bounds_by_cell(tables: RunTables) -> dict[int, list[dict[str, Any]]]:
     by_cell: dict[int, list[dict[str, Any]]] = {}
     for verdict in bounds.judge(tables):
         for detail in verdict.details:
-            entry = {"bound": verdict.part, "metric": detail["metric"], "hosts": detail["hosts"]}
+            entry = {"bound": verdict.part} | {key: detail[key] for key in detail if key != "cell"}
             has_figure = math.isfinite(verdict.measured) and not verdict.blocked
             entry |= {
                 "verdict": verdict.verdict,
                 "measured": float(verdict.measured) if has_figure else None,
                 "share": None if detail["metric"] in OF_MEAN else verdict.predicted,
-                "limits": detail["limits"],
                 "runs": detail["runs"] if has_figure else 0,
             }
             by_cell.setdefault(detail["cell"], []).append(entry)

@@ -1,6 +1,6 @@
-"""Lists the claimed laws of each cell, with what its runs leave in doubt.
+"""Lists the laws and comparisons that a cell has a part in, with the doubts about its runs.
 
-These are the `laws` of a summary row. `summaries/_claimed_laws.py` judges the series of such rows.
+These are the `laws` and `comparisons` of a summary row. `summaries/_user_claims.py` judges them.
 """
 
 from __future__ import annotations
@@ -9,13 +9,22 @@ import math
 from collections.abc import Iterator
 from typing import Any
 
+import pandas as pd
+
 from testbed.analysis import metrics
 from testbed.analysis.metrics._registry import traits
-from testbed.analysis.queries import _host_clock, _independent_runs, cell_conditions, loads
-from testbed.analysis.verdicts import _load_samples
+from testbed.analysis.queries import (
+    _cell_choice,
+    _host_clock,
+    _independent_runs,
+    cell_conditions,
+    loads,
+    outcomes,
+)
+from testbed.analysis.verdicts import _claim_scope, _load_samples, _remedies
 from testbed.analysis.verdicts.selection import Arm, arm_rows
 from testbed.analysis.verdicts.user_protocols import unchecked
-from testbed.experiment._bound import Bound
+from testbed.experiment._bound import is_number, read_bounds
 from testbed.records.tables import RunTables
 
 _INSTANT_HOPS = "it forwards at once, so a hop without delay takes no time; set access_delay_ms"
@@ -24,27 +33,35 @@ _DELAY_ROUNDS = 0.1
 """The delay to suggest for a host's link. A much shorter one vanishes beside a wait for a round."""
 _SLOWDOWN = 10
 """A full link hides how much more it was offered, so the longer round is a guess."""
+_STUCK_ROUNDS = 20
+"""A spread that has reached nobody for so many rounds, and for half of its run, has stopped."""
 
 
 def list_laws(tables: RunTables, cell: int, *, forwards_at_once: bool) -> Iterator[dict[str, Any]]:
-    """Yields an entry for each claimed law. The baseline has none, unless nothing else ran."""
-    experiment, conditions = tables.manifest.get("experiment", {}), cell_conditions.of(tables)[cell]
-    laws = [Bound(**fields) for fields in experiment.get("expect", ()) if fields.get("grows")]
+    """Yields an entry for each law and comparison that is about the cell, or has it as a baseline.
+    The protocol beside a program has none of its own, unless nothing else ran."""
+    conditions, extra = cell_conditions.of(tables)[cell], _remedies.get_extra_protocol(tables)
     protocol, kind = conditions.protocol, conditions.run.kind
-    is_baseline = protocol == experiment.get("baseline")
-    if not laws or (is_baseline and tables.runs["protocol"].nunique() > 1):
+    laws = [
+        bound
+        for bound in read_bounds(tables.manifest)
+        if not is_number(bound)
+        if _cell_choice.is_about(bound, conditions, extra)
+        or _cell_choice.is_baseline(bound, conditions)
+    ]
+    if not laws:
         return
     runs = arm_rows(tables.runs[tables.runs["cell"] == cell], tables, 0)
     blocks = [*unchecked([tables], protocol), *Arm(protocol, {}, runs).blocks(least=1)]
-    if is_baseline:
-        blocks = [f"only {protocol} ran, for comparison; `testbed run` judges your program"]
     periods = [timer.period_rounds(runs["round_s"].min()) for timer in conditions.timers]
     round_s = float(runs["round_s"].max())
+    late = _remedies.avoid_late_runs(conditions, runs) if blocks else None
     for bound in laws:
         is_known = bound.metric in metrics.names()
         is_counted = is_known and metrics.load(bound.metric).OF == "batch"
         metric_kind = traits(bound.metric).kind if is_known else ""
-        is_rate = metric_kind in ("rate", "peak") or bound.metric == "core_crossings_per_round"
+        is_rate = _claim_scope.is_rate(bound.metric)
+        obstacle = _remedies.find_obstacle(bound, tables, cell)
         entry: dict[str, Any] = {
             "bound": str(bound),
             "metric": bound.metric,
@@ -55,10 +72,15 @@ def list_laws(tables: RunTables, cell: int, *, forwards_at_once: bool) -> Iterat
             "during_spread": is_rate and kind == "dissemination",
             "unfired_timer": "",
             "timer_rounds": math.ceil(max(periods, default=0)),
-            "blocks": [*blocks],
+            "is_stuck": _is_stuck(tables, runs, max(periods, default=0)),
+            "blocks": [obstacle.reason] if obstacle else [*blocks],
+            "change": _remedies.to_fields(obstacle.change if obstacle else late),
             "doubts": [],
             "remedies": {},
+            **_claim_scope.describe_scope(bound, tables, cell),
         }
+        if bound.baseline:
+            entry["differs_in"] = _cell_choice.list_unmet(bound.baseline, conditions)
         if kind == "saturated" and len(tables.batches):
             batches = _load_samples.with_short_runs(_load_samples.batches(tables))
             batches = batches[(batches["cell"] == cell) & ~batches["voided"].astype(bool)]
@@ -68,7 +90,10 @@ def list_laws(tables: RunTables, cell: int, *, forwards_at_once: bool) -> Iterat
             entry["blocks"] += _load_samples.blocks(batches)
             entry["doubts"] += _load_samples.doubts(batches)
             entry["remedies"] |= _load_samples.suggest_settings(tables, cell, batches)
-            entry["spread_metric"] = _load_samples.suggest_metric(batches, bound.metric)
+            if not entry["change"] and (
+                metric := _load_samples.suggest_metric(batches, bound.metric)
+            ):
+                entry["change"] = _remedies.to_fields(_remedies.measure_spread(bound, metric))
         elif is_rate or is_counted:
             entry["unfired_timer"] = _independent_runs.find_unfired_timer(tables, cell)
         if metric_kind == "time" and forwards_at_once and _has_instant_hops(conditions):
@@ -78,6 +103,15 @@ def list_laws(tables: RunTables, cell: int, *, forwards_at_once: bool) -> Iterat
             entry["doubts"].append(_FULL_LINK)
             entry["remedies"]["round_s"] = round(_SLOWDOWN * round_s, 6)
         yield entry
+
+
+def _is_stuck(tables: RunTables, runs: pd.DataFrame, timer_rounds: float) -> bool:
+    """Whether the spread had stopped long before the horizon, in each of these runs that met it."""
+    ended = outcomes.by_run(tables).loc[runs["run"][~runs["voided"].astype(bool)], "ended"]
+    watched = outcomes.watched_rounds(tables)[ended.index[ended == outcomes.HORIZON]]
+    idle = watched - metrics.per_run(tables).set_index("run")["t_last"][watched.index]
+    least = max(_STUCK_ROUNDS, 2 * timer_rounds)
+    return len(idle) > 0 and bool(((idle >= least) & (idle >= watched / 2)).all())
 
 
 def _has_instant_hops(cell: cell_conditions.Conditions) -> bool:

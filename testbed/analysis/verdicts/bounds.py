@@ -4,22 +4,24 @@ A run keeps a bound or not. The verdict is about the share of the runs that do, 
 interval of a proportion, for each protocol, size and set of conditions. A run without a value is
 left out, and a note counts it. Each bound is a question of its own, with the error
 rate `ALPHA`. A bound on the load of a router or link is about the mean.
-`summaries/_claimed_laws.py` judges the laws of growth.
+`summaries/_user_claims.py` judges laws of growth and comparisons.
 """
 
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from itertools import product
+from typing import Any
 
 import pandas as pd
 
 from testbed.analysis import metrics
-from testbed.analysis.metrics._registry import display
+from testbed.analysis.metrics._registry import display, traits
 from testbed.analysis.queries import (
     _between_groups,
+    _cell_choice,
     _costs,
     _fault_draws,
     _host_clock,
@@ -33,11 +35,18 @@ from testbed.analysis.queries import (
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats._clustered import estimate_share
 from testbed.analysis.stats.estimates import Interval, Proportion
-from testbed.analysis.verdicts import _censoring, _load_samples
+from testbed.analysis.verdicts import (
+    _censoring,
+    _claim_scope,
+    _load_samples,
+    _more_runs_advice,
+    _remedies,
+)
+from testbed.analysis.verdicts._remedies import Change
 from testbed.analysis.verdicts.selection import Arm, arm_rows, arms
 from testbed.analysis.verdicts.user_protocols import unchecked
-from testbed.analysis.verdicts.verdict import ALPHA, BOUND, Finding, Verdict, decide
-from testbed.experiment._bound import Bound
+from testbed.analysis.verdicts.verdict import ALPHA, BOUND, INCONCLUSIVE, Finding, Verdict, decide
+from testbed.experiment._bound import Bound, count_needed_runs, is_number, read_bounds
 from testbed.experiment._timers import fit_periods
 from testbed.records.tables import RunTables
 
@@ -50,8 +59,8 @@ _LATENESS = {
 }
 """For a time, the metric with the part of it that the testbed has added."""
 _PEAK = "core_peak_mbit_per_second"
-_FROM_SENDERS = ("core_crossings_per_round", _PEAK)
-"""Metrics that are named after the core, but come from the senders' traces."""
+_MAX_ADVISED_RUNS = 10_000
+"""If more runs would be needed, the figure is at its limit, and no command is printed."""
 
 
 def judge(tables: RunTables) -> list[Verdict]:
@@ -60,35 +69,83 @@ def judge(tables: RunTables) -> list[Verdict]:
     The experiment's baseline is not judged. If nothing else ran, the bounds stay open. The
     `details` of a verdict have a row for each of its cells.
     """
-    experiment = tables.manifest.get("experiment", {})
-    bounds = [Bound(**fields) for fields in experiment.get("expect", ()) if not fields.get("grows")]
+    bounds = [*filter(is_number, read_bounds(tables.manifest))]
     if not bounds:
         return []
-    runs = arm_rows(metrics.per_run(tables), tables, 0)
-    baseline = experiment.get("baseline")
-    judged = [protocol for protocol in runs["protocol"].unique() if protocol != baseline]
-    selected = [arm for protocol in judged or [baseline] for arm in arms([runs], protocol)]
+    runs, extra = arm_rows(metrics.per_run(tables), tables, 0), _remedies.get_extra_protocol(tables)
+    selected = [arm for protocol in runs["protocol"].unique() for arm in arms([runs], protocol)]
+    cells = [arm.at_size(nodes) for arm in selected for nodes in arm.sizes]
     verdicts = []
-    for bound, arm in product(bounds, selected):
-        for nodes in arm.sizes:
-            finding = (_of_mean if bound.of_mean else _finding)(bound, arm, nodes, tables)
-            finding = replace(finding, blocks=(*unchecked([tables], arm.protocol), *finding.blocks))
-            if not judged:
-                why = f"only {baseline} ran, for comparison; `testbed run` judges your program"
-                finding = replace(finding, measured=None, blocks=(why,), doubts=())
-            runs_judged = finding.measured.trials if isinstance(finding.measured, Proportion) else 0
-            details = tuple(
-                {"cell": int(cell), "metric": bound.metric, "hosts": bound.hosts}
-                | {"limits": bound.limits, "runs": runs_judged}
-                for cell in arm.rows["cell"][arm.rows["nodes"] == nodes].unique()
-            )
-            verdicts += decide([replace(finding, details=details)], {})
+    for bound, cell in product(bounds, cells):
+        if _cell_choice.is_about(bound, cell_conditions.of(tables)[_get_index(cell)], extra):
+            verdict = _judge_cell(bound, cell, tables)
+            has_namesake = any(str(each) == str(bound) for each in bounds[: bounds.index(bound)])
+            share = f" in {100 * bound.share:.10g}% of the runs" if has_namesake else ""
+            verdicts.append(replace(verdict, part=verdict.part + share))
     return verdicts
 
 
-def _finding(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
-    rows = arm.rows[arm.rows["nodes"] == nodes]
-    cell = Arm(arm.protocol, arm.conditions, rows, arm.options, arm.parameters, arm.faults)
+def _get_index(cell: Arm) -> int:
+    return int(cell.rows["cell"].iloc[0])
+
+
+def _judge_cell(bound: Bound, cell: Arm, tables: RunTables) -> Verdict:
+    """Returns the verdict on one cell. If it is open, its details have the `change` to make."""
+    index = _get_index(cell)
+    finding, change = (_judge_mean if bound.of_mean else _judge_runs)(bound, cell, tables)
+    if cell.blocks(least=1):
+        change = _remedies.avoid_late_runs(cell_conditions.of(tables)[index], cell.rows)
+    scope = _claim_scope.describe_scope(bound, tables, index)
+    finding = replace(
+        finding,
+        blocks=(*unchecked([tables], cell.protocol), *finding.blocks),
+        notes=(*finding.notes, *_list_hints(bound, scope)),
+    )
+    if obstacle := _remedies.find_obstacle(bound, tables, index):
+        finding = replace(finding, measured=None, blocks=(obstacle.reason,), doubts=())
+        change = obstacle.change
+    [verdict] = decide([finding], {})
+    if verdict.verdict != INCONCLUSIVE:
+        change = None
+    elif bound.of_mean and not (change or finding.blocks or finding.doubts):
+        change = _add_runs_to_mean(verdict)
+    runs = finding.measured.trials if isinstance(finding.measured, Proportion) else 0
+    about: dict[str, Any] = {
+        "metric": bound.metric,
+        "hosts": bound.hosts,
+        "limits": bound.limits,
+        "runs": runs,
+    }
+    about |= {**scope, "change": _remedies.to_fields(change)}
+    details = tuple({"cell": int(each), **about} for each in cell.rows["cell"].unique())
+    return replace(verdict, details=details)
+
+
+def _list_hints(bound: Bound, scope: Mapping[str, Any]) -> Iterator[str]:
+    """Yields a note for each way in which the bound may say something else than was meant."""
+    if scope["counted_hosts"] == _claim_scope.WITH_DEAD:
+        yield "dead hosts lower this mean; most_sends counts the messages of the busiest host"
+    is_too_high = (bound.least or 0) > 1 or (bound.least is None and 1 <= (bound.most or 0) <= 100)
+    if is_too_high and traits(bound.metric).is_share and traits(bound.metric).range[1] == 1:
+        limit = bound.most if bound.least is None else bound.least
+        yield f"a share is 0 to 1; if you meant percent, write {limit:g}%"
+
+
+def _add_runs_to_mean(verdict: Verdict) -> Change | None:
+    """Returns the runs that are likely to decide a bound on a mean; None at the limit."""
+    if verdict.needs:
+        return Change("Add runs", {"repeats": verdict.needs["repeats"]})
+    interval = Interval(verdict.low, verdict.high)
+    factor = _more_runs_advice.choose_factor(
+        verdict.runs, verdict.more_runs, interval, verdict.margin
+    )
+    settings = _more_runs_advice.scale({"repeats": verdict.runs}, factor)
+    return Change("Add runs", settings) if settings else None
+
+
+def _judge_runs(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, Change | None]:
+    """Tests the share of a cell's runs that keep a bound. Also returns the remedy if it is open."""
+    rows, [nodes] = cell.rows, cell.sizes
     healthy, known, trials = _censoring.with_missing_reports(bound, cell.healthy, tables), [], 0
     if bound.metric in rows and len(valued := healthy.dropna(subset=bound.metric)):
         undecided = _censoring.undecided(bound, valued, tables)
@@ -106,7 +163,7 @@ def _finding(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
             left_out += ("the times include the testbed's lateness, which this network hides",)
     blocks = cell.blocks(least=1)
     if not trials and not blocks:
-        blocks = (f"{arm.protocol} N={nodes}: these runs have no {bound.metric}",)
+        blocks = (f"{cell.protocol} N={nodes}: these runs have no {bound.metric}",)
     # Stopped runs are the slow ones, so they can't be left out. A verdict must hold however they
     # would have ended, and the share shown is the one that speaks least for it.
     stopped = trials - kept.trials
@@ -114,9 +171,11 @@ def _finding(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
     fewest, most = (estimate_share(kept.successes + more, trials, draws) for more in (0, stopped))
     p_support, p_refute = fewest.p_above(bound.share), most.p_below(bound.share)
     measured: Proportion | None = most if p_refute <= ALPHA else fewest
+    change = None
     if stopped and min(p_support, p_refute) > ALPHA:
         if short := stopped - len(late_s):
-            blocks += (_ended_too_early(valued[undecided], short, trials, tables),)
+            reason, change = _explain_early_end(bound, valued[undecided], short, trials, tables)
+            blocks += (reason,)
         if len(late_s) and bound.metric not in _LATENESS:
             blocks += (
                 f"in {len(late_s)} of {trials} runs, the wait for ask may have carried the time "
@@ -137,19 +196,24 @@ def _finding(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
     if display(bound.metric).cost and (until := _costs.counted_until(tables, healthy, conditions)):
         stated += f" {until}"
         left_out += (f"{_costs.COUNTED}{until}",)
-    if bound.metric in _FROM_SENDERS:
+    if bound.metric in _claim_scope.FROM_SENDERS:
         stated += " as sent"
         left_out += ("this is what hosts sent, and not what the core counted",)
     is_decided = blocks or min(p_support, p_refute) <= ALPHA
     doubts: tuple[str, ...] = () if is_decided else (_remedy(kept, bound.share),)
+    if doubts:
+        change = _add_runs_to_share(bound, kept, cell.runs)
     if doubts and draws:
         doubts = (_fault_draws.describe_shortage(trials, draws),)
+        repeats = max(cell.runs, count_needed_runs(bound))
+        change = Change("Run them one by one", {"concurrent": 1, "repeats": repeats})
     if bound.metric == _PEAK and conditions.run.kind == "saturated":
         # Later rounds may have a higher peak, but they cannot undo the one that was seen.
         batches = _load_samples.with_trend(tables, _select_batches(cell, tables), _PEAK)
         omissions = _load_samples.list_omissions(batches)
-        doubts = tuple(o.reason for o in omissions if o.blocks or o.needs_spread) or doubts
-    return Finding(
+        if reasons := tuple(each.reason for each in omissions if each.blocks or each.needs_spread):
+            doubts, change = reasons, _measure_load_again(bound, cell, batches, tables)
+    finding = Finding(
         claim=BOUND,
         part=str(bound),
         statement=f"{stated}, in at least {bound.share:.4g} of the runs",
@@ -157,11 +221,11 @@ def _finding(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
         clock=_host_clock.name_for_cells([conditions]),
         expected="supported",
         conditions={
-            "protocol": arm.protocol,
+            "protocol": cell.protocol,
             "nodes": nodes,
-            **arm.conditions,
-            "options": arm.options,
-            "parameters": arm.parameters,
+            **cell.conditions,
+            "options": cell.options,
+            "parameters": cell.parameters,
         },
         predicted=bound.share,
         measured=measured if trials else None,
@@ -177,17 +241,42 @@ def _finding(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
         notes=left_out,
         runs=cell.runs,
         voided=cell.voided,
-        evidence=arm.conditions["evidence"],
+        evidence=cell.conditions["evidence"],
     )
+    return finding, change
 
 
-def _ended_too_early(rows: pd.DataFrame, short: int, trials: int, tables: RunTables) -> str:
-    """Says that so many runs were too short, with the setting that makes these `rows` longer."""
-    early = rows["run"].map(outcomes.ended_before_horizon(tables)).any()
-    remedy = f"raise {'linger_rounds and ' if early else ''}horizon_rounds"
-    if cell_conditions.of(tables)[rows["cell"].iloc[0]].run.duration_s:
-        remedy = "raise duration_s"
-    return f"{short} of {trials} runs ended too early to tell; {remedy}"
+def _add_runs_to_share(bound: Bound, kept: Proportion, runs: int) -> Change | None:
+    """Without a break, the needed runs are known exactly. Otherwise they are an estimate."""
+    needed = runs_needed(kept, bound.share)
+    if needed is None or (kept.successes < kept.trials and needed > _MAX_ADVISED_RUNS):
+        return None
+    if kept.successes == kept.trials:
+        return Change("Add runs", {"repeats": math.ceil(needed * runs / kept.trials)})
+    factor = _more_runs_advice.RESERVE * needed / kept.trials
+    return Change("Add runs", _more_runs_advice.scale({"repeats": runs}, factor))
+
+
+def _explain_early_end(
+    bound: Bound, rows: pd.DataFrame, short: int, trials: int, tables: RunTables
+) -> tuple[str, Change]:
+    """Says that so many runs were too short, with the settings that make these `rows` longer. A
+    time is known to be over its limit once a run has lasted that long."""
+    run, round_s = cell_conditions.of(tables)[rows["cell"].iloc[0]].run, rows["round_s"].min()
+    rounds = 4 * math.ceil(
+        max(run.horizon_rounds, rows["run"].map(outcomes.watched_rounds(tables)).max())
+    )
+    limit = bound.least if bound.most is None else bound.most
+    if traits(bound.metric).is_infinite_if_missed and math.isfinite(limit or 0):
+        in_rounds = (limit or 0) / (round_s if metrics.load(bound.metric).UNIT == "seconds" else 1)
+        rounds = math.floor(in_rounds) + 1 if in_rounds >= rounds / 4 else rounds
+    settings: dict[str, float] = {"horizon_rounds": rounds}
+    if rows["run"].map(outcomes.ended_before_horizon(tables)).any():
+        settings = {"linger_rounds": rounds // 2, **settings}
+    if run.duration_s:
+        settings = {"duration_s": 2 * run.duration_s}
+    reason = f"{short} of {trials} runs ended too early to tell; raise {' and '.join(settings)}"
+    return reason, Change("Let them run longer", settings)
 
 
 def _deciding_lateness(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> pd.Series[float]:
@@ -202,15 +291,14 @@ def _deciding_lateness(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> p
     return late[crosses]
 
 
-def _of_mean(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
-    """The mean of a load, with the scatter of its runs."""
-    cell = replace(arm, rows=arm.rows[arm.rows["nodes"] == nodes])
+def _judge_mean(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, Change | None]:
+    """Tests the mean of a load. Also returns the remedy, if more runs alone would not decide it."""
     values, place, among = _measured_loads(bound.metric, cell, tables)
     unit = display(bound.metric).axis_unit
     least = -math.inf if bound.least is None else bound.least
     margin = Interval(least, math.inf if bound.most is None else bound.most)
     missing = replace(
-        _finding(bound, arm, nodes, tables),
+        _judge_runs(bound, cell, tables)[0],
         statement=f"{bound}, on average",
         predicted=least if bound.most is None else bound.most,
         unit=unit,
@@ -221,27 +309,34 @@ def _of_mean(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
         has_core = len(tables.batches) and not _between_groups.lacks_core(tables)
         if has_core and bound.metric.startswith("between_groups"):
             remedy = "the network has a core; bound core_packets_per_round or core_mbit_per_second"
-            return replace(missing, blocks=(remedy,))
+            of_core = bound.metric.replace("between_groups", "core")
+            other = _remedies.change_metric("Judge the core", bound, of_core)
+            return replace(missing, blocks=(remedy,)), other
         once = "the load was measured only once; lower run.concurrent, or add repeats or rounds"
-        return replace(missing, blocks=(once,)) if values else missing
+        serial = Change("Run them one by one", {"concurrent": 1, "repeats": max(cell.runs, 10)})
+        return (replace(missing, blocks=(once,)), serial) if values else (missing, None)
     mean = estimates.mean(values)
     mean = _between_groups.with_idle_error(mean, bound.metric, tables, cell.rows["cell"].iloc[0])
     # The highest of many means is high by chance, so "above" needs Bonferroni's correction.
     p_support = max(min(1.0, among * mean.p_above(margin.low)), mean.p_below(margin.high))
     p_refute = min(1.0, 2 * mean.p_below(margin.low), 2 * among * mean.p_above(margin.high))
-    if mean.se == 0 and bound.keeps(mean.value):  # also a load that is exactly the bound
-        p_support = 0.0
+    if mean.se == 0:  # also a load that is exactly the bound
+        p_support, p_refute = (0.0, 1.0) if bound.keeps(mean.value) else (1.0, 0.0)
     batches = _load_samples.with_trend(tables, _select_batches(cell, tables), bound.metric)
     blocks = (*cell.blocks(least=1), *_load_samples.blocks(batches))
+    change = _measure_load_again(bound, cell, batches, tables)
     cut_short = cell.healthy[_costs.is_cut_short(cell.healthy) & display(bound.metric).cost]
     if len(cut_short) and (mean.value < least if bound.most is None else mean.value <= bound.most):
         # The cost could still have grown into the bound, or out of it.
-        blocks += (_ended_too_early(cut_short, len(cut_short), len(cell.healthy), tables),)
+        reason, change = _explain_early_end(
+            bound, cut_short, len(cut_short), len(cell.healthy), tables
+        )
+        blocks += (reason,)
     conditions = cell_conditions.of(tables)[cell.rows["cell"].iloc[0]]
     run = conditions.run
     # Advice with fewer rounds would cut the periods of a timer.
     rounds = fit_periods(run.rounds, conditions.timers, cell.rows["round_s"].min())
-    return replace(
+    finding = replace(
         missing,
         measured=mean,
         length={"rounds": rounds, "repeats": cell.runs} if run.kind == "saturated" else {},
@@ -255,6 +350,17 @@ def _of_mean(bound: Bound, arm: Arm, nodes: int, tables: RunTables) -> Finding:
         ),
         refutation=f"{place} carried {mean.value:.4g} {unit}",
     )
+    return finding, change
+
+
+def _measure_load_again(
+    bound: Bound, cell: Arm, batches: pd.DataFrame, tables: RunTables
+) -> Change | None:
+    """Returns the remedy for the doubts about a saturated load; None if there are none."""
+    if metric := _load_samples.suggest_metric(batches, bound.metric):
+        return _remedies.measure_spread(bound, metric)
+    settings = _load_samples.suggest_settings(tables, _get_index(cell), batches)
+    return Change("Measure it again", settings) if settings else None
 
 
 def _select_batches(cell: Arm, tables: RunTables) -> pd.DataFrame:

@@ -79,7 +79,7 @@ def _html(
     return rendering.fill(
         "notebook.html",
         answer=answer,
-        laws=_law_verdicts.make_blocks(answer.laws),
+        laws=_law_verdicts.make_blocks(answer),
         effects=[_effects_table.tabulate(each, _effects_table.MAX_CELLS) for each in answer.tables],
         tables=tables,
         remarks=remarks,

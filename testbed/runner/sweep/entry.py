@@ -28,7 +28,7 @@ from testbed.analysis.summaries import _answer, _chosen, _row, cell_summary, hea
 from testbed.analysis.summaries._row import Row
 from testbed.analysis.verdicts.verdict import Verdict
 from testbed.errors import TestbedError, UsageError
-from testbed.experiment import Cell, _skipping, _typed_bounds, experiment_file
+from testbed.experiment import Cell, _skipping, experiment_file
 from testbed.experiment.files import spreadsheet
 from testbed.experiment.loader import forget_files
 from testbed.experiment.replicates import derive_seed
@@ -37,7 +37,7 @@ from testbed.records import atomic_files, run_directory, schema_checks
 from testbed.records.atomic_files import ResultsError
 from testbed.records.fidelity import health
 from testbed.reports import _clock_lines, _table_csv, text_tables
-from testbed.runner import emulation, fast_imports, simulation
+from testbed.runner import _claim_checks, emulation, fast_imports, simulation
 from testbed.runner._process_pool import Answer, Pool, Workers
 from testbed.runner._repetition import describe_copies
 from testbed.runner.preflight import allow_encoding
@@ -92,7 +92,7 @@ class Sweep:
 
     @property
     def verdicts(self) -> list[Verdict]:
-        """The verdicts on the claimed laws of growth."""
+        """The verdicts on the claimed laws of growth and comparisons."""
         return [*self._answer.laws]
 
     def document(self) -> dict[str, Any]:
@@ -163,12 +163,7 @@ def prepare(
             )
             for point in points
         ]
-    sizes = [{cell.nodes for cell in each.cells} for _, each in loaded]
-    if any(len(own) == 1 and own != sizes[0] for own in sizes):
-        cells = tuple(cell for _, each in loaded for cell in each.cells)
-        _typed_bounds.check_sizes(replace(loaded[0][1], cells=cells), sweeps_sizes=True)
-    for _, each in loaded:
-        _typed_bounds.check_sizes(each)
+    _claim_checks.check_claims([each for _, each in loaded])
     if not simulated:
         _skipping.check(cell for _, each in loaded for cell in each.cells)
     evidence = SIMULATED if simulated else EMULATED

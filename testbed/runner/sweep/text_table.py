@@ -14,7 +14,7 @@ MOST = _effects_table.MAX_CELLS
 def show(sweep: Sweep, keys: list[str], *, details: bool = False) -> None:
     """Prints the answer, and the path of the whole table."""
     console = Terminal()
-    _law_verdicts.show(console, sweep.verdicts)
+    _law_verdicts.show(console, sweep._answer)
     _effects_table.show(console, sweep._answer, details=details)
     if line := _settings.fixed_line(sweep._rows or sweep.rows, keys):
         console.say(line, indent=2)

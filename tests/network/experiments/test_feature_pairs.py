@@ -21,6 +21,7 @@ import testbed
 from testbed import experiment
 from testbed.cli import main
 from testbed.errors import UsageError
+from testbed.runner._claim_checks import check_claims
 from testbed.runner.sweep import prepare
 
 pytestmark = pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
@@ -63,6 +64,7 @@ FEATURES = {
         "no_bound": "",
         "residue": "expect.residue = { most = 0 }",
         "load": "expect.core_packets_per_round = { most = 5 }",
+        "comparison": 'expect.core_packets_per_round = { most = 2, baseline = "BASELINE" }',
     },
 }
 """The line of an experiment file for each value. Without a line, the keys are left out."""
@@ -75,6 +77,7 @@ REFUSED = {
     ("kill", "saturated"): "saturated",
     ("topo", "two_sizes"): "Sites has 8",
     ("ring", "level"): "level1",
+    ("push", "comparison"): "no cell is left to judge",
 }
 """The pairs that the manual rules out, with words of their errors."""
 
@@ -153,7 +156,9 @@ def write_experiment(case: Case) -> str:
     lines = (
         values[name] for values in (*FEATURES.values(), COSTLY) for name in values if name in case
     )
-    Path("case.toml").write_text("\n".join(lines))
+    baseline = next((name for name in case if name in ("pull", "centralized")), "push")
+    text = "\n".join(lines).replace("BASELINE", baseline)
+    Path("case.toml").write_text(text)
     return "./case.toml"
 
 
@@ -245,4 +250,4 @@ def test_a_script_saves_the_result_that_is_loaded(case: Case) -> None:
 @pytest.mark.parametrize("pair", REFUSED, ids="-".join)
 def test_a_pair_that_is_left_out_is_refused(pair: tuple[str, str]) -> None:
     with pytest.raises(UsageError, match=REFUSED[pair]):
-        experiment.load(write_experiment(pair))
+        check_claims([experiment.load(write_experiment(pair))])

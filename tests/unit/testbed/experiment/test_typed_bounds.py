@@ -36,25 +36,6 @@ def test_typed_claims_equal_those_of_a_file_and_count_once():
     assert _typed_bounds.add(of_file, [*texts, "reach >= .5"]) == (*of_file, Bound("reach", 0.5))
 
 
-@pytest.mark.parametrize(
-    ("text", "error"),
-    [
-        ("rounds_to_all = O(N^3)", "O(1), O(log N), O(sqrt N), O(N), O(N log N), O(N^2)"),
-        ("round_to_all = O(N)", "did you mean rounds_to_all"),
-        ("latency = O(N)", "such as rounds_to_all"),
-        ("rounds_to_all < 5", "this is no claim"),
-        ("rounds_to_all <= 2+3", "takes a number"),
-        ("rounds_to_all <= nan", "write a number"),
-        ("residue = 0", "<= or >="),
-        ("reached_all = 1", "<= or >="),
-        ("rounds_to_reach = O(N)", "rounds_to_reach 99% = O(N)"),
-    ],
-)
-def test_a_wrong_claim_is_refused_with_its_remedy(text, error):
-    with pytest.raises(UsageError, match=re.escape(error)):
-        _typed_bounds.add((), [text])
-
-
 @pytest.mark.parametrize("sizes", [[2], [16, 32], [8, 1024], [10, 11, 12, 13, 14], [4096]])
 def test_the_advised_sizes_are_enough(sizes):
     advised = _growth_laws.complete_sizes(sizes, "O(log N)")

@@ -8,7 +8,7 @@ import pytest
 
 from testbed.analysis.summaries import _answer, _effects
 from testbed.analysis.verdicts.verdict import BOUND, INCONCLUSIVE, REFUTED, SUPPORTED
-from testbed.reports import _effects_table
+from testbed.reports import _effects_table, _law_verdicts
 from testbed.reports.html import notebook
 from testbed.reports.terminal import Terminal
 from tests.unit.testbed.analysis.summaries.test_headline import row
@@ -35,6 +35,10 @@ def printed(rows: list[dict], width: int = 80, details: bool = False) -> list[st
 
 def words(rows: list[dict]) -> list[str]:
     return [" ".join(line.split()) for line in printed(rows)]
+
+
+def list_titles(answer: _answer.Answer) -> list[str]:
+    return [block.title for block in _law_verdicts.make_blocks(answer)]
 
 
 def timed(protocol: str, time: float, **settings: object) -> dict:
@@ -237,7 +241,7 @@ def test_the_word_and_the_number_of_a_bound_agree(verdict, measured, share, text
     assert {f"push 4.0±0.2 {text}", "pull 8.0±0.2 ×2.0 open"} < {*words(rows)}
     if share:
         assert words(rows)[-1] == "† 80% of the runs must keep the bound"
-        assert f"b at most 2: {text}; 80% must keep it" in words(rows[:1])
+    assert list_titles(_answer.make_answer(rows[:1])) == [f"B at most 2: {text}"]
 
 
 def test_two_bounds_on_one_metric_have_a_column_each() -> None:
@@ -348,13 +352,12 @@ def test_a_table_leaves_the_missed_hosts_to_its_first_column() -> None:
 
 def test_one_bound_in_several_cells_is_counted_by_cell() -> None:
     verdicts = [
-        verdict(claim=BOUND, part="b", evidence="simulated", verdict=each)
+        verdict(claim=BOUND, part="b", statement="b", evidence="simulated", verdict=each)
         for each in (SUPPORTED, REFUTED, SUPPORTED, INCONCLUSIVE)
     ]
     answer = _answer.make_answer(grid(), verdicts)
-    assert _effects_table.list_opening(answer) == [
-        "b: broken in 1 of 4 cells, kept in 2, open in 1"
-    ]
+    assert list_titles(answer) == ["B: broken in 1 of 4 cells, kept in 2, open in 1"]
+    assert _effects_table.list_opening(answer) == []
     assert answer.headline.startswith("2 of 4 bounds are kept")
 
 

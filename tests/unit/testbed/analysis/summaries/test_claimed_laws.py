@@ -63,8 +63,8 @@ def test_a_law_in_a_file_is_judged_beside_a_number(loads):
     gateway, leaky = list_words(testbed.load(loads.run_dir).verdicts)
     assert (gateway, leaky[0]) == (("holds",), "refuted")
     assert loads.headline.startswith(
-        "Core packets a round = O(1), over 4 to 64 hosts, holds for gateway, and is refuted for "
-        "leaky. 10 of 10 bounds are kept."
+        "Core packets a round = O(1), once all hosts have the multicast, over 4 to 64 hosts, holds "
+        "for gateway, and is refuted for leaky. 10 of 10 bounds are kept."
     )
     assert "holds</span> 2.0 to 2.0" in loads.report().read_text()
 
@@ -92,8 +92,9 @@ def test_the_screen_begins_with_the_verdicts(folder):
     )
     assert done.stdout.startswith(
         "Most sends = O(1), over 8 to 128 hosts\n"
-        "  centralized  refuted  7.0 to 127; O(N) holds\n"
-        "  tree         holds    4.0 to 4.0"
+        "  centralized  refuted  7.0 to 127; O(N) holds\n\n"
+        "Most sends = O(1), counted until the last host had it, over 8 to 128 hosts\n"
+        "  tree  holds    4.0 to 4.0"
     )
     assert done.returncode == 3
     assert '<failure message="refuted; O(N) holds">' in Path("j.xml").read_text()
@@ -179,7 +180,7 @@ def test_a_new_claim_alone_extends_nothing(folder):
 @pytest.mark.parametrize(
     ("experiment", "metric", "advice"),
     [
-        ("latency", "core_packets_per_multicast", 'claim "added_core_packets = O(N)"'),
+        ("latency", "data_per_message", "run it again with kind='stream'"),
         ("core_load", "rounds_to_all", "use the experiment latency"),
     ],
 )

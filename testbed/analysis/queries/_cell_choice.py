@@ -1,0 +1,102 @@
+"""Finds the cells that a claim names: `push`, `loss_ratio=0.5`, or several joined by commas.
+
+A cell must have each named setting, with one of the values that are named for it. So
+`push, pull, nodes=16,64` chooses four cells. Each cell is matched alone, so the trials of a sweep
+need not know each other.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from decimal import Decimal
+from pathlib import PurePath
+from typing import Any
+
+from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.experiment._bound import Bound
+
+PROTOCOL = "protocol"
+_FIELD = re.compile(r"(\w+)=([^ ,;]+)")
+
+
+def parse(text: str) -> dict[str, list[str]]:
+    """Returns the values that a text names for each setting. A number continues the list of the
+    setting before it, and any other bare word is a protocol."""
+    choice: dict[str, list[str]] = {}
+    key = PROTOCOL
+    for part in filter(None, map(str.strip, text.split(","))):
+        name, equals, value = (each.strip() for each in part.partition("="))
+        if equals:
+            key = name.removeprefix("grid.").removeprefix("run.")
+        elif not re.fullmatch(r"[\d.]+%?", part):
+            key = PROTOCOL
+        choice.setdefault(key, []).append(value.strip("'\"") if equals else part)
+    return choice
+
+
+def list_unmet(text: str, cell: Conditions) -> list[str]:
+    """Returns the settings of a text in which the cell has none of the named values."""
+    return [
+        key
+        for key, values in parse(text).items()
+        if not any(has_value(cell, key, value) for value in values)
+    ]
+
+
+def is_about(bound: Bound, cell: Conditions, extra_protocol: str = "") -> bool:
+    """Whether a claim is about a cell. It is not about its baseline, nor about the protocol that
+    the testbed has added beside a program, unless it names that."""
+    if cell.protocol == extra_protocol and PROTOCOL not in parse(bound.cells):
+        return False
+    return not (list_unmet(bound.cells, cell) or is_baseline(bound, cell))
+
+
+def is_baseline(bound: Bound, cell: Conditions) -> bool:
+    return bool(bound.baseline) and not list_unmet(bound.baseline, cell)
+
+
+def has_value(cell: Conditions, key: str, text: str) -> bool:
+    """Whether a setting of the cell has the typed value. A file may be named by its path."""
+    value = get_setting(cell, key)
+    if key in (PROTOCOL, "topology"):
+        return value in (text, PurePath(text).stem)
+    return value is not None and means_value(text, value)
+
+
+def get_setting(cell: Conditions, key: str) -> Any:
+    """Returns the value of a key of `--set`, or of a column of the table; None if there is none."""
+    table, _, rest = key.partition(".")
+    if fault := re.fullmatch(r"faults\.(\d+)\.([a-z]\w*)", key):
+        index = int(fault[1])
+        return getattr(cell.faults[index], fault[2], None) if index < len(cell.faults) else None
+    if not rest or table not in (PROTOCOL, "topology"):
+        return list_settings(cell.settings).get(key.replace(" ", "."))
+    owner, values = (
+        (cell.protocol, cell.options) if table == PROTOCOL else (cell.topology, cell.parameters)
+    )
+    return list_settings(values).get(rest.removeprefix(f"{owner}.").removeprefix("default."))
+
+
+def list_settings(settings: Mapping[str, Any]) -> dict[str, Any]:
+    """Returns the settings with dots in their names, and with each field of an impairment as a
+    setting of its own: `access.delay_ms`."""
+    flat = {name.replace(" ", "."): value for name, value in settings.items()}
+    for name, text in settings.items():
+        for part in text.split(";") if isinstance(text, str) else ():
+            place = part.partition("=")[0].split()[:-1]
+            flat |= {".".join([name, *place, key]): value for key, value in _FIELD.findall(part)}
+    return flat
+
+
+def means_value(text: str, value: Any) -> bool:
+    """Whether a user's text means a value: `0.20` and `20%` mean 0.2."""
+    words = str(value).lower() if isinstance(value, bool) else str(value)
+    try:
+        return _read_number(text) == _read_number(words)
+    except (ArithmeticError, ValueError):
+        return text.replace(" ", "") in (words.replace(" ", "") or '""', value)
+
+
+def _read_number(text: str) -> float:
+    return float(Decimal(text.removesuffix("%")) / (100 if text.endswith("%") else 1))

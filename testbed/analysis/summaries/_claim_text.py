@@ -1,0 +1,161 @@
+"""Words a user's claim in full, with everything that the testbed has added to it.
+
+The screen, the plots, the page and JUnit all take their words from `word_claim`:
+
+    rounds_to_all <= 10      at most 10 rounds to all, in 95% of the runs
+    reached_all >= 99.9%     all hosts reached in at least 99.9% of the runs
+    seconds_to_all < 1.5     under 1.5 s to all, in 95% of the runs, with rounds of 0.5 s
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+from testbed._spelling import join_words
+from testbed.analysis import metrics
+from testbed.analysis.metrics._registry import traits
+from testbed.analysis.queries import _cell_choice
+from testbed.analysis.summaries import figures
+from testbed.analysis.verdicts._claim_scope import DURING_SPREAD, FROM_SENDERS
+from testbed.analysis.verdicts.verdict import Verdict
+from testbed.experiment._bound import Bound, list_limits
+
+_HEADS = {
+    "traffic": "messages a host",
+    "traffic_to_last": "messages a host",
+    "reached_all": "all hosts reached",
+    **{
+        metric: f"packets a round {figures.figure(metric).head}"
+        for metric in figures.BUSIEST.values()
+    },
+}
+"""The metrics whose column has a head that says too little in a sentence."""
+_COUNTED = re.compile(r"(rounds|hosts|messages|packets|core packets|core bytes|core Mbit/s)\b")
+"""Heads that read well after a number."""
+_COMPARATIVES = {"under": "below", "over": "above"}
+
+
+def describe_claim(verdict: Verdict) -> str:
+    """Returns the claim of a verdict in full. An older version has stored fewer of its terms."""
+    about = verdict.details[0] if verdict.details else {}
+    sizes = verdict.conditions.get("sizes", ())
+    if "claim" in about:
+        return word_claim(verdict.details, sizes)
+    if "law" not in about:
+        return verdict.statement
+    claim = {"metric": about["metric"], "hosts": about["hosts"], "grows": about["law"]}
+    return word_claim([{"claim": claim, "window": DURING_SPREAD * about["during_spread"]}], sizes)
+
+
+def word_claim(scopes: Sequence[Mapping[str, Any]], sizes: Sequence[int] = ()) -> str:
+    """Returns one claim in words. `scopes` has its `describe_scope` of each judged cell, and
+    `sizes` are those over which a law was judged."""
+    bound = Bound(**scopes[0]["claim"])
+    terms = [*_list_terms(scopes)]
+    if bound.metric in FROM_SENDERS:
+        terms.append("as sent")
+    if rounds := sorted({scope["round_s"] for scope in scopes if scope.get("round_s")}):
+        terms.append(f"with rounds of {_join_ends([f'{each:.3g}' for each in rounds])} s")
+    if bound.grows:
+        span = [f"over {_join_ends([f'{nodes:,}' for nodes in sizes])} hosts"] if sizes else []
+        return ", ".join([f"{_name_subject(bound)} = {bound.grows}", *terms, *span])
+    if bound.baseline:
+        return ", ".join([_word_comparison(bound), "on average", *terms])
+    if traits(bound.metric).kind == "run_share" and bound.keeps(0) != bound.keeps(1):
+        return ", ".join([_word_share_of_runs(bound), *terms])
+    runs = "on average" if bound.of_mean else f"in {_percent(bound.share)} of the runs"
+    return ", ".join([_word_number(bound), runs, *terms])
+
+
+def _list_terms(scopes: Sequence[Mapping[str, Any]]) -> Iterator[str]:
+    for key in ("counted_hosts", "window"):
+        texts = dict.fromkeys(scope.get(key, "") for scope in scopes)
+        some = " in some cells" if len(texts) > 1 and key == "window" else ""
+        if any(texts):
+            yield " or ".join(filter(None, texts)) + some
+
+
+def _word_number(bound: Bound) -> str:
+    limits = list_limits(bound)
+    head = _name_metric(bound)
+    is_share = traits(bound.metric).is_share
+    numbers = (
+        f"{'exactly' if word == '=' else word} {_percent(x) if is_share else f'{x:,.12g}'}"
+        for word, x in limits
+    )
+    amount = " and ".join(numbers) or "any number of"  # JSON cannot store an infinite limit
+    if is_share:
+        text = f"{head} {amount}"
+    elif time := re.fullmatch(r"(mean |median |max )?(?:ms|seconds) (to .+)", head):
+        text = f"{time[1] or ''}{amount} s {time[2]}"
+    elif _COUNTED.match(head):
+        is_one, singular = limits and limits[-1][1] == 1, re.sub(r"(?<!/)s\b", "", head, count=1)
+        text = f"{amount} {singular if is_one else head}"
+    else:
+        text = f"{_name_without_unit(bound)} {amount} {_name_unit(bound.metric)}"
+    return " ".join([text, *_name_cells(bound.cells, "for")])
+
+
+def _word_share_of_runs(bound: Bound) -> str:
+    share = bound.share if bound.keeps(1) else 1 - bound.share
+    relations = ("over", "under") if bound.strict else ("at least", "at most")
+    event = " ".join([_name_metric(bound), *_name_cells(bound.cells, "for")])
+    return f"{event} in {relations[bound.keeps(0)]} {_percent(share)} of the runs"
+
+
+def _word_comparison(bound: Bound) -> str:
+    [(relation, factor)] = list_limits(bound)
+    subject = _name_subject(bound)
+    is_plural = _COUNTED.match(subject) or subject.startswith(("seconds", "kB"))
+    amount = _COMPARATIVES.get(relation, relation) + ("" if factor == 1 else f" {factor:g} times")
+    baseline = " ".join(_name_cells(bound.baseline, "of"))
+    return f"{subject}: {amount} {'those' if is_plural else 'that'} {baseline}"
+
+
+def _name_subject(bound: Bound) -> str:
+    """Returns the metric and the cells of a law or a comparison. Neither has a unit."""
+    head = _name_metric(bound)
+    if bound.grows and bound.metric in _HEADS and bound.metric not in figures.BUSIEST.values():
+        head = figures.figure(bound.metric).head
+    return " ".join([re.sub(r"\bms\b", "seconds", head), *_name_cells(bound.cells, "of")])
+
+
+def _name_metric(bound: Bound) -> str:
+    head = _HEADS.get(bound.metric) or figures.figure(bound.metric).head
+    head = re.sub(r" per (round|multicast)\b", r" a \1", head)
+    return f"{head} {_percent(bound.hosts)} of the hosts" if bound.hosts else head
+
+
+def _name_without_unit(bound: Bound) -> str:
+    """A head may have another unit than the metric, as in "kB sent a host"."""
+    is_scaled = figures.figure(bound.metric).factor != 1
+    return bound.metric.replace("_", " ") if is_scaled else _name_metric(bound)
+
+
+def _name_unit(metric: str) -> str:
+    unit = metrics.load(metric).UNIT if metric in metrics.names() else ""
+    return unit.replace("period", "round").replace("node", "host").replace("seconds", "s")
+
+
+def _name_cells(text: str, preposition: str) -> Iterator[str]:
+    """Yields a phrase for each named setting: "of push", "at 50% loss", "with fan_out = 2"."""
+    for key, values in _cell_choice.parse(text).items():
+        if key == _cell_choice.PROTOCOL:
+            yield f"{preposition} {join_words(values)}"
+        elif key == "nodes":
+            yield f"with {join_words(values)} hosts"
+        elif key == "loss_ratio" and all(re.fullmatch(r"\d*\.?\d+%?", each) for each in values):
+            losses = join_words(v if v.endswith("%") else _percent(float(v)) for v in values)
+            yield "without loss" if losses == "0%" else f"at {losses} loss"
+        else:
+            yield f"with {key} = {join_words(values)}"
+
+
+def _join_ends(texts: Sequence[str]) -> str:
+    return " to ".join(dict.fromkeys([texts[0], texts[-1]]))
+
+
+def _percent(share: float) -> str:
+    return f"{100 * share:.10g}%"

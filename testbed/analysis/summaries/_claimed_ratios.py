@@ -1,0 +1,291 @@
+"""Judges the comparisons that a user claims, such as `traffic <= 0.7 * push`.
+
+Each protocol gets a verdict, from the very means that the table shows. So a sweep, a script's runs
+and a stored result are judged alike. `stats/_ratios.py` has the rule.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Any
+
+from testbed.analysis.stats import _ratios
+from testbed.analysis.stats._ratios import PairTest, Side
+from testbed.analysis.stats.estimates import Estimate, Interval, combine
+from testbed.analysis.summaries import (
+    _chosen,
+    _kinds,
+    _law_remedies,
+    _measures,
+    _obstacles,
+    _settings,
+    figures,
+    wording,
+)
+from testbed.analysis.summaries._axes import Grid, TableCell, group
+from testbed.analysis.summaries._comparability import ALIKE
+from testbed.analysis.summaries._law_remedies import Advise
+from testbed.analysis.summaries._obstacles import Evidence
+from testbed.analysis.summaries._row import Row
+from testbed.analysis.summaries.cell_summary import LEVEL
+from testbed.analysis.verdicts import _more_runs_advice
+from testbed.analysis.verdicts._remedies import Change, Obstacle
+from testbed.analysis.verdicts.verdict import ALPHA, BOUND, Finding, Verdict, decide
+from testbed.experiment._bound import Bound, list_limits
+
+_UNDECIDED = PairTest(1.0, 1.0)
+_MAX_FACTOR = 8
+"""The advice is for at most so many times the runs. A further step can follow."""
+
+
+@dataclass(frozen=True)
+class _Ratio:
+    """The mean of a cell over that of its baseline."""
+
+    own: Side
+    baseline: Side
+
+    @property
+    def value(self) -> float:
+        own, baseline = self.own.up.value, self.baseline.up.value
+        return own / baseline if baseline > 0 else math.inf if own > 0 else math.nan
+
+    def interval(self, level: float) -> Interval:
+        """Fieller's interval, as in `compare`. Each end takes the errors in its own direction."""
+        if not math.isfinite(self.value):
+            return Interval(math.nan, math.nan)
+        low, _ = _find_interval(self.baseline.up, self.own.down, level)
+        _, high = _find_interval(self.baseline.down, self.own.up, level)
+        return Interval(low, high)
+
+
+@dataclass(frozen=True)
+class _Pair:
+    """A cell that a claim is about, held against its baseline."""
+
+    cells: Sequence[Evidence]
+    """The cell, and its baseline if it has one."""
+    where: str
+    """Tells the pair from the others of its protocol, as in "with 64 hosts"."""
+    obstacle: Obstacle | None = None
+    ratio: _Ratio | None = None
+    test: PairTest = _UNDECIDED
+
+
+def judge(
+    rows: Sequence[Row], swept: Sequence[str] = (), advise: Advise = _law_remedies.describe
+) -> list[Verdict]:
+    """Returns a verdict for each claimed comparison and each protocol that it is about."""
+    verdicts = []
+    for name in dict.fromkeys(each["bound"] for row in rows for each in row.get("comparisons", ())):
+        kinds = _kinds.select_measuring(rows, _find_entry(rows, name)["metric"])
+        for kind, own in kinds.items():
+            pairs = [*_make_pairs(Grid(own, swept), name)]
+            for alike in group(pairs, lambda pair: pair.cells[0].row["protocol"]):
+                verdict, change = _judge_protocol(alike, len(pairs), kind * (len(kinds) > 1))
+                verdicts.append(replace(verdict, remedy=advise(change, own) if change else ""))
+    return verdicts
+
+
+def _find_entry(rows: Sequence[Row], name: str) -> Mapping[str, Any]:
+    """Returns the first entry of a comparison in these rows; an empty one if they have none."""
+    entries = (each for row in rows for each in row.get("comparisons", ()))
+    return next((each for each in entries if each["bound"] == name), {})
+
+
+def _make_pairs(grid: Grid, name: str) -> Iterator[_Pair]:
+    entries = {cell: entry for cell in grid.cells if (entry := _find_entry([cell.row], name))}
+    baselines = [cell for cell, entry in entries.items() if not entry["differs_in"]]
+    own_cells = [cell for cell in entries if cell not in baselines]
+    names = dict(zip(grid.cells, _name_cells(grid.cells, ["protocol", *grid.axes]), strict=True))
+    table = [cell.row for cell in grid.cells]
+    for alike in group(own_cells, lambda cell: cell.row["protocol"]):
+        for cell, where in zip(alike, _name_cells(alike, grid.axes), strict=True):
+            own = Evidence(cell.row, entries[cell], names[cell])
+            partners = _find_baselines(grid, cell, entries[cell]["differs_in"], baselines)
+            if not partners:
+                reason = f"the baseline has no cell for the runs {names[cell]}"
+                yield _Pair([own], where, Obstacle(reason))
+            for other in partners:
+                against = f"{where} against the runs {names[other]}" if partners[1:] else where
+                cells = [own, Evidence(other.row, entries[other], names[other])]
+                yield _test_pair(_Pair(cells, against.strip()), table)
+
+
+def _find_baselines(
+    grid: Grid, cell: TableCell, named: Sequence[str], baselines: Sequence[TableCell]
+) -> list[TableCell]:
+    """Returns the baseline's cells under the same conditions as `cell`, except for the `named`
+    settings. Another protocol may have other options, unless the baseline varies them too."""
+    if "protocol" not in named:
+        baselines = [each for each in baselines if each.row["protocol"] == cell.row["protocol"]]
+    varied = {*_settings.differing([each.settings for each in baselines])}
+    options = {*cell.row.get("options", ())} if "protocol" in named else set()
+    partners = []
+    for other in baselines:
+        unequal = {*_settings.differing([cell.settings, other.settings])} & {*grid.axes}
+        further = {axis for axis in unequal if axis.removeprefix("protocol.") not in options}
+        if not unequal & varied and len(further) <= len({*named} - {"protocol"}):
+            partners.append(other)
+    return partners
+
+
+def _name_cells(cells: Sequence[TableCell], axes: Sequence[str]) -> Iterator[str]:
+    """Yields a phrase for each cell, with those of the axes in which the cells differ."""
+    differing = _settings.differing([cell.settings for cell in cells])
+    for cell in cells:
+        shown = [axis for axis in axes if axis in differing and axis in cell.settings]
+        words = [_settings.words(axis, cell.settings[axis]) for axis in shown if axis != "protocol"]
+        protocol = f"of {cell.row['protocol']} " if "protocol" in shown else ""
+        yield (protocol + (f"with {', '.join(words)}" if words else "")).strip()
+
+
+def _test_pair(pair: _Pair, table: Sequence[Row]) -> _Pair:
+    """Returns the pair with its test, or with the obstacle to a test. A doubt about either mean is
+    an obstacle, because an error in one works against an error in the other."""
+    cells, bound = pair.cells, Bound(**pair.cells[0].entry["claim"])
+    obstacle = next(_obstacles.find_obstacles(cells), None)
+    obstacle = obstacle or next(_obstacles.find_too_few_runs(cells), None)
+    if not obstacle and (doubts := _obstacles.list_doubts(cells)):
+        obstacle = Obstacle("; ".join(doubts), _obstacles.join_remedies(cells))
+    if obstacle:
+        return replace(pair, obstacle=obstacle)
+    ratio = _Ratio(*(make_side(figures.figure(bound.metric).mean(cell.row)) for cell in cells))
+    if math.isnan(ratio.value):
+        reason = f"both are 0 in all runs {pair.where}".strip()
+        return replace(pair, obstacle=Obstacle(f'{reason}; claim "{bound.metric} = 0" instead'))
+    [(_, factor)], upper = list_limits(bound), bound.most is not None
+    test = _ratios.test_pair(ratio.own, ratio.baseline, factor, upper=upper, strict=bound.strict)
+    # A limit at or beyond 1 is passed only by means that differ, and the table must agree on that.
+    if not _is_clear_in_table(bound.metric, [cell.row for cell in cells], table):
+        is_above = ratio.value > 1
+        if (factor >= 1) if is_above else (factor <= 1 and not math.isclose(ratio.value, 1)):
+            test = test._replace(**{"p_refute" if is_above == upper else "p_support": 1.0})
+    return replace(pair, ratio=ratio, test=test)
+
+
+def _find_interval(baseline: Estimate, own: Estimate, level: float) -> tuple[float, float]:
+    gap = combine([-1.0, 1.0], [baseline, own])
+    half_width = gap.interval(level).high - gap.value
+    return _measures.ratio_interval(
+        [baseline.value, own.value], [baseline.se**2, own.se**2], half_width
+    )
+
+
+def make_side(mean: figures.Mean) -> Side:
+    """Returns a mean of the table with its errors. Those of a binomial interval are unequal."""
+    student = mean.estimate
+    if not mean.binomial_trials:
+        return Side(student, student, mean.samples)
+    widths = Estimate(0.0, 1.0, student.df).interval(LEVEL).high
+    down, up = (replace(student, se=abs(x - mean.value) / widths) for x in (mean.low, mean.high))
+    return Side(down, up, mean.samples)
+
+
+def _is_clear_in_table(metric: str, pair: Sequence[Row], table: Sequence[Row]) -> bool:
+    """Whether the table shows the factor of two rows without parentheses, at its strictest."""
+    shown = figures.of(table)
+    usual = _measures.choose_measures(table, shown, has_misses=False)
+    measures = (
+        each for each in _chosen.measures(table, shown, usual) if each.figure.metric == metric
+    )
+    measure = next(measures, None) or _chosen.make_measure(metric, table, shown)
+    return measure.test(pair[0], pair[1], max(1, len(table) // 2)) == _measures.CLEAR
+
+
+def _judge_protocol(pairs: Sequence[_Pair], among: int, kind: str) -> tuple[Verdict, Change | None]:
+    """Returns the verdict on the pairs of one protocol, and the change that would decide it."""
+    cells = [*{id(cell.row): cell for pair in pairs for cell in pair.cells}.values()]
+    first, bound = pairs[0].cells[0], Bound(**cells[0].entry["claim"])
+    [(_, factor)] = list_limits(bound)
+    test = _ratios.join_tests([pair.test for pair in pairs], among)
+    held = [pair for pair in pairs if _ratios.join_tests([pair.test], among).p_support <= ALPHA]
+    refuting = [pair for pair in pairs if _ratios.join_tests([pair.test], among).p_refute <= ALPHA]
+    failing = refuting or [pair for pair in pairs if pair not in held]
+    obstacle = next((pair.obstacle for pair in failing if pair.obstacle), None)
+    sign = 1 if bound.most is not None else -1
+    worst = max(failing or pairs, key=lambda pair: sign * pair.ratio.value if pair.ratio else 0)
+    name = " ".join(filter(None, [first.row["protocol"], kind]))
+    sizes = sorted({pair.cells[0].row["nodes"] for pair in pairs})
+    finding = Finding(
+        claim=BOUND,
+        part=first.entry["bound"],
+        statement=f"{bound}, on average",
+        source="the experiment",
+        expected="supported",
+        conditions={"protocol": first.row["protocol"], "sizes": sizes},
+        predicted=factor,
+        measured=None if obstacle else worst.ratio,
+        unit="times the baseline",
+        margin=Interval(-math.inf, factor) if sign > 0 else Interval(factor, math.inf),
+        p_support=test.p_support,
+        p_refute=test.p_refute,
+        blocks=(obstacle.reason,) if obstacle else (),
+        runs=sum(cell.row["runs"] for cell in cells),
+        voided=sum(cell.row["voided"] for cell in cells),
+        evidence=first.entry["evidence"],
+        clock=first.entry["clock"],
+        details=tuple(_obstacles.describe_cell(cell, name) for cell in cells),
+    )
+    [verdict] = decide([finding], {})
+    reasons = [f"it holds {_name_pairs(held)}"] if held and failing else []
+    if obstacle:
+        return replace(verdict, reasons=(obstacle.reason, *reasons)), obstacle.change
+    assert worst.ratio is not None
+    # The interval has the level of the test that could decide.
+    level = LEVEL if bound.keeps(worst.ratio.value) else 1 - (1 - LEVEL) / among
+    low, high = worst.ratio.interval(level)
+    change = None if refuting else _choose_more_runs(failing, factor)
+    if failing and not (refuting or change):
+        reasons.insert(0, "that is at the limit; allow a margin")
+    if failing or len(pairs) == 1:
+        ends = ", ".join(_format_ratio(each, factor) for each in (low, high))
+        shown = f"×{_format_ratio(worst.ratio.value, factor)} [{ends}] {worst.where}".strip()
+        shown = shown if math.isfinite(low) else f"the baseline has 0 {worst.where}".strip()
+    else:
+        shown = _describe_range(pairs, factor, sizes)
+    verdict = replace(verdict, low=low, high=high, level=level, shown=shown, more_runs=0)
+    return replace(verdict, reasons=tuple(reasons), refutation=shown if refuting else ""), change
+
+
+def _choose_more_runs(pairs: Sequence[_Pair], factor: float) -> Change | None:
+    """Returns the runs that are likely to decide these open pairs; None if one of them is so close
+    to the limit that no sensible number would."""
+    repeats = 0
+    for pair in pairs:
+        assert pair.ratio is not None
+        gaps = _ratios.estimate_gaps(pair.ratio.own, pair.ratio.baseline, factor)
+        gap = max(gaps, key=lambda gap: gap.se)
+        half_width = gap.interval(LEVEL).high - gap.value
+        needed = (half_width / gap.value) ** 2 if gap.value else math.inf if half_width else 1
+        needed = _more_runs_advice.RESERVE * max(needed, 1)
+        if needed > _MAX_FACTOR and half_width < ALIKE * factor * pair.ratio.baseline.up.value:
+            return None
+        runs = max(cell.row["runs"] for cell in pair.cells)
+        wanted = _more_runs_advice.scale({"repeats": runs}, min(needed, _MAX_FACTOR))
+        repeats = max(repeats, wanted["repeats"])
+    return Change("Add runs", {"repeats": repeats}) if repeats else None
+
+
+def _name_pairs(pairs: Sequence[_Pair]) -> str:
+    if len(pairs) > wording.NAMED:
+        return f"in {len(pairs)} other cells"
+    return _settings.join_words(pair.where for pair in pairs)
+
+
+def _describe_range(pairs: Sequence[_Pair], factor: float, sizes: Sequence[int]) -> str:
+    ratios = sorted(pair.ratio.value for pair in pairs if pair.ratio)
+    ends = dict.fromkeys(f"×{_format_ratio(each, factor)}" for each in (ratios[0], ratios[-1]))
+    span = f"over {sizes[0]:,} to {sizes[-1]:,} hosts"
+    return f"{' to '.join(ends)}, {span if len(sizes) == len(pairs) else f'in {len(pairs)} cells'}"
+
+
+def _format_ratio(ratio: float, limit: float) -> str:
+    """Returns two digits, or more if the ratio would seem to be at the limit or across it."""
+    if not 0 < ratio < 100:
+        return f"{ratio:,.0f}"
+    texts = [f"{ratio:#.{digits}g}".rstrip(".") for digits in (2, 3, 4)]
+    is_fair = (text for text in texts if (float(text) - limit) * (ratio - limit) > 0)
+    return next(is_fair, texts[0])

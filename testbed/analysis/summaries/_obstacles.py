@@ -1,0 +1,155 @@
+"""Finds the reasons why the means of some cells cannot decide a law or a comparison."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from typing import Any, NamedTuple
+
+from testbed.analysis.metrics._registry import display, traits
+from testbed.analysis.stats._laws import MIN_RUNS
+from testbed.analysis.summaries import _chosen, _measures, figures
+from testbed.analysis.summaries._comparability import ALIKE, Mismatch, find_mismatches
+from testbed.analysis.summaries._equal_terms import in_seconds
+from testbed.analysis.summaries._loads import CROSSINGS
+from testbed.analysis.summaries._row import Row
+from testbed.analysis.summaries.cell_summary import at_once
+from testbed.analysis.verdicts._remedies import Change, Obstacle, change_metric
+from testbed.experiment._bound import Bound, format_typed
+
+_DETAILS = (
+    "metric",
+    "law",
+    "hosts",
+    "during_spread",
+    "claim",
+    "window",
+    "counted_hosts",
+    "round_s",
+)
+
+
+class Evidence(NamedTuple):
+    """One cell's part in a claim."""
+
+    row: Row
+    entry: Mapping[str, Any]
+    """The claim's entry in the row, from `_law_evidence`."""
+    where: str
+    """Tells the cell from the others, as in "with 64 hosts"."""
+
+
+def find_obstacles(cells: Sequence[Evidence]) -> Iterator[Obstacle]:
+    """Yields the reasons against any verdict on these cells. Only the first one is valid, because
+    each check relies on those before it."""
+    rows, bound = [cell.row for cell in cells], Bound(**cells[0].entry["claim"])
+    for cell in cells:
+        yield from (Obstacle(each, join_remedies([cell, *cells])) for each in cell.entry["blocks"])
+    if not any(bound.metric in row for row in rows):
+        yield Obstacle(f"these runs have no {bound.metric}; `testbed list metrics` describes it")
+    measure = _chosen.make_measure(bound.metric, rows, figures.of(rows))
+    # If hosts were never reached, no longer horizon of another cell would help.
+    for cell in sorted(cells, key=lambda cell: not cell.entry["is_stuck"]):
+        yield from _check_runs(cell, bound, measure, rows)
+    yield from _check_timers(cells, bound)
+    yield from _check_terms(rows, bound)
+
+
+def find_too_few_runs(cells: Sequence[Evidence]) -> Iterator[Obstacle]:
+    """Yields an obstacle for each cell whose mean has no useful interval."""
+    for row, entry, where in cells:
+        mean = figures.figure(entry["metric"]).mean(row)
+        if mean.samples < MIN_RUNS or not math.isfinite(mean.estimate.se):
+            more = Change("Add runs", {"repeats": 10 * row["runs"] // max(1, mean.samples)})
+            if row["runs"] >= MIN_RUNS and not figures.is_saturated([row]):
+                more = Change("Run them one by one", {"concurrent": 1})
+            yield Obstacle(f"too few independent runs {where}", more)
+
+
+def list_doubts(cells: Sequence[Evidence]) -> list[str]:
+    """Returns the reasons why a claim cannot hold by these cells."""
+    doubts = [doubt for cell in cells for doubt in cell.entry["doubts"]]
+    if any(cell.row.get("runs_before_fault") for cell in cells):
+        doubts.append("some runs ended before their fault; let it begin earlier")
+    return [*dict.fromkeys(doubts)]
+
+
+def describe_cell(cell: Evidence, series: str) -> dict[str, Any]:
+    """Returns a cell as a row of its verdict's `details`."""
+    about = {"cell": cell.row["cell"], "nodes": cell.row["nodes"], "series": series}
+    return about | {key: cell.entry[key] for key in _DETAILS}
+
+
+def join_remedies(cells: Sequence[Evidence]) -> Change | None:
+    """Returns the first change that a cell names, or else the settings against the blocks and
+    doubts of all cells. A script has no such settings."""
+    for change in filter(None, (cell.entry["change"] for cell in cells)):
+        return Change(**change)
+    largest = dict(sorted(remedy for cell in cells for remedy in cell.entry["remedies"].items()))
+    is_live = cells[0].row.get("live")
+    return Change("Measure it again", largest) if largest and not is_live else None
+
+
+def _check_runs(
+    cell: Evidence, bound: Bound, measure: _measures.Measure, rows: Sequence[Row]
+) -> Iterator[Obstacle]:
+    """A cell that missed hosts would seem fast or cheap for that reason. Only a comparison of the
+    hosts that were reached may rest on it."""
+    (row, entry, where), metric, shown = cell, bound.metric, measure.shown
+    is_on_misses = bool(bound.baseline) and traits(metric).is_share and not display(metric).cost
+    is_stopped = figures.stopped(row) and not row.get("stalled_rounds")
+    if is_stopped and entry["is_stuck"] and not is_on_misses:
+        yield Obstacle(f"{where}, some hosts were never reached, and the spread had stopped")
+    if (is_stopped and not is_on_misses) or measure.is_lower_bound(row):
+        longest = max(each.get("last_stopped_after_rounds") or 0 for each in rows)
+        longer = Change("Let them run longer", {"horizon_rounds": max(100, 4 * longest)})
+        yield Obstacle(f"runs {where} were cut short", longer)
+    has_coverage = shown.topic is not None and shown.topic.best is not None
+    if has_coverage and shown.share(row) < 1 - ALIKE and not is_on_misses:
+        yield Obstacle(f"runs {where} missed over a tenth of the hosts; gossip for longer")
+    if math.isinf(measure.value(row)) and traits(metric).is_infinite_if_missed:
+        yield _explain_missed(f"{where}, a run missed a host", bound, rows)
+    if metric not in row:
+        yield Obstacle(f"runs {where} have no {metric}")
+    # A finite time is that of the hosts that were reached.
+    if measure.obstacle(row) or not (measure.kind == _measures.TIME or measure.applies(row)):
+        yield Obstacle(f"{where}: {measure.obstacle(row) or 'hosts missed'}")
+
+
+def _explain_missed(reason: str, bound: Bound, rows: Sequence[Row]) -> Obstacle:
+    weaker = "seconds_to_half" if in_seconds(bound.metric) else "rounds_to_half"
+    if not all(math.isfinite(figures.figure(weaker).mean(row).value) for row in rows):
+        return Obstacle(f"{reason}, and some runs did not reach half of the hosts")
+    return Obstacle(reason, change_metric("Judge a weaker claim", bound, weaker))
+
+
+def _check_timers(cells: Sequence[Evidence], bound: Bound) -> Iterator[Obstacle]:
+    rounds = 2 * max(cell.entry["timer_rounds"] for cell in cells)
+    change = Change("Let them run longer", {"linger_rounds": rounds, "horizon_rounds": 2 * rounds})
+    if cells[0].entry["during_spread"]:
+        change = _measure_steady_load(bound)
+    for timer in filter(None, (cell.entry["unfired_timer"] for cell in cells)):
+        yield Obstacle(f"{timer}, and the runs ended before that", change)
+
+
+def _measure_steady_load(bound: Bound) -> Change:
+    metric = figures.LOAD if bound.metric == CROSSINGS else bound.metric  # core_load lacks it
+    claim = format_typed(replace(bound, metric=metric))
+    return Change("Measure the steady load", {}, "core_load", claim)
+
+
+def _check_terms(rows: Sequence[Row], bound: Bound) -> Iterator[Obstacle]:
+    """Yields the reasons why the means of the rows are not comparable."""
+    mismatches = [*find_mismatches(bound.metric, rows)]
+    is_in_rounds = traits(bound.metric).kind == "time" and not in_seconds(bound.metric)
+    if is_in_rounds and len({row["round_s"] for row in rows if at_once(row)}) > 1:
+        mismatches.append(Mismatch.ROUND_LENGTHS)  # the same time is fewer of the longer rounds
+    longest_s = max(row["round_s"] or 0 for row in rows)
+    changes = {Mismatch.ROUND_LENGTHS: Change("Use one length", {"round_s": longest_s})}
+    action = "Count both until the last host has it"
+    if bound.metric == "traffic":
+        changes[Mismatch.PARTIAL_COST] = change_metric(action, bound, "traffic_to_last")
+    if bound.metric == figures.LOAD:
+        changes[Mismatch.WINDOWS] = change_metric(action, bound, CROSSINGS)
+    yield from (Obstacle(str(mismatch), changes.get(mismatch)) for mismatch in mismatches)

@@ -1,0 +1,55 @@
+"""Judges all claims that a user has stated: laws of growth, comparisons, and bounds on numbers."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from testbed.analysis.summaries import (
+    _claimed_bounds,
+    _claimed_laws,
+    _claimed_ratios,
+    _law_remedies,
+)
+from testbed.analysis.summaries._law_remedies import Advise
+from testbed.analysis.summaries._row import Row
+from testbed.analysis.verdicts import bounds
+from testbed.analysis.verdicts.verdict import BOUND, Finding, Verdict, decide
+from testbed.experiment._bound import Bound, read_bounds, to_fields
+from testbed.records.tables import RunTables
+
+
+def judge_means(
+    rows: Sequence[Row], swept: Sequence[str] = (), advise: Advise = _law_remedies.describe
+) -> list[Verdict]:
+    """Returns the verdicts on laws and comparisons, which span several summary rows."""
+    return [*_claimed_laws.judge(rows, swept, advise), *_claimed_ratios.judge(rows, swept, advise)]
+
+
+def judge_all(
+    tables: RunTables, rows: Sequence[Row], advise: Advise = _law_remedies.describe
+) -> list[Verdict]:
+    """Returns the verdicts on all claims of a run directory, whose summary the `rows` are. A claim
+    on cells that are not there stays open."""
+    on_numbers = _claimed_bounds.add_remedies(bounds.judge(tables), rows, advise)
+    verdicts = [*judge_means(rows, advise=advise), *on_numbers]
+    judged = [each["claim"] for verdict in verdicts for each in verdict.details[:1]]
+    unjudged = [each for each in read_bounds(tables.manifest) if to_fields(each) not in judged]
+    return [*verdicts, *(_leave_open(bound, tables) for bound in unjudged)]
+
+
+def _leave_open(bound: Bound, tables: RunTables) -> Verdict:
+    finding = Finding(
+        claim=BOUND,
+        part=str(bound),
+        statement=str(bound),
+        source="the experiment",
+        expected="supported",
+        conditions={"sizes": []},
+        blocks=("the result has no cell that this claim is about",),
+        runs=len(tables.runs),
+        evidence=tables.evidence,
+        details=(
+            {"series": bound.cells or "all", "metric": bound.metric, "claim": to_fields(bound)},
+        ),
+    )
+    return decide([finding], {})[0]

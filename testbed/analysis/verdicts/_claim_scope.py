@@ -1,0 +1,76 @@
+"""The terms on which a cell's runs answer a user's claim. The verdict's words repeat them."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pandas as pd
+
+from testbed.analysis import metrics
+from testbed.analysis.metrics._registry import display, traits
+from testbed.analysis.queries import _costs, cell_conditions
+from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.verdicts._remedies import find_missing_metric
+from testbed.experiment._bound import Bound, to_fields
+from testbed.records.tables import RunTables
+
+DURING_SPREAD = "measured during the spread"
+SATURATED = "once all hosts have the multicast"
+FROM_SENDERS = ("core_crossings_per_round", "core_peak_mbit_per_second")
+"""Metrics that are named after the core, but come from the senders' traces."""
+WITH_DEAD = "as a mean over live and dead hosts"
+_LIVE_ONLY = "among the live hosts"
+_OF_LIVE_HOSTS = ("residue", "coverage", "reached_all", "delivery_ratio")
+
+
+def describe_scope(bound: Bound, tables: RunTables, index: int) -> dict[str, Any]:
+    """Returns the claim with all that the testbed adds to it in one cell, as plain values: when its
+    metric was counted, over which hosts, and the length of a round if that decides the figure."""
+    cell, runs = cell_conditions.of(tables)[index], metrics.per_run(tables)
+    runs = runs[(runs["cell"] == index) & ~runs["voided"].astype(bool)]
+    scope = {"claim": to_fields(bound), "window": "", "counted_hosts": "", "round_s": None}
+    if runs.empty or bound.metric not in metrics.names() or find_missing_metric(bound, cell):
+        return scope
+    return scope | {
+        "window": _describe_window(bound.metric, tables, runs, cell),
+        "counted_hosts": _describe_hosts(bound.metric, runs),
+        "round_s": max(cell.rounds_s) if _depends_on_round(bound.metric, runs, cell) else None,
+    }
+
+
+def is_rate(metric: str) -> bool:
+    """Whether a metric is a load for each round or second."""
+    return traits(metric).kind in ("rate", "peak") or metric in FROM_SENDERS
+
+
+def _describe_window(metric: str, tables: RunTables, runs: pd.DataFrame, cell: Conditions) -> str:
+    if cell.run.kind == "saturated":
+        return SATURATED
+    if is_rate(metric):
+        return DURING_SPREAD if cell.run.kind == "dissemination" else ""
+    until = _costs.counted_until(tables, runs, cell) if display(metric).cost else ""
+    until = _costs.UNTIL_LAST if metric == "traffic_to_last" else until
+    return until and _costs.COUNTED + until
+
+
+def _describe_hosts(metric: str, runs: pd.DataFrame) -> str:
+    if not runs.reindex(columns=["hosts_dead", "hosts_cut_off"]).sum().any():
+        return ""
+    if traits(metric).kind == "cost" and " per node" in metrics.load(metric).UNIT:
+        return WITH_DEAD
+    return _LIVE_ONLY if traits(metric).is_infinite_if_missed or metric in _OF_LIVE_HOSTS else ""
+
+
+def _depends_on_round(metric: str, runs: pd.DataFrame, cell: Conditions) -> bool:
+    """Seconds follow the round unless the protocol forwards at once. Rounds follow it if hops take
+    time."""
+    if cell.is_program or not cell.rounds_s:
+        return False
+    if "second" in metrics.load(metric).UNIT:
+        return is_rate(metric) or not ("forwarded_at_once" in runs and _forwards_at_once(runs))
+    has_delay = not cell.engine and (cell.longest_delay_ms or cell.run.check_ms or cell.has_queues)
+    return traits(metric).kind == "time" and bool(has_delay)
+
+
+def _forwards_at_once(runs: pd.DataFrame) -> bool:
+    return bool(runs["forwarded_at_once"].mean() > 0.5)

@@ -1,0 +1,121 @@
+"""The changes to an experiment that would decide a user's open claim. Numbers' bounds, laws and
+comparisons share them, and `summaries/_law_remedies.py` words them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import Any, NamedTuple
+
+import pandas as pd
+
+from testbed.analysis import metrics
+from testbed.analysis.metrics._registry import traits
+from testbed.analysis.queries import _cell_choice, cell_conditions, spread, streams
+from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.experiment import void_reasons
+from testbed.experiment._bound import Bound, format_typed, is_number
+from testbed.records.tables import RunTables
+
+_OF_STREAMS = {
+    "rounds_to_all": "t_last",
+    "seconds_to_all": "seconds_to_last",
+    "reached_all": "atomicity",
+}
+"""For a metric of one multicast, the closest one of a stream."""
+_CORE_TOTALS = ("core_packets_per_multicast", "added_core_packets")
+_SPREAD_ROUNDS = 10
+"""About the time of a multicast. It only turns a limit for a round into a first one for a total."""
+
+
+class Change(NamedTuple):
+    """Settings, another experiment or another claim. `nodes` are further sizes."""
+
+    action: str
+    settings: Mapping[str, Any]
+    experiment: str = ""
+    claim: str = ""
+    """The claim to judge instead of the open one. Another experiment judges only this claim."""
+    replaces: str = ""
+    """The name of the open claim, if the experiment stays the same."""
+
+
+class Obstacle(NamedTuple):
+    """A reason against any verdict, and the change that removes it."""
+
+    reason: str
+    change: Change | None = None
+
+
+def to_fields(change: Change | None) -> dict[str, Any] | None:
+    """Returns a change as the plain values that rows and verdicts store."""
+    return change._asdict() if change else None
+
+
+def change_metric(action: str, bound: Bound, metric: str) -> Change:
+    """Returns the change that judges the same claim on another metric."""
+    claim = format_typed(replace(bound, metric=metric, hosts=None))
+    return Change(action, {}, claim=claim, replaces=str(bound))
+
+
+def measure_spread(bound: Bound, per_multicast: str) -> Change:
+    """Returns the change from a claim on a saturated load to one that includes the first copies.
+    `per_multicast` is the metric that counts them."""
+    action, other = "Judge the packets a multicast", replace(bound, metric=per_multicast)
+    if is_number(bound):
+        if not (bound.metric.endswith("packets_per_round") and other.of_mean):
+            return Change("Judge it during the spread", {}, "latency", format_typed(bound))
+        least, most = (x and round(_SPREAD_ROUNDS * x, 9) for x in (bound.least, bound.most))
+        action += f", here against {_SPREAD_ROUNDS} rounds at your limit"
+        other = replace(other, least=least, most=most)
+    return Change(action, {}, "latency", format_typed(other))
+
+
+def get_extra_protocol(tables: RunTables) -> str:
+    """Returns the protocol that the testbed has added beside a program; "" if nothing else ran."""
+    extra: str = tables.manifest.get("experiment", {}).get("baseline", "")
+    return extra if tables.runs["protocol"].nunique() > 1 else ""
+
+
+def find_obstacle(bound: Bound, tables: RunTables, index: int) -> Obstacle | None:
+    """Returns why a cell is unfit for a claim, however its runs went."""
+    cell = cell_conditions.of(tables)[index]
+    extra = tables.manifest.get("experiment", {}).get("baseline", "")
+    is_wanted = _cell_choice.is_about(bound, cell, extra) or _cell_choice.is_baseline(bound, cell)
+    if not is_wanted:
+        return Obstacle(f"only {extra} ran, for comparison; `testbed run` judges your program")
+    return find_missing_metric(bound, cell)
+
+
+def find_missing_metric(bound: Bound, cell: Conditions) -> Obstacle | None:
+    """Returns why no run of a cell can have the metric of a claim; None if they may have it."""
+    if bound.metric not in metrics.names():
+        return None
+    metric, kind = metrics.load(bound.metric), cell.run.kind
+    needs, reason = getattr(metric, "NEEDS", None), f"these runs have no {bound.metric}"
+    of_spread = traits(bound.metric).is_infinite_if_missed or bound.metric in _CORE_TOTALS
+    if cell.is_program and getattr(metric, "TRACED", False):
+        return Obstacle(
+            f"{reason}, because the sends of a program are not traced; the routers count its "
+            "core_packets_per_multicast"
+        )
+    if kind == "saturated" and (of_spread or needs is streams.has_streams):
+        settings = {} if of_spread else {"kind": "stream"}
+        change = Change("Measure the spread", settings, "latency", format_typed(bound))
+        return Obstacle(f"{reason}, because they measure only the load", change)
+    if kind != "stream" and needs is streams.has_streams:
+        change = Change("Send a stream", {"kind": "stream"})
+        return Obstacle(f"{reason}, because only a stream has it", change)
+    if kind == "stream" and (needs is spread.has_single_multicast or bound.metric in _OF_STREAMS):
+        twin = _OF_STREAMS.get(bound.metric)
+        of_stream = change_metric("Judge the stream", bound, twin) if twin else None
+        return Obstacle(f"{reason}, because they are streams", of_stream)
+    return None
+
+
+def avoid_late_runs(cell: Conditions, runs: pd.DataFrame) -> Change | None:
+    """Returns the remedy if some of a cell's runs are void because the machine was too slow."""
+    were_late = "causes" in runs and runs["causes"].str.contains(void_reasons.LATE).any()
+    if cell.is_program or cell.skips_idle_time or not were_late:
+        return None
+    return Change("Let no run be late", {"clock": "skip"})

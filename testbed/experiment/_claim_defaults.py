@@ -1,0 +1,63 @@
+"""Fits an experiment's defaults to the user's claims, so that the runs can decide them."""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Sequence
+from dataclasses import replace
+
+from testbed.errors import Notice
+from testbed.experiment import _metric_names
+from testbed.experiment._bound import Bound, count_needed_runs
+from testbed.experiment.cells import Cell
+from topologies.parts import _effects
+
+MAX_REPEATS = 100
+"""Default repeats rise to at most this. More would make a first try slow."""
+_CORE_TOTALS = {"stream": "core_packets_per_multicast", "dissemination": "added_core_packets"}
+"""Tables give both metrics one head. Each kind of run has only one of them."""
+
+
+def raise_repeats(cells: Sequence[Cell], bounds: Sequence[Bound]) -> tuple[Cell, ...]:
+    """Returns the cells with the runs that the bounds need. The repeats of a saturated cell stay,
+    because they divide its rounds."""
+    hardest = max(bounds, key=count_needed_runs, default=None)
+    needed = min(count_needed_runs(hardest), MAX_REPEATS) if hardest else 0
+    is_short = [cell.run.kind != "saturated" and cell.run.repeats < needed for cell in cells]
+    if hardest and any(is_short):
+        notice = f"repeats is raised to {needed} for the bound {hardest}"
+        warnings.warn(notice, Notice, stacklevel=1)
+    return tuple(
+        replace(cell, run=replace(cell.run, repeats=needed)) if needs_more else cell
+        for cell, needs_more in zip(cells, is_short, strict=True)
+    )
+
+
+def fix_rounds(cells: Sequence[Cell], bounds: Sequence[Bound]) -> tuple[Cell, ...]:
+    """Returns the cells with the simulator's round in place of "auto", if a verdict depends on the
+    round. On hosts, "auto" follows the speed of the machine."""
+    if not bounds or all(cell.run.round_s for cell in cells):
+        return tuple(cells)
+    declarations = _metric_names.read_declarations()
+    in_seconds = any("second" in declarations[bound.metric]["unit"] for bound in bounds)
+    if not (in_seconds or any(map(_has_times_in_seconds, cells))):
+        return tuple(cells)
+    return tuple(replace(c, run=replace(c.run, round_s=c.run.planned_round_s)) for c in cells)
+
+
+def _has_times_in_seconds(cell: Cell) -> bool:
+    """Whether a delay, a rate or a wait takes more rounds if the rounds are shorter."""
+    waits = cell.run.check_ms or cell.run.sending_s()
+    return bool(waits or _effects.any_has(cell.graph().impairments(), "delays", "throttles"))
+
+
+def fit_metrics(bounds: Sequence[Bound], cells: Sequence[Cell]) -> tuple[Bound, ...]:
+    """Returns the bounds with the metric by which these cells count the figure that is meant."""
+    kinds = {cell.run.kind for cell in cells} - {"saturated"}
+    if len(kinds) != 1:
+        return tuple(bounds)
+    [kind] = kinds
+    names = dict.fromkeys(_CORE_TOTALS.values(), _CORE_TOTALS[kind])
+    names |= {"coverage": "delivery_ratio"} if kind == "stream" else {}
+    fitted = (replace(bound, metric=names.get(bound.metric, bound.metric)) for bound in bounds)
+    return tuple(dict.fromkeys(fitted))

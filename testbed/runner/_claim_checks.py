@@ -1,0 +1,206 @@
+"""Checks before any run that an experiment can decide the user's claims.
+
+A claim on cells that the experiment lacks is refused, and so is a law on too few sizes. Other
+claims that cannot hold get a notice, because the runs may still refute them or answer others.
+"""
+
+from __future__ import annotations
+
+import math
+import shlex
+import warnings
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import fields
+from typing import Any
+
+from testbed import _spelling
+from testbed.analysis.queries import _cell_choice, cell_conditions
+from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.summaries._axes import group
+from testbed.analysis.summaries._settings import value_words
+from testbed.analysis.verdicts._remedies import find_missing_metric
+from testbed.errors import Notice, UsageError, suggest_names
+from testbed.experiment import Experiment, _growth_laws
+from testbed.experiment._bound import Bound, count_needed_runs, format_typed
+from testbed.experiment.programs import catalog as programs
+from testbed.experiment.settings import RunSettings
+from testbed.runner._repetition import Arguments, format_arguments
+
+_SETTINGS_WITHOUT_DEFAULT = ("dead_ratio", "branches")
+"""Cells have these settings only if they were given."""
+
+
+def check_claims(
+    trials: Sequence[Experiment], verb: str = "", arguments: Arguments | None = None
+) -> None:
+    """Raises `UsageError` or warns. `trials` has one experiment, or those of a sweep. With the
+    subcommand and its `arguments`, an error has the whole command that adds the missing cells."""
+    if not any(trial.expect for trial in trials):
+        return
+    planned = [[*map(cell_conditions.from_cell, each.manifest()["cells"])] for each in trials]
+    everywhere = [cell for cells in planned for cell in cells]
+    bounds = dict.fromkeys(bound for trial in trials for bound in trial.expect)
+    notices: list[str] = []
+    lacking_runs: dict[int, list[str]] = {}
+    # The advice for O(log N) has the most hosts, and so serves all laws.
+    for bound in sorted(bounds, key=lambda each: each.grows != _growth_laws.LOG):
+        _check_named_cells(bound, everywhere, verb, arguments)
+        extra = trials[0].baseline
+        judged = [[c for c in cells if _cell_choice.is_about(bound, c, extra)] for cells in planned]
+        if (bound.cells or bound.baseline) and not any(judged):
+            remedy = "add a protocol or a value to compare" if bound.baseline else "name others"
+            raise UsageError(f"{format_typed(bound)}: no cell is left to judge; {remedy}")
+        if bound.grows:
+            _check_sizes(bound, [*filter(None, judged)], trials[0].fixed_size_topologies)
+        baselines = [cell for cell in everywhere if _cell_choice.is_baseline(bound, cell)]
+        cells = [*(cell for cells in judged for cell in cells), *baselines]
+        notices += _describe_missing_metric(bound, cells)
+        if (needed := count_needed_runs(bound)) > _count_fewest_runs(cells):
+            lacking_runs.setdefault(needed, []).append(str(bound))
+    for needed, names in lacking_runs.items():
+        notices.append(
+            f"so few runs can break {_spelling.join_words(names)}, but cannot keep "
+            f"{'them' if names[1:] else 'it'}; that takes {_spelling.option('repeats', needed)}"
+        )
+    for notice in dict.fromkeys(notices):
+        warnings.warn(notice, Notice, stacklevel=1)
+
+
+def _count_fewest_runs(cells: Sequence[Conditions]) -> float:
+    """The repeats of a saturated cell are only a lower limit, so such cells do not count."""
+    return min((c.run.repeats for c in cells if c.run.kind != "saturated"), default=math.inf)
+
+
+def _describe_missing_metric(bound: Bound, cells: Sequence[Conditions]) -> Iterator[str]:
+    """Yields a notice for each cell that cannot have the metric of a claim."""
+    for reason, change in filter(None, (find_missing_metric(bound, cell) for cell in cells)):
+        remedies = []
+        if change and change.experiment:
+            remedies.append(f"use the experiment {change.experiment}")
+        elif change and change.claim:
+            remedies.append(f'claim "{change.claim}"')
+        if change and change.settings:
+            remedies.append(f"add {_spell_settings(change.settings)}")
+        remedy = f"; {' and '.join(remedies)}" if remedies else ""
+        yield f"{bound} will stay open: {reason}{remedy}"
+
+
+def _check_named_cells(
+    bound: Bound, cells: Sequence[Conditions], verb: str, arguments: Arguments | None
+) -> None:
+    """Raises `UsageError` if the experiment lacks a protocol or a value that the claim names."""
+    additions: dict[str, list[str]] = {}
+    for text in (bound.baseline, bound.cells):
+        for key, values in _cell_choice.parse(text).items():
+            lacking = [
+                v for v in values if not any(_cell_choice.has_value(c, key, v) for c in cells)
+            ]
+            additions[key] = [*dict.fromkeys([*additions.get(key, ()), *lacking])]
+    if not (additions := {key: values for key, values in additions.items() if values}):
+        if bound.baseline and not any(_cell_choice.is_baseline(bound, cell) for cell in cells):
+            raise UsageError(
+                f"{format_typed(bound)}: no cell has all of {bound.baseline}; name less"
+            )
+        return
+    protocols = additions.pop(_cell_choice.PROTOCOL, [])
+    known = sorted({*programs.known(), *(cell.protocol for cell in cells)})
+    for name in protocols:
+        if name not in known and not name.endswith((".py", ".toml")):
+            option = _spelling.option("protocol")
+            remedy = f"{suggest_names(name, known, most=3)}; or add your file with {option}"
+            raise UsageError(f"{format_typed(bound)}: there is no protocol {name}; {remedy}")
+    settings = {key: _list_values(bound, key, values, cells) for key, values in additions.items()}
+    missing = [*protocols, *(f"{k}={v}" for k, values in additions.items() for v in values)]
+    if protocols:
+        typed = (arguments or {}).get("protocols") or [cell.protocol_source for cell in cells]
+        protocols = [*dict.fromkeys([*typed, *protocols])]
+    raise UsageError(
+        f"{format_typed(bound)}: the experiment has no {_spelling.join_words(missing)}; "
+        + _word_addition(protocols, settings, verb, arguments)
+    )
+
+
+def _list_values(
+    bound: Bound, key: str, lacking: Sequence[str], cells: Sequence[Conditions]
+) -> list[str]:
+    """Returns the values that the cells have for a setting, and then the `lacking` ones."""
+    present = [
+        value for cell in cells if (value := _cell_choice.get_setting(cell, key)) is not None
+    ]
+    known = {name for cell in cells for name in _cell_choice.list_settings(cell.settings)}
+    if not (present or "." in key or key in known or key in _SETTINGS_WITHOUT_DEFAULT):
+        hint = suggest_names(key, sorted(known), most=3)
+        raise UsageError(f"{format_typed(bound)}: there is no setting {key}; {hint}")
+    return [*dict.fromkeys([*map(value_words, present), *lacking])]
+
+
+def _word_addition(
+    protocols: Sequence[str],
+    values: Mapping[str, Sequence[str]],
+    verb: str,
+    arguments: Arguments | None,
+) -> str:
+    """Returns the remedy that gives an experiment these protocols, and these values of settings."""
+    settings = [f"{key}={','.join(each)}" for key, each in values.items()]
+    of_run = {each.name for each in fields(RunSettings)}
+    if swept := [setting for setting in settings if setting.partition("=")[0] in of_run]:
+        option = _spelling.option("over", swept[0])
+        return f"only {_spelling.subcommand('sweep')} varies that: {option}"
+    keywords = [f"protocols={[*protocols]}"] if protocols else []
+    keywords += (f"{key}=[{', '.join(each)}]" for key, each in values.items())
+    if not arguments:
+        arguments, verb = {"name": "", "repeats": None}, ""
+    kept = [each for each in arguments.get("settings", ()) if each.partition("=")[0] not in values]
+    whole = {"variant": "default", "repeats": None, **arguments, "settings": [*kept, *settings]}
+    words = format_arguments(whole | {"protocols": protocols or arguments.get("protocols", ())})
+    command = f"run: testbed {verb} {shlex.join(words)}" if verb else f"add {shlex.join(words)}"
+    return _spelling.either(command, f"add {', '.join(keywords)}")
+
+
+def _check_sizes(
+    bound: Bound, trials: Sequence[Sequence[Conditions]], fixed_size: Collection[str]
+) -> None:
+    """Raises `UsageError` if a protocol has too few sizes for a law, or if a sweep puts them into
+    different trials. `fixed_size` names the topologies that take no `nodes`."""
+    sizes_by_trial = [{cell.nodes for cell in cells} for cells in trials]
+    if any(len(own) == 1 and own != sizes_by_trial[0] for own in sizes_by_trial):
+        advice = _advise_sizes(bound, [cell for cells in trials for cell in cells], fixed_size)
+        raise UsageError(
+            f"{bound}: a sweep over the size gives each trial only one; sweep another setting with "
+            f"{advice}, or use {_spelling.subcommand('run')} or {_spelling.subcommand('simulate')}"
+        )
+    for own in (own for cells in trials for own in group(cells, lambda cell: cell.protocol)):
+        sizes = sorted({cell.nodes for cell in own})
+        if lack := _growth_laws.describe_lack(sizes):
+            raise UsageError(
+                f"{bound}: {lack}, but {own[0].protocol} has only "
+                f"{_spelling.join_words(map(str, sizes))} hosts; "
+                f"use {_advise_sizes(bound, own, fixed_size)}"
+            )
+
+
+def _advise_sizes(bound: Bound, cells: Sequence[Conditions], fixed_size: Collection[str]) -> str:
+    """Returns the setting that gives enough sizes. For a network with a size of its own, that is
+    the parameter of which the size is a multiple."""
+    sizes = _growth_laws.complete_sizes({cell.nodes for cell in cells}, bound.grows)
+    first = cells[0]
+    if first.topology not in fixed_size and first.parameters.get("hosts_per_subnet") is None:
+        return _spell_settings({"nodes": sizes})
+    counts = {
+        name: value
+        for name, value in first.parameters.items()
+        if type(value) is int and value and all(size * value % first.nodes == 0 for size in sizes)
+    }
+    if not counts:
+        return "a network with a parameter for its size, and give that a list of values"
+    name = (
+        "hosts_per_subnet" if "hosts_per_subnet" in counts else max(counts, key=counts.__getitem__)
+    )
+    return _spell_settings({f"topology.{name}": [n * counts[name] // first.nodes for n in sizes]})
+
+
+def _spell_settings(settings: Mapping[str, Any]) -> str:
+    options = shlex.join(_spelling.format_options(settings))
+    has_dots = any("." in key for key in settings)
+    keywords = f"settings={dict(settings)}" if has_dots else _spelling.format_keywords(settings)
+    return _spelling.either(options, keywords)

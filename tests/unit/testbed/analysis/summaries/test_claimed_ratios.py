@@ -1,0 +1,176 @@
+"""Verdicts on a user's comparisons: the rule on made-up rows, and then from the command."""
+
+import shlex
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+import testbed
+from testbed.analysis.summaries import _claimed_ratios, wording
+from testbed.cli import main
+from testbed.experiment import _typed_bounds
+from tests.generated.known_ratios import count_verdicts, make_row
+
+pytestmark = pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
+
+
+def around(mean, sd=1.0, runs=30):
+    return mean + sd * np.resize([-1, 1], runs)
+
+
+def judge(claim, *pairs, **of_own):
+    """Each pair has the samples of mine and of push, with twice the hosts of the pair before."""
+    [bound] = _typed_bounds.parse(claim)
+    rows = [
+        make_row(bound, name, samples, 16 << index, **(of_own if name == "mine" else {}))
+        for index, pair in enumerate(pairs)
+        for name, samples in zip(("mine", "push"), pair, strict=True)
+        if samples is not None
+    ]
+    [verdict] = _claimed_ratios.judge(rows)
+    return verdict
+
+
+def tell(verdict):
+    return "; ".join(filter(None, [wording.word(verdict), verdict.shown, *verdict.reasons]))
+
+
+def test_a_comparison_holds_if_every_pair_shows_it():
+    verdict = judge("traffic <= 0.7 * push", (around(5), around(10)), (around(6), around(10)))
+    assert tell(verdict) == "holds; ×0.50 to ×0.60, over 16 to 32 hosts"
+
+
+def test_one_pair_refutes_it_and_the_others_are_named():
+    verdict = judge("traffic <= 0.7 * push", (around(9), around(10)), (around(5), around(10)))
+    assert tell(verdict) == "refuted; ×0.90 [0.84, 0.96] with 16 hosts; it holds with 32 hosts"
+
+
+def test_the_interval_is_fiellers():
+    """By hand: (5 - 10 r)^2 = t^2 (1 + r^2) / 29 with t = 2.0017 gives r = 0.4591 and 0.5423."""
+    verdict = judge("traffic <= push", (around(5), around(10)))
+    assert (verdict.low, verdict.high) == pytest.approx((0.4591, 0.5423), abs=1e-4)
+
+
+def test_only_a_refutation_shares_its_error_rate_among_the_pairs():
+    """t = 2.19 has a one-sided p of 0.016: below 2.5%, but not below half of that."""
+    above, below, clear = ((around(mean), around(10)) for mean in (5.455, 4.545, 1))
+    words = [
+        wording.word(judge("traffic <= 0.5 * push", *pairs))
+        for pairs in ([above], [above, clear], [below, clear])
+    ]
+    assert words == ["refuted", "open", "holds"]
+
+
+def test_no_verdict_rests_on_a_factor_that_the_table_calls_chance():
+    pair = around(9.42), around(10)  # t = 2.2; the table tests a cost at 1% in both directions
+    assert wording.word(judge("traffic < push", pair)) == "open"
+    assert wording.word(judge("traffic >= push", pair)) == "open"
+    assert wording.word(judge("traffic < 1.01 * push", pair)) == "holds"
+
+
+def test_more_runs_are_advised_unless_the_ratio_is_at_the_limit():
+    wide = judge("traffic <= push", (around(9, 3, runs=10), around(10, 3, runs=10)))
+    assert wording.word(wide) == "open" and "--repeats 80" in wide.remedy
+    narrow = judge("traffic <= push", (around(9.99), around(10)))
+    assert not narrow.remedy and "at the limit" in tell(narrow)
+
+
+@pytest.mark.parametrize(
+    ("claim", "own", "baseline", "word"),
+    [
+        ("most_sends <= push", [4] * 9, [4] * 9, "holds"),
+        ("most_sends < push", [4] * 9, [4] * 9, "refuted"),
+        ("most_sends <= 0.9 * push", [4] * 9, [5] * 9, "holds"),
+        ("most_sends <= 0.9 * push", [4] * 3, [5] * 3, "open"),  # 1 of 20 orders by chance
+        ("false_convictions <= 0.5 * push", [0] * 30, around(3), "holds"),
+        ("false_convictions <= 9 * push", around(3), [0] * 30, "refuted"),
+        ("false_convictions <= push", [0] * 30, [0] * 30, "open"),
+        ("reached_all >= push", [1] * 30, [1] * 30, "open"),
+        ("reached_all >= 0.99 * push", [1] * 30, [1] * 30, "open"),  # 30 runs show only 88%
+        ("reached_all >= 0.8 * push", [1] * 30, [1] * 30, "holds"),
+        ("reached_all >= push", [0, 1] * 15, [1] * 30, "refuted"),
+        ("residue < push", around(0.2, 0.05), around(0.5, 0.05), "holds"),
+        ("rounds_to_all <= push", [3, 4, np.inf], around(9), "open"),
+    ],
+)
+def test_zeros_shares_and_runs_without_scatter(claim, own, baseline, word):
+    assert wording.word(judge(claim, (own, baseline))) == word
+
+
+@pytest.mark.parametrize(
+    ("fields", "reason"),
+    [
+        ({"blocks": ["void"]}, "void"),
+        ({"doubts": ["first copies"]}, "first copies"),
+        ({"stopped_runs": 1, "stopped_after_rounds": 9}, "cut short"),
+        ({"stopped_runs": 1, "is_stuck": True}, "never reached"),
+        ({"residue": {"mean": 0.11}}, "over a tenth"),
+        ({"cost_until": "until the last host had it"}, "one is a total"),
+        ({"runs_before_fault": 1}, "before their fault"),
+    ],
+)
+def test_nothing_holds_by_unfit_runs(fields, reason):
+    verdict = judge("traffic <= push", (around(5), around(10)), **fields)
+    assert wording.word(verdict) == "open" and reason in verdict.reasons[0]
+    assert ("horizon_rounds" in verdict.remedy) == (reason == "cut short")
+
+
+def test_runs_that_share_a_draw_are_one_sample():
+    [bound] = _typed_bounds.parse("traffic <= push")
+    rows = [make_row(bound, "mine", around(5)), make_row(bound, "push", around(10))]
+    rows[0]["traffic"]["draws"] = 2
+    [verdict] = _claimed_ratios.judge(rows)
+    assert wording.word(verdict) == "open" and "concurrent=1" in verdict.remedy
+
+
+def test_a_cell_without_a_baseline_leaves_the_claim_open():
+    verdict = judge("traffic <= push", (around(5), around(10)), (around(5), None))
+    assert tell(verdict) == (
+        "open; the baseline has no cell for the runs of mine with 32 hosts; it holds with 16 hosts"
+    )
+
+
+def test_few_verdicts_are_given_at_the_limit():
+    rng = np.random.default_rng(1)
+    pairs = [(rng.gamma(9, size=500), rng.gamma(4, size=500))]
+    counts = count_verdicts("traffic", pairs, runs=20, margin=1, trials=100, rng=rng)
+    assert counts["open"] >= 90
+
+
+@pytest.fixture
+def run(tmp_path, monkeypatch, capfd):
+    monkeypatch.chdir(tmp_path)
+
+    def run_line(line):
+        status = main([*shlex.split(line.removeprefix("testbed ")), "--no-plots"])
+        return status, " ".join("".join(capfd.readouterr()).split())
+
+    return run_line
+
+
+@pytest.mark.long
+def test_a_missing_value_is_refused_with_the_command_that_adds_it(run):
+    claim = "rounds_to_all(loss_ratio=0.5) >= 1.2 * rounds_to_all(loss_ratio=0)"
+    status, text = run(f"simulate latency --set nodes=8,16 --repeats 20 --expect '{claim}'")
+    assert status == 2 and not Path("results").exists()
+    status, text = run(f"{text.partition('run: ')[2]} --seed 1 --junit j.xml")
+    assert status == 0 and "push holds ×" in text and "topology_aware holds ×" in text
+    words = "rounds to all at 50% loss: at least 1.2 times those without loss, on average"
+    assert words in Path("j.xml").read_text()
+    result = testbed.load()
+    assert words[1:] in result.report().read_text()
+    table = testbed.compare("loss_ratio=0", "loss_ratio=0.5", run=result, metrics="rounds_to_all")
+    ratios = table.differences["ratio"]
+    assert all(np.isclose(ratios, each.measured).any() for each in result.verdicts[-2:])
+
+
+@pytest.mark.long
+def test_a_sweep_compares_its_trials_and_narrows_a_bound(run):
+    status, text = run(
+        "sweep latency --simulate --protocol push --over fan_out=1,4 --set nodes=16 --repeats 12 "
+        "--expect 'rounds_to_all(fan_out=4) < rounds_to_all(fan_out=1)' "
+        "--expect 'rounds_to_all(fan_out=1) <= 1'"
+    )
+    assert status == 3 and "push holds ×" in text
+    assert "with fan_out = 1, in 95% of the runs: broken by 12 of 12 runs" in text
