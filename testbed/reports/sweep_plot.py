@@ -26,7 +26,7 @@ class SweepPlot:
         """Returns the PNG file by the plot's name, unless nothing varies. Raises `ResultsError`."""
         view = View(random=redraw.random_settings([sweep_dir]))
         try:
-            figure = overview.of_cells(self._cells, view)
+            figure = overview.of_cells(cells.add_verdicts(self._cells), view)
         except Exception as error:
             warn_plugin_failed(f"plot {OVERVIEW} is", error, overview.__file__)
             return {}

@@ -8,9 +8,11 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from typing import NamedTuple
 
 from testbed.analysis import metrics
 from testbed.analysis.summaries import _equal_terms, _loads, _row, figures
+from testbed.analysis.summaries._axes import Grid, TableCell, group
 from testbed.analysis.summaries._measures import CLEAR, COST, Measure, make_load_measure
 from testbed.analysis.summaries._row import Row
 from testbed.analysis.summaries.figures import Figure, Figures
@@ -18,6 +20,14 @@ from testbed.analysis.verdicts.verdict import REFUTED, SUPPORTED, VERIFIED
 
 MBIT, PEAK_MBIT = "core_mbit_per_second", "core_peak_mbit_per_second"
 _GROUPS_MBIT = "between_groups_mbit_per_second"
+
+
+class Choice(NamedTuple):
+    """The cheapest of some rivals, and the sentence that names it."""
+
+    rivals: Sequence[TableCell]
+    row: Row
+    text: str
 
 
 def keeps_bounds(row: Row) -> bool:
@@ -44,16 +54,33 @@ def bound_figures(rows: Sequence[Row]) -> list[Figure]:
     return [figure for figure in found if any(figure.metric in row for row in rows)]
 
 
-def describe(rivals: Mapping[str, Row], shown: Figures) -> str:
-    """Names the cheapest of these rows that keeps all bounds; "" if costs are not comparable."""
+def choose(grid: Grid, shown: Figures) -> Choice | None:
+    """Returns the cheapest cell that keeps the bounds. Only cells with the same size, loss and
+    faults are rivals. Of several such groups, it takes the largest size, then the highest loss."""
+    judged = [cell for cell in grid.cells if cell.row.get("bounds")]
+    groups = group(judged, lambda c: (c.row["nodes"], c.row["loss_ratio"], c.row.get("faults")))
+    groups.sort(key=lambda cells: (cells[0].row["nodes"], cells[0].row["loss_ratio"]))
+    prefix = "for equal faults, " if len({cell.row.get("faults") for cell in judged}) > 1 else ""
+    for cells in reversed(groups):
+        rivals = dict(zip(grid.names(cells), (cell.row for cell in cells), strict=True))
+        is_choice = len(cells) > 1 and any(map(keeps_bounds, rivals.values()))
+        if found := is_choice and find_cheapest(rivals, shown):
+            return Choice(cells, found[0], prefix + found[1])
+    return None
+
+
+def find_cheapest(rivals: Mapping[str, Row], shown: Figures) -> tuple[Row, str] | None:
+    """Returns the cheapest of these rows that keeps all bounds, and a sentence that names it; None
+    if costs are not comparable."""
     keepers = {name: row for name, row in rivals.items() if keeps_bounds(row)}
     undecided = [row for row in rivals.values() if _is_open(row)]
     first, *others = next(iter(keepers.values()))["bounds"]
     bound = "all bounds" if others else first["bound"]
     if len(keepers) == 1:
-        return f"only {next(iter(keepers))} {'is shown to keep' if undecided else 'keeps'} {bound}"
+        [(name, row)] = keepers.items()
+        return row, f"only {name} {'is shown to keep' if undecided else 'keeps'} {bound}"
     if (cost := _choose_cost([*keepers.values()], shown)) is None:
-        return ""
+        return None
     name, *dearer = sorted(keepers, key=lambda name: cost.value(keepers[name]))
     ties = [other for other in dearer if cost.test(keepers[name], keepers[other]) != CLEAR]
     measures = [cost]
@@ -72,7 +99,7 @@ def describe(rivals: Mapping[str, Row], shown: Figures) -> str:
         doubt += f"; {ties[0] if len(ties) == 1 else f'{len(ties)} others'} may be as cheap"
     if any(cost.value(other) < cost.value(row) for other in undecided):
         doubt += "; a cheaper one is still open"
-    return f"the cheapest that keeps {bound} is {name}, with {amount}{doubt}"
+    return row, f"the cheapest that keeps {bound} is {name}, with {amount}{doubt}"
 
 
 def _choose_load(rows: Sequence[Row], shown: Figures) -> Measure | None:

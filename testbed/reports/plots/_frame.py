@@ -94,7 +94,8 @@ def legend_above_axes(axes: Axes, entries: Entries) -> None:
     """A legend no wider than the axes, above them and their title."""
     title = axes.get_title() or axes.get_title("left")
     lift = (0.4 + 1.6 * len(title.splitlines())) * mpl.rcParams["font.size"] / 72
-    above = axes.transAxes + ScaledTranslation(0, lift, axes.figure.dpi_scale_trans)
+    lift -= mpl.rcParams["axes.titlepad"] / 72  # only a wider pad, with claims in it, lifts more
+    above = axes.title.get_transform() + ScaledTranslation(0, lift, axes.figure.dpi_scale_trans)
     width = axes.bbox.width / axes.figure.dpi
     _legend(axes, entries, width, loc="lower left", bbox_to_anchor=(0, 1), bbox_transform=above)
 

@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from testbed.analysis.summaries import _chosen, _kinds
+from testbed.analysis.summaries import _kinds
 from testbed.reports.plots._general import layout
 from testbed.reports.plots._general.cells import PlotCell
 from testbed.reports.plots._view import View
@@ -32,7 +32,7 @@ def assign_metrics(cells: Sequence[PlotCell], view: View) -> tuple[Sequence[Plot
         kind: layout.default_metrics(kind_cells)[0] for kind, kind_cells in cells_by_kind.items()
     }
     if default_metrics.get(_kinds.SATURATED):
-        claimed = _chosen.list_claimed(rows_by_kind[_kinds.SATURATED])
+        claimed = layout.list_claimed(cells_by_kind[_kinds.SATURATED])
         default_metrics[_kinds.SATURATED] = [default_metrics[_kinds.SATURATED][0], *claimed]
     kind_of_metric = {}
     for name in view.y or [name for names in default_metrics.values() for name in names]:

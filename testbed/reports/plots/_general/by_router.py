@@ -131,7 +131,12 @@ def _make_router_cells(
                 **{name: group_labels[name] for name in split_settings},
             }
             group_cell = replace(
-                cell, settings=cell_settings, lower_bounds={}, routers=router_group
+                cell,
+                settings=cell_settings,
+                lower_bounds={},
+                routers=router_group,
+                claims={},
+                cheapest="",
             )
             for metric in (name for name in metric_names if name in row):
                 values = _router_groups.measurements(metric, router_group, *cell_loads)

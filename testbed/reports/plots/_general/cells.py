@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Any
 from weakref import WeakKeyDictionary
 
@@ -16,7 +16,7 @@ from testbed.analysis.summaries import _fault_line, _long_values, _optional_para
 from testbed.analysis.summaries._row import Row
 from testbed.analysis.verdicts import user_protocols
 from testbed.records.tables import RunTables
-from testbed.reports.plots._general import censoring
+from testbed.reports.plots._general import censoring, verdicts
 from topologies.graph import GraphError
 from topologies.parts._core import split_core
 from topologies.parts.impairments import parse
@@ -47,6 +47,10 @@ class PlotCell:
     """If `by_router` has split the cell, the routers whose load this part shows; otherwise None."""
     metrics: frozenset[str] | None = None
     """The metrics that may be drawn for this cell; None for all."""
+    claims: Mapping[verdicts.Claim, str] = field(default_factory=dict)
+    """The user's claims about the cell, each with its verdict in a word."""
+    cheapest: str = ""
+    """If this is the cheapest cell that keeps all bounds, the sentence that says so."""
 
     def shows(self, metric: str) -> bool:
         return self.metrics is None or metric in self.metrics
@@ -67,7 +71,19 @@ def cells_of(tables: Iterable[RunTables]) -> list[PlotCell]:
         if run_tables not in _cache:
             _cache[run_tables] = from_rows(run_tables, cell_summary.rows(run_tables))
         cells += _cache[run_tables]
-    return cells
+    return add_verdicts(cells)
+
+
+def add_verdicts(cells: Sequence[PlotCell]) -> list[PlotCell]:
+    """Returns the cells with the verdicts on the user's claims."""
+    rows = [cell.row for cell in cells]
+    if not any(row.get(key) for row in rows for key in ("laws", "comparisons", "bounds")):
+        return [*cells]
+    cheapest = dict(verdicts.find_cheapest(rows))
+    return [
+        replace(cell, claims=claims, cheapest=cheapest.get(at, ""))
+        for at, (cell, claims) in enumerate(zip(cells, verdicts.judge_rows(rows), strict=True))
+    ]
 
 
 def from_rows(tables: RunTables, rows: Sequence[Row]) -> list[PlotCell]:
@@ -113,16 +129,16 @@ def make_comparable(cells: Sequence[PlotCell]) -> list[PlotCell]:
     _optional_parameters.complete(settings, parameters)
     for name in (*_IMPAIRMENTS, *_optional_parameters.find_levels(parameters)):
         setting = f"topology.{name}" if f"topology.{name}" in prefixed_names else name
-        for field, numbers in _find_varying_fields(cells, name).items():
+        for varying, numbers in _find_varying_fields(cells, name).items():
             for cell_settings, number in zip(settings, numbers, strict=True):
                 cell_settings.pop(setting, None)
-                cell_settings[f"{name}.{field}"] = number
+                cell_settings[f"{name}.{varying}"] = number
     for name in _WITH_PLACES:
         if varied := _long_values.find_varied_number([own.get(name) for own in parameters]):
-            field, numbers = varied
+            varying, numbers = varied
             for cell_settings, number in zip(settings, numbers, strict=True):
                 cell_settings.pop(name, None)
-                cell_settings[".".join([name, *field.rsplit(" ", 1)])] = number
+                cell_settings[".".join([name, *varying.rsplit(" ", 1)])] = number
     for name in {
         name for cell_settings in settings for name in cell_settings if name.endswith(".nodes")
     }:

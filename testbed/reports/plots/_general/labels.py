@@ -4,7 +4,7 @@ footnote on conditions."""
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import combinations, starmap
 from typing import Any
 
@@ -27,6 +27,7 @@ from testbed.reports.plots._general.layout import (
     find_multivalued_settings,
     find_varied_settings,
 )
+from testbed.reports.plots._general.verdicts import Claim
 from testbed.reports.plots._renaming import rename
 
 _SETTING_LABELS = {
@@ -239,6 +240,30 @@ def describe_subset(
             settings for settings, key in zip(subset, keys, strict=True) if key not in unique_keys
         ]
     return "" if subset or not 0 < len(phrases) <= _MAX_LISTED_VALUES else join_words(phrases)
+
+
+def list_verdicts(claim: Claim, cells: Sequence[PlotCell]) -> Iterator[str]:
+    """Yields the verdicts on a claim in these cells, such as `refuted for pull`. If no short list
+    of values names the cells of a verdict, they are counted."""
+    judged = [cell for cell in cells if claim in cell.claims]
+    words = sorted({cell.claims[claim] for cell in judged})
+    for word in words:
+        own = [cell.settings for cell in judged if cell.claims[claim] == word]
+        others = [cell.settings for cell in cells if cell.claims.get(claim) != word]
+        which = _name_by_one_setting(own, others) if others else ""
+        count = f" in {len(own)} of {len(judged)} cells" if words[1:] else ""
+        yield f"{word} for {which}" if which else word + count
+
+
+def _name_by_one_setting(
+    subset: Sequence[Mapping[str, Any]], others: Sequence[Mapping[str, Any]]
+) -> str:
+    """As `describe_subset`, but without lists such as `push and 8 hosts`, which are ambiguous."""
+    for name in subset[0]:
+        sides = ([{name: each.get(name)} for each in side] for side in (subset, others))
+        if text := describe_subset(*sides):
+            return text
+    return "" if subset[1:] else describe_subset(subset, others)
 
 
 def make_title(cells: Sequence[PlotCell], layout: Layout) -> str:

@@ -116,8 +116,9 @@ def choose_layout(cells: Sequence[PlotCell], view: View) -> Layout:
     if view.y or not y:
         y = [*dict.fromkeys(resolve_metric(cells, name) for name in view.y or ["residue"])]
         omitted_reach = ""
-    claimed = [name for name in _chosen.list_claimed([cell.row for cell in cells]) if name in y]
-    if claimed and "nodes" not in (*hue, *col) and count_combinations(cells, ["nodes"]) > 1:
+    claimed = [name for name in list_claimed(cells) if name in y]
+    has_law = any(law["metric"] in y for cell in cells for law in cell.row.get("laws", ()))
+    if has_law and "nodes" not in (*hue, *col) and count_combinations(cells, ["nodes"]) > 1:
         x = x or ["nodes"]
     unassigned = find_distinguishing_settings(cells, [*x, *hue, *col])
     random_settings = [name for key in view.random for name in match_settings(cells, key)[:1]]
@@ -279,7 +280,7 @@ def default_metrics(cells: Sequence[PlotCell]) -> tuple[list[str], str]:
 
     The metrics are those that the user has chosen for the table. Without a choice, they are the
     main ones of the terminal's summary, and each metric with "overview" in `shown_in`.
-    The metric of a claimed law always has a panel.
+    The metric of a user's claim always has a panel.
     """
     rows = [cell.row for cell in cells if figures.has_result(cell.row)]
     names, omitted_reach = _choose_headline_metrics(rows)
@@ -290,8 +291,14 @@ def default_metrics(cells: Sequence[PlotCell]) -> tuple[list[str], str]:
         names = chosen
     else:
         names += [name for name in shown_in("overview") if any(name in row for row in rows)]
-    names = [*dict.fromkeys([*names, *_chosen.list_claimed(rows)])]
+    names = [*dict.fromkeys([*names, *list_claimed(cells)])]
     return names, "" if omitted_reach in names else omitted_reach
+
+
+def list_claimed(cells: Sequence[PlotCell]) -> list[str]:
+    """Returns the metrics of the user's claims that some cell has."""
+    claimed = (claim.metric for cell in cells for claim in cell.claims if claim.metric in cell.row)
+    return [*dict.fromkeys(claimed)]
 
 
 def _choose_headline_metrics(rows: Sequence[Row]) -> tuple[list[str], str]:

@@ -144,6 +144,9 @@ class Pen:
         self._draw_intervals(positions, points, style["color"])
         self._draw_predictions(positions, [point.predicted for point in points], style)
         for position, point in zip(positions, points, strict=True):
+            if point.cell.cheapest and math.isfinite(point.value):
+                mark = cheapest_style(style["color"])
+                self._plot([position], [point.value], **mark, gid="cheapest")
             if not point.is_exact:
                 self._draw_inexact_point(position, point, style)
 
@@ -314,6 +317,16 @@ def goal_style() -> Style:
     return {"color": _style.INK, "ls": "--", "lw": _style.text_size() / 12}
 
 
+def bound_style() -> Style:
+    return {"color": _style.INK, "lw": _style.text_size() / 10, "zorder": 1.9}
+
+
+def cheapest_style(colour: str) -> Style:
+    size = _style.text_size()
+    frame = {"marker": "s", "ms": 1.25 * size, "mew": size / 9, "mfc": "none", "clip_on": False}
+    return {"color": colour, "ls": "none", "zorder": 5, **frame}
+
+
 def _arrow_style(sideways: bool, shift: float = 0.0) -> Style:
     corners = np.array(_ARROW_VERTICES) - (0, shift)
     marker = Path(corners[:, ::-1] if sideways else corners, _ARROW_PATH_CODES)
@@ -337,6 +350,11 @@ def make_legend_entries(points: Sequence[Point], sideways: bool) -> list[tuple[L
             "lower bound",
             _arrow_style(sideways, shift=0.5),
             any(point.unfinished and math.isfinite(point.value) for point in points),
+        ),
+        (
+            "cheapest that keeps all bounds",
+            cheapest_style(_style.INK) | {"ms": 0.9 * _style.text_size()},
+            any(point.cell.cheapest and math.isfinite(point.value) for point in points),
         ),
         ("no run finished", _infinity_style(), any(math.isinf(point.value) for point in points)),
         ("no value", {"marker": "x"}, any(math.isnan(point.value) for point in points)),

@@ -132,11 +132,13 @@ def _measure_unevenness(values: Sequence[float]) -> float:
     return float(np.abs(shares - np.linspace(0, 1, len(values))).sum())
 
 
-def choose_metric_scale(points: Sequence[Point], percent: bool) -> Scale:
+def choose_metric_scale(
+    points: Sequence[Point], percent: bool, limits: Sequence[float] = ()
+) -> Scale:
     """Returns the scale that all panels of a metric share. A linear scale starts at 0, except for
     shares near 100%. A very wide confidence interval may extend beyond the scale, because making
-    room for it would squeeze all other points together."""
-    means = [point.value for point in points if math.isfinite(point.value)]
+    room for it would squeeze all other points together. The `limits` of bounds count as means."""
+    means = [*(point.value for point in points if math.isfinite(point.value)), *limits]
     predictions = [point.predicted for point in points if math.isfinite(point.predicted)]
     if not means and not predictions:
         return Scale(0, 1, ticks=[0])

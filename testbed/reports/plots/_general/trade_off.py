@@ -36,6 +36,7 @@ from testbed.reports.plots._general.cells import (
 )
 from testbed.reports.plots._general.drawing import Panel
 from testbed.reports.plots._general.points import Point
+from testbed.reports.plots._general.verdicts import Claim
 from testbed.reports.plots._view import View
 
 _CHOSEN_WITH_PROTOCOL = ("protocol", "timing", "round_s")
@@ -166,6 +167,7 @@ class TradeOffPlot(drawing.Plot):
         x, y = panel.x[0], panel.metric
         for axis_name, metric in (("x", x), ("y", y)):
             self._set_up_metric_axis(axes, axis_name, metric, panel_size)
+            self._draw_bounds(axes, axis_name, metric, panel.cells)
         cells, unbeaten = self.placed_cells(panel), self.unbeaten[x, y]
         bare_cells: set[PlotCell] = set()  # the first point of a curve names the setting
         for series in group_cells(cells, (*self.layout.hue, *self.layout.shade)).values():
@@ -191,6 +193,10 @@ class TradeOffPlot(drawing.Plot):
         self.omitted_name_count += point_names.write_names(axes, names, panel_size)
         self._set_panel_title(axes, panel, panel_size)
 
+    def _list_claims(self, panel: Panel) -> list[Claim]:
+        """Returns no claims, so that the footnote has them: a metric may be in many panels."""
+        return []
+
     def _list_values(self, cells: Sequence[PlotCell], *names: str) -> list[list[float]]:
         return [[self.points[name, cell].value for cell in cells] for name in names]
 
@@ -207,10 +213,12 @@ class TradeOffPlot(drawing.Plot):
                 points = [self.points[metric, cell] for cell in placed]
                 marks.Pen(axes, sideways=metric == x).draw_series(positions, points, style, "")
 
-    def _choose_scale(self, metric_points: Sequence[Point], percent: bool) -> scales.Scale:
+    def _choose_scale(
+        self, metric_points: Sequence[Point], percent: bool, limits: Sequence[float]
+    ) -> scales.Scale:
         """A linear axis begins near the lowest point, since the plot is about the points' order."""
-        scale = super()._choose_scale(metric_points, percent)
-        ends = [end for point in metric_points for end in (point.value, point.mean.low)]
+        scale = super()._choose_scale(metric_points, percent, limits)
+        ends = [*limits, *(end for point in metric_points for end in (point.value, point.mean.low))]
         if not scale.log and (low := min(filter(math.isfinite, ends), default=0.0)) > 0:
             scale = replace(scale, low=max(0.0, low - HEADROOM * (scale.high - low)))
         return replace(scale, headroom=max(scale.headroom, HEADROOM))

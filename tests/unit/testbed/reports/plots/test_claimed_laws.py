@@ -1,14 +1,26 @@
-"""The overview draws a claimed law through the smaller sizes."""
+"""The overview has the user's claims: their verdicts, laws and bounds, and the cheapest cell."""
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 import pytest
 from matplotlib.figure import Figure
 
 import testbed
-from testbed.reports.plots import _numbers
+from testbed.reports.plots import _numbers, _style
+from tests.unit.testbed.reports.plots import legibility
+
+QUIET = {"seed": 1, "plots": False, "progress": False}
+
+
+def read_claims(axes) -> str:
+    return " ".join(text.get_text() for text in axes.texts if text.get_gid() == "claim")
+
+
+def read_heights(axes, gid: str) -> list[float]:
+    return [line.get_ydata()[0] for line in axes.lines if line.get_gid() == gid]
 
 
 @pytest.mark.long
@@ -21,14 +33,73 @@ def test_the_last_mean_lies_on_a_true_law_and_above_a_false_one(tmp_path: Path) 
         repeats=5,
         expect=["most_sends = O(N)", "most_sends = O(log N)"],
         results=tmp_path,
-        seed=1,
-        plots=False,
-        progress=False,
+        **QUIET,
     )
     (axes,) = result.plot("overview", Figure().subplots()).axes
     linear, log = (line.get_xydata()[-1] for line in axes.lines if line.get_gid() == "claimed")
     assert [*linear] == pytest.approx([64, 63]) and log[0] == 64 and log[1] < 50
+    assert re.search(r"= O\(N\), .*: holds .* = O\(log N\), .*: refuted$", read_claims(axes))
     last = _numbers.read_table(result.plot("overview")).iloc[-1]
     assert [*last[["metric", "mean", "O(log N)"]]] == ["most_sends", 63, log[1]]
     (axes,) = result.plot(x="protocol", y="most_sends").axes
     assert "claimed" not in [line.get_gid() for line in axes.lines]
+
+
+@pytest.fixture(scope="module")
+def bounded(tmp_path_factory: pytest.TempPathFactory) -> testbed.Result:
+    """Each of the hosts sends `k_counter` messages."""
+    claims = ["traffic <= 14 in 50% of the runs", "reached_all >= 40%"]
+    return testbed.simulate(
+        "latency",
+        protocol="push",
+        nodes=4,
+        retention="counter",
+        k_counter=[10, 12, 16],
+        repeats=6,
+        expect=[*claims, "seconds_to_all <= 20 in 50% of the runs"],
+        results=tmp_path_factory.mktemp("bounded"),
+        **QUIET,
+    )
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("size", [None, "column"])
+def test_each_bound_has_a_panel_with_its_line_and_verdicts(bounded, size) -> None:
+    figure = bounded.plot("overview", size=size)
+    traffic, reach, time = (axes for axes in figure.axes if read_claims(axes))
+    assert "14 messages a host" in read_claims(traffic)
+    assert read_claims(traffic).endswith(
+        "broken for k_counter = 16 kept for k_counter = 10 and k_counter = 12"
+    )
+    for axes, limit in ((traffic, 14), (reach, 0.4), (time, 20_000)):
+        assert read_heights(axes, "bound") == [limit]
+        assert axes.get_ylim()[0] < limit < axes.get_ylim()[1]
+    assert read_heights(traffic, "cheapest") == [10]
+    with _style.sized(size or ""), _style.style_context():
+        assert legibility.faults(figure) == []
+
+
+@pytest.mark.long
+def test_a_claim_without_a_panel_is_in_the_footnote(bounded) -> None:
+    footnote = " ".join(bounded.plot(y="rounds_to_half").get_supxlabel().split())
+    assert re.search(r"14 messages a host[^.]*: broken for k_counter = 16", footnote)
+
+
+@pytest.mark.long
+def test_a_comparison_has_a_verdict_but_no_line(tmp_path: Path) -> None:
+    """Each host sends twice as much as in the baseline, which is another trial of the sweep."""
+    sweep = testbed.sweep(
+        "latency",
+        over={"k_counter": [10, 20]},
+        simulate=True,
+        protocol="push",
+        nodes=4,
+        retention="counter",
+        repeats=6,
+        expect=["traffic <= 1.5 * traffic(k_counter=10)"],
+        results=tmp_path,
+        **QUIET,
+    )
+    (axes,) = sweep.plot(y="traffic").axes
+    assert read_claims(axes).endswith(": refuted for k_counter = 20")
+    assert not read_heights(axes, "bound")

@@ -1,0 +1,92 @@
+"""The verdicts on the user's claims in each cell, as the screen has them.
+
+They are judged on all cells of a result, because a plot may show only some of these.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Sequence
+from itertools import zip_longest
+from typing import NamedTuple
+
+from testbed.analysis.metrics._registry import traits
+from testbed.analysis.summaries import (
+    _cheapest,
+    _kinds,
+    _results,
+    _row,
+    _user_claims,
+    figures,
+    wording,
+)
+from testbed.analysis.summaries._axes import Grid, group
+from testbed.analysis.summaries._claim_text import describe_claim, word_claim
+from testbed.analysis.summaries._row import Row
+from testbed.analysis.verdicts.verdict import REFUTED, Verdict
+from testbed.experiment._bound import Bound
+from testbed.reports import _bound_columns
+
+
+class Claim(NamedTuple):
+    """One claim in full."""
+
+    text: str
+    metric: str
+    limits: tuple[float, ...] = ()
+    """Where its lines are, in the unit of the plot. A law and a comparison have none."""
+    is_comparison: bool = False
+    """If so, one verdict is about all cells of a protocol."""
+
+
+def judge_rows(rows: Sequence[Row]) -> list[dict[Claim, str]]:
+    """Returns, for each row, the claims about it with their verdicts in a word."""
+    words: list[dict[Claim, str]] = [{} for _ in rows]
+    for verdict in _judge_means(rows):
+        about = verdict.details[0]
+        claim = Claim(describe_claim(verdict), about["metric"], (), not about["law"])
+        for at in (detail["cell"] for detail in verdict.details):
+            own = (
+                each for each in rows[at].get("comparisons", ()) if each["bound"] == verdict.part
+            )
+            if all(each["differs_in"] for each in own):  # otherwise it is the baseline
+                words[at][claim] = wording.word(verdict)
+    entries = [(at, each) for at, row in enumerate(rows) for each in row.get("bounds", ())]
+    for alike in group(entries, lambda pair: repr(pair[1]["claim"])):
+        bound = Bound(**alike[0][1]["claim"])
+        claim = Claim(word_claim([each for _, each in alike]), bound.metric, _list_limits(bound))
+        for at, each in alike:
+            mean = _row.get_entry(rows[at], bound.metric).get("mean")
+            # A point on the right side of its line would seem to contradict the verdict.
+            seems_kept = each["verdict"] == REFUTED and mean is not None and bound.keeps(mean)
+            why = " by some runs" if seems_kept else ""
+            words[at][claim] = _bound_columns.name_verdict(each) + why
+    return words
+
+
+def _judge_means(rows: Sequence[Row]) -> Iterator[Verdict]:
+    """Judges laws and comparisons, with the index of each row as its cell. A result that repeats
+    the settings of another one is judged by itself."""
+    numbered = (_row.merge(row, {"cell": at}) for at, row in enumerate(rows))
+    for layer in zip_longest(*group(numbered, lambda row: repr(row["settings"]))):
+        yield from _user_claims.judge_means([*filter(None, layer)])
+
+
+def _list_limits(bound: Bound) -> tuple[float, ...]:
+    """If a metric is 0 or 1 in each run, its mean is the share of the runs that a bound names."""
+    if traits(bound.metric).kind == "run_share" and bound.keeps(0) != bound.keeps(1):
+        return (bound.share if bound.keeps(1) else 1 - bound.share,)
+    factor = figures.figure(bound.metric).factor
+    return tuple(
+        factor * x for x in (bound.least, bound.most) if x is not None and math.isfinite(x)
+    )
+
+
+def find_cheapest(rows: Sequence[Row]) -> Iterator[tuple[int, str]]:
+    """Yields the index of the cheapest row that keeps all bounds, with the sentence on it. Only a
+    script's result with several kinds of run can have more than one."""
+    for own in _kinds.answering(rows).values():
+        grid = Grid(own)
+        if choice := _cheapest.choose(grid, _results.choose_figures(own)):
+            conditions = grid.conditions(choice.rivals, with_size=True)
+            yield rows.index(choice.row), f"{conditions}, {choice.text}"
