@@ -241,7 +241,7 @@ def test_the_examples_run_under_the_python_of_the_system(testbed_lab, tmp_path: 
     """As one script, with smaller sizes and shorter rounds."""
     names = ("latency", "core_load", "loss")
     scripts = ((ROOT / f"examples/{name}.py").read_text() for name in names)
-    text = "".join(scripts).replace("round_s=0.2", "round_s=0.05")
+    text = re.sub(r"round_s=[\d.]+", "round_s=0.05", "".join(scripts))
     (tmp_path / "small.py").write_text(re.sub(r"= \((\d+, [\d.]+), .*\), \d+", r"= (\1), 2", text))
     (tmp_path / "testbed.py").symlink_to(ROOT / "examples/testbed.py")
     python = shutil.which("python3", path=os.defpath) or sys.executable
