@@ -22,21 +22,20 @@ sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 RUNS = 300
 ONCE = {"protocols": "push", "retention": "infect_and_die"}
 CASES = {
-    "time": (["rounds_to_all", "traffic"], "protocol", {"protocols": ["topology_aware", "push"]}),
+    "time": (["rounds_to_all", "traffic"], {"protocols": ["topology_aware", "push"]}),
     "skewed time": (
         ["rounds_to_all", "rounds_second_half"],
-        "loss_ratio",
         {"protocols": "topology_aware", "loss_ratio": [0.7, 0], "fan_out": 1},
     ),
-    "dead hosts": (["rounds_to_all"], "dead_ratio", {"protocols": "push", "dead_ratio": [0.5, 0]}),
-    "shares": (["reached_all", "residue"], "fan_out", {**ONCE, "fan_out": [4, 5]}),
+    "dead hosts": (["rounds_to_all"], {"protocols": "push", "dead_ratio": [0.5, 0]}),
+    "shares": (["reached_all", "residue"], {**ONCE, "fan_out": [4, 5]}),
 }
-"""The metrics, the setting whose first value is held against its second, and all settings."""
+"""The metrics and the settings. At each size, the first cell is held against the second."""
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--trials", type=int, default=200, help="of each direction and margin")
+    parser.add_argument("--trials", type=int, default=500, help="of each direction at the limit")
     parser.add_argument("--seed", type=int, default=1)
     asked = parser.parse_args()
 
@@ -45,23 +44,23 @@ def main() -> int:
 
     rng, worst = np.random.default_rng(asked.seed), 0.0
     print(f"{'holds / refuted':32}pairs runs   at the limit     20% within     20% beyond")
-    for name, (metrics, setting, settings) in CASES.items():
+    for name, (metrics, settings) in CASES.items():
         with tempfile.TemporaryDirectory() as folder:
             quiet = {"plots": False, "progress": False, "results": folder, "seed": asked.seed}
             runs = testbed.simulate(
                 "latency", nodes=[16, 32], repeats=RUNS, **quiet, **settings
             ).runs
-        values = settings["protocols" if setting == "protocol" else setting]
         for metric in metrics:
             pairs = [
-                [own[own[setting] == value][metric].to_numpy() for value in values]
+                [cell[metric].to_numpy() for _, cell in own.groupby("cell")]
                 for _, own in runs.groupby("nodes")
             ]
             for count, size in (1, 5), (1, 35), (2, 35):
                 shares = []
                 for margin in 1, 0.8, 1.2:
+                    trials = asked.trials if margin == 1 else asked.trials // 10
                     both = [
-                        count_verdicts(metric, pairs[:count], size, each, asked.trials, rng)
+                        count_verdicts(metric, pairs[:count], size, each, trials, rng)
                         for each in (margin, -margin)
                     ]
                     counts = both[0] + both[1]
