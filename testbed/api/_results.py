@@ -315,6 +315,7 @@ class Result(_Judged):
         `details` adds the reason for each verdict, and all about the network."""
         from testbed import _spelling
         from testbed.analysis.summaries import _long_note, wording
+        from testbed.analysis.verdicts.verdict import BOUND
         from testbed.reports import figures
         from testbed.reports.outcome import Outcome
 
@@ -324,10 +325,10 @@ class Result(_Judged):
         script, verdicts, notes = manifest.get("script"), self.verdicts, [*self.notes]
         if script and script.get("claims") is None:  # the save chose its claims by itself
             undecided = wording.undecided_claims(verdicts)
-            decided = [row for row in verdicts if row.claim not in undecided]
+            decided = [row for row in verdicts if row.claim not in (*undecided, BOUND)]
             if decided and script.get("shows_open"):
                 notes.append(f"{wording.sum_up(decided)} `testbed report` shows the verdicts.")
-            verdicts = []
+            verdicts = [row for row in verdicts if row.claim == BOUND]
         details = details or bool(script and script.get("claims"))  # it has asked for verdicts
         outcome = Outcome(
             run_dir=self.run_dir,

@@ -57,10 +57,12 @@ class Bound:
         return self.metric in OF_MEAN or bool(self.grows or self.baseline)
 
     def keeps(self, value: float) -> bool:
-        """Whether a run with this value keeps the bounds. NaN keeps none."""
+        """Whether a run with this value keeps the bounds. NaN keeps none. A value that differs from
+        a limit only by rounding, as 7 * 0.1 does from 0.7, is at that limit."""
         low, high = (math.nan if each is None else each for each in (self.least, self.most))
-        is_excluded = self.strict and value in (low, high)
-        return not (math.isnan(value) or value < low or value > high or is_excluded)
+        if any(math.isclose(value, limit, rel_tol=1e-12) for limit in (low, high)):
+            return not self.strict
+        return not (math.isnan(value) or value < low or value > high)
 
     def __str__(self) -> str:
         limits = f"= {self.grows}" if self.grows else self.limits
@@ -98,7 +100,11 @@ def format_typed(bound: Bound) -> str:
         return str(bound)
     word, limit = list_limits(bound)[-1]
     text = f"{_format_subject(bound)} {_RELATIONS.get(word, word)} {_format_number(limit)}"
-    share = "" if bound.share == SHARE else f" in {100 * bound.share:.10g}% of the runs"
+    share = (
+        ""
+        if bound.share == SHARE or bound.of_mean
+        else f" in {100 * bound.share:.10g}% of the runs"
+    )
     return (text + _format_baseline(bound)).replace(" 1 * ", " ") + share
 
 

@@ -40,7 +40,8 @@ def fix_rounds(cells: Sequence[Cell], bounds: Sequence[Bound]) -> tuple[Cell, ..
         return tuple(cells)
     declarations = _metric_names.read_declarations()
     in_seconds = any("second" in declarations[bound.metric]["unit"] for bound in bounds)
-    if not (in_seconds or any(map(_has_times_in_seconds, cells))):
+    only_shares = all(_metric_names.read_traits(bound.metric).is_share for bound in bounds)
+    if not in_seconds and (only_shares or not any(map(_has_times_in_seconds, cells))):
         return tuple(cells)
     return tuple(replace(c, run=replace(c.run, round_s=c.run.planned_round_s)) for c in cells)
 

@@ -19,7 +19,7 @@ from typing import Any, NoReturn
 
 from testbed import _spelling
 from testbed.errors import Notice, UsageError
-from testbed.experiment import _growth_laws, _metric_names, _units, expectations
+from testbed.experiment import _claim_hints, _growth_laws, _metric_names, _units, expectations
 from testbed.experiment._bound import WITH_HOSTS, Bound
 
 _NUMBER = r"(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][-+]?\d{1,3})?"
@@ -33,11 +33,17 @@ _FACTOR_LAST = re.compile(rf"(?P<baseline>.+?) ?(?:[*×·]| x ) ?(?P<factor>{_NU
 _PROTOCOL = re.compile(r"[\w.~/][\w.~/:-]*")
 _LIMITS = {"<=": "most", "≤": "most", "<": "most", ">=": "least", "≥": "least", ">": "least"}
 _AS_SHARES = {"hosts_reached": "coverage", "hosts_missed": "residue"}
-"""The metrics that are meant if a number of hosts is given in percent."""
-_FORMS = (
-    'write a law, "rounds_to_all = O(log N)"; a number, "seconds_to_all <= 5"; or a comparison, '
-    '"traffic <= 0.7 * push"'
-)
+"""The metrics that are meant if a number of hosts is given in percent, or as a fraction after
+the head of a column."""
+_IN_WORDS = {
+    "at most": "<=",
+    "at least": ">=",
+    "under": "<",
+    "below": "<",
+    "over": ">",
+    "above": ">",
+}
+"""Verdicts and columns write the relations in this way."""
 
 
 @dataclass(frozen=True)
@@ -66,8 +72,15 @@ def parse(text: str, earlier: Sequence[Bound] = ()) -> tuple[Bound, ...]:
     """Returns the bounds that one text states. It may take its share of the hosts from an `earlier`
     bound. Raises `UsageError`."""
     place = _spelling.either(f"--expect {text!r}", f"expect={text!r}")
-    if not (match := _CLAIM.fullmatch(" ".join(text.split()))):
-        raise UsageError(f"{place}: this is no claim; {_FORMS}")
+    text = " ".join(text.split())
+    if not (match := _CLAIM.fullmatch(text) or _CLAIM.fullmatch(_replace_relation(text))):
+        raise UsageError(
+            f"{place}: a claim needs <, <=, >, >= or =; {_claim_hints.suggest_claim(text)}"
+        )
+    if " than " in text and not match["cells"]:
+        raise UsageError(
+            f"{place}: a comparison takes a factor; {_claim_hints.suggest_claim(text)}"
+        )
     metric, percent = _find_metric(match, place)
     claim = _Claim(place, match["name"], metric, match["relation"], match["value"])
     fields = _read_limit(claim) if claim.relation in _LIMITS else _read_equation(claim)
@@ -84,13 +97,20 @@ def parse(text: str, earlier: Sequence[Bound] = ()) -> tuple[Bound, ...]:
     return expectations.read("", {metric: fields}, place=place)
 
 
+def _replace_relation(text: str) -> str:
+    """Returns "traffic <= 5" for "traffic is at most 5". A comparison in words stays as it is."""
+    pattern = rf" (?:is |are )?({'|'.join(_IN_WORDS)}) (?!.* than )"
+    return re.sub(pattern, lambda match: f" {_IN_WORDS[match[1]]} ", text, count=1)
+
+
 def _find_metric(match: re.Match[str], place: str) -> tuple[str, str]:
     """Returns the metric of a claim, and the percentage of the hosts if the metric takes one."""
     name, percent = match["name"], match["hosts"] or ""
     if percent and (metric := _metric_names.find_metric(f"{name} {percent}%", place)):
         return metric, ""
     metric = _metric_names.find_metric(re.sub(r" to$", " to reach", name), place)
-    if match["value"].endswith("%"):
+    amount = _SHARE_OF_RUNS.sub(r"\1", match["value"])
+    if amount.endswith("%") or (name != metric and re.fullmatch(r"0?\.\d*[1-9]\d*", amount)):
         metric = _AS_SHARES.get(metric, metric)
     if not metric and (quantile := re.fullmatch(r"\w+_to_p?(100|\d\d?)(\d*)", name)):
         percent = ".".join(filter(None, quantile.groups()))
@@ -101,8 +121,19 @@ def _find_metric(match: re.Match[str], place: str) -> tuple[str, str]:
         problem = "this metric takes no share of the hosts" if metric else "no such metric"
         raise UsageError(f'{place}: {problem}; for any share of the hosts, write "{example}"')
     if not metric:
-        raise UsageError(f"{place}: {_metric_names.describe_unknown(name)}")
+        raise UsageError(f"{place}: {_explain_unknown(match)}")
     return metric, percent
+
+
+def _explain_unknown(match: re.Match[str]) -> str:
+    name, claimed = match["name"], f"{match['relation']} {match['value']}"
+    if percentile := re.fullmatch(r"p(\d\d)(\d*) (\w+)", name):
+        share = ".".join(filter(None, percentile.group(1, 2)))
+        example = f"{percentile[3]} {claimed} in {share}% of the runs"
+        return f'for a percentile of the runs, write "{example}"'
+    if "_" not in name and (metric := _claim_hints.guess_metric(name)):
+        return f'no such metric; did you mean "{metric} {claimed}"? `testbed list metrics` has all'
+    return _metric_names.describe_unknown(name)
 
 
 def _read_equation(claim: _Claim) -> dict[str, Any]:
@@ -143,12 +174,17 @@ def _read_amount(claim: _Claim, key: str) -> dict[str, Any]:
     if with_share := _SHARE_OF_RUNS.fullmatch(text):
         text, fields = with_share[1], {"share": _read_number(f"{with_share[2]}%")}
     if not (amount := _AMOUNT.fullmatch(text)):
-        claim.refuse(f"{claim.relation} takes a number such as 1500 or 0.5; {_FORMS}")
+        claim.refuse(f"{claim.relation} takes a number such as 1500 or 0.5; {_claim_hints.FORMS}")
     number, unit = amount.groups()
     own_unit = _metric_names.read_declarations()[claim.metric]["unit"]
     if not unit:
         return fields | {key: _scale_to_head(claim, float(number))}
-    if unit == "%" and _metric_names.read_traits(claim.metric).is_share:
+    traits = _metric_names.read_traits(claim.metric)
+    if unit == "%" and traits.is_share:
+        is_lower = _LIMITS.get(claim.relation) != "most"
+        if traits.kind == "run_share" and float(number) == 100 and is_lower:
+            example = f"{claim.name} >= 99%"
+            claim.refuse(f'no number of runs can show that all runs do; write "{example}"')
         return fields | {key: _read_number(text)}
     if (value := _units.convert(number, unit, own_unit)) is None:
         claim.refuse(_explain_wrong_unit(claim, number, unit, own_unit))
@@ -172,7 +208,7 @@ def _read_baseline(claim: _Claim, text: str) -> str:
     if _PROTOCOL.fullmatch(text) and not _metric_names.find_metric(text, claim.place):
         return text
     if _PROTOCOL.fullmatch(text) or not (other := re.fullmatch(_SUBJECT, text)):
-        claim.refuse(f"{text} is no number and no protocol; {_FORMS}")
+        claim.refuse(f"{text} is no number and no protocol; {_claim_hints.FORMS}")
     if not other["cells"] or _metric_names.find_metric(other["name"], claim.place) != claim.metric:
         example = f"{claim.metric}(loss_ratio=0)"
         claim.refuse(f"a baseline is a protocol, or the same metric in other cells: {example}")

@@ -11,8 +11,11 @@ from testbed.experiment._sources import FOLDER, PLACEHOLDER
 
 def repeat_command(manifest: Mapping[str, Any]) -> str:
     """The shell command to give inside the directory; empty if the manifest has none. An extended
-    result takes one command for each step."""
-    return " && ".join(
+    result takes one command for each step, which go on after the status of a verdict."""
+    steps = [
         shlex.join(str(word).replace(PLACEHOLDER, f"./{FOLDER}") for word in words)
         for words in manifest.get("repeat", ())
-    )
+    ]
+    if manifest.get("experiment", {}).get("expect"):
+        steps[:-1] = (f"{{ {step} || [ $? = 3 -o $? = 4 ]; }}" for step in steps[:-1])
+    return " && ".join(steps)

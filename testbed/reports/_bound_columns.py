@@ -8,6 +8,7 @@ from dataclasses import replace
 from typing import Any
 
 from testbed.analysis import metrics
+from testbed.analysis.metrics._registry import traits
 from testbed.analysis.summaries import _cheapest, figures
 from testbed.analysis.summaries._row import Row
 from testbed.analysis.verdicts.verdict import REFUTED, SUPPORTED, VERIFIED
@@ -83,9 +84,25 @@ def _format_verdict(bound: Mapping[str, Any]) -> str:
         return word
     kept = round(measured * runs)
     count = runs - kept if bound["verdict"] == REFUTED else kept
-    share = f"{count:,} of {runs:,} {'runs' if runs > 1 else 'run'}"
+    of_runs = f"of {runs:,} {'runs' if runs > 1 else 'run'}"
+    if _limits_events(bound):
+        return f"{word}, true of {runs - kept:,} {of_runs}"
+    share = f"{count:,} {of_runs}"
     return f"open, {share} in bound" if is_open else f"{word} by {share}"
 
 
+def _limits_events(bound: Mapping[str, Any]) -> bool:
+    """Whether a bound is an upper limit on a share of the runs, as `died_out <= 1%` is. The reader
+    then looks for the runs with that event, and not for the others."""
+    has_upper_limit = "claim" in bound and bound["claim"]["least"] is None
+    return (
+        has_upper_limit
+        and traits(bound["metric"]).kind == "run_share"
+        and bound["claim"]["most"] < 1
+    )
+
+
 def _state_share(bound: Mapping[str, Any]) -> str:
+    if _limits_events(bound):
+        return f"it may be true of {100 * (1 - bound['share']):.10g}% of the runs"
     return f"{100 * bound['share']:.10g}% of the runs must keep the bound"

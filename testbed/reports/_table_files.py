@@ -11,7 +11,7 @@ from pathlib import Path
 
 from testbed.analysis.summaries import _answer, _long_note, _settings, network_line
 from testbed.analysis.summaries._answer import Answer
-from testbed.analysis.summaries._claimed_laws import is_law
+from testbed.analysis.summaries._claimed_laws import is_law_or_comparison
 from testbed.analysis.verdicts.verdict import BOUND, Verdict
 from testbed.reports import (
     _clock_lines,
@@ -86,7 +86,7 @@ def _list_warnings(stored: StoredRows, verdicts: Sequence[Verdict]) -> list[str]
     healths = [tables.health for tables in stored.tables]
     reasons = (f"not healthy: {reason}" for health in healths for reason in health["reasons"])
     remarks = (text for health in healths for text in text_tables.health_remarks(health))
-    bounds = [each for each in verdicts if each.claim == BOUND and not is_law(each)]
+    bounds = [each for each in verdicts if each.claim == BOUND and not is_law_or_comparison(each)]
     on_bounds = _verdict_lines.warn_of_bounds(bounds, stored.rows)
     return [*dict.fromkeys([*reasons, *remarks, *on_bounds])]
 

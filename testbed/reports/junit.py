@@ -78,7 +78,7 @@ def write(
             figures = {"predicted": wording.number(row.predicted), **figures}
         summary = ", ".join(f"{name} {text}" for name, text in figures.items() if text)
         summary = ": ".join(filter(None, [row.unit, summary]))
-        if _claimed_laws.is_law(row):
+        if _claimed_laws.is_law_or_comparison(row):
             summary = row.shown
             if element != _PASSED:  # "O(N) holds" alone does not read as a failure
                 reasons = "; ".join(filter(None, [wording.word(row), reasons]))

@@ -21,7 +21,7 @@ from testbed.analysis.summaries import (
     _settings,
     wording,
 )
-from testbed.analysis.summaries._claimed_laws import is_law
+from testbed.analysis.summaries._claimed_laws import is_law_or_comparison
 from testbed.analysis.summaries._row import Row
 from testbed.analysis.verdicts.verdict import BOUND, NOT_RUN, REFUTED, Verdict
 from testbed.reports import (
@@ -182,7 +182,7 @@ class Outcome:
         """Prints the warnings on an experiment's figures, and then a few lines with labels."""
         for reason in self._describe_health():
             console.say(f"not healthy: {reason}", style="yellow", indent=2)
-        bounds = [row for row in self.bounds if not is_law(row)]
+        bounds = [row for row in self.bounds if not is_law_or_comparison(row)]
         warnings = _verdict_lines.warn_of_bounds(bounds, self.summary)
         for text in (*text_tables.health_remarks(self.health), *warnings):
             console.say(text, indent=_effects_table.INDENT)
@@ -209,7 +209,7 @@ class Outcome:
             yield f"{len(reasons) - len(shown)} more, in health.json"
 
     def _show_verdict_tables(self, console: Terminal) -> None:
-        shown_rows = [row for row in self._shown_verdicts if not is_law(row)]
+        shown_rows = [row for row in self._shown_verdicts if not is_law_or_comparison(row)]
         open_claims = [] if self.brief or self.shows_open else wording.undecided_claims(shown_rows)
         decided_rows = [
             row for row in shown_rows if row.claim == BOUND or row.claim not in open_claims

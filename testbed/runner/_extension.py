@@ -24,6 +24,7 @@ from testbed.errors import UsageError
 from testbed.experiment import Cell, Experiment, _saturation, load
 from testbed.experiment._sources import PLACEHOLDER, file_digest
 from testbed.experiment.programs import catalog as programs
+from testbed.experiment.settings import AUTO_ROUND_S
 from testbed.records import provenance, run_directory, schema_checks, unfinished
 from testbed.runner import _claim_checks, _message_types
 from testbed.runner._repetition import Arguments, with_arguments
@@ -85,6 +86,8 @@ class Extension:
         self._check_protocols(earlier, wanted)
         self.stored.warn_of_variables(wanted.sources)
         cells = [cell for each in (*earlier, wanted) for cell in self._runnable(each)]
+        if not any(_sets(each, "round_s") for each in typed["settings"]):
+            cells = [*map(self._keep_auto_round, cells)]
         # An original and its copy may have other files beside them, so all cells use the same one.
         code = {cell.protocol: cell.protocol_source for cell in cells}
         cells = [replace(cell, protocol_source=code[cell.protocol]) for cell in cells]
@@ -112,6 +115,13 @@ class Extension:
         extends = {"run": str(self._run_dir), "renumberings": renumberings}
         extends |= {"cells": whole, "indices": indices}
         return with_arguments(added, typed, self._manifest["arguments"], extends=extends)
+
+    def _keep_auto_round(self, cell: Cell) -> Cell:
+        """A new claim may fix a round that was "auto", but new runs must equal the stored ones."""
+        stored = [each for each in self._cells.values() if each["protocol"] == cell.protocol]
+        was_auto = stored and all(each["run"]["round_s"] is None for each in stored)
+        is_fixed = was_auto and cell.run.round_s == AUTO_ROUND_S
+        return replace(cell, run=replace(cell.run, round_s=None)) if is_fixed else cell
 
     def _plan_saturated_runs(self, cell: Cell, stored: StoredCell | None) -> _Addition:
         """If only the repeats or only the rounds rise, new runs are as long as the stored ones,

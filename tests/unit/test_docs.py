@@ -41,13 +41,10 @@ def test_the_protocol_of_the_tutorial_floods(tmp_path: Path) -> None:
 def test_the_claim_of_the_readme_loads_with_its_protocol(tmp_path: Path) -> None:
     file = tmp_path / "torus.py"
     file.write_text(re.findall(r"```python\n(.*?)```", README, re.DOTALL)[0])
-    claims = re.findall(r'--expect "(.*?)"', README)
+    claims = re.findall(r'[ `]"(\w+\S* [<>=]+ .*?)"', README)
     loaded = experiment.load("latency", protocols=[str(file)], settings=["nodes=9"], expect=claims)
-    assert [(each.grows, each.baseline) for each in loaded.expect] == [
-        ("O(log N)", ""),
-        ("", ""),
-        ("", "push"),
-    ]
+    assert [each.grows for each in loaded.expect if each.grows] == ["O(log N)", "O(1)"]
+    assert [each.baseline for each in loaded.expect if each.baseline] == ["push", "fan_out=4"]
     torus = registry.load(str(file)).protocol
     assert {*torus(View(4, (range(9),)), torus.Options(), Random(1)).draw()} <= {1, 3, 5, 7}
 

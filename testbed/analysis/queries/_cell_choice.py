@@ -56,6 +56,11 @@ def is_baseline(bound: Bound, cell: Conditions) -> bool:
     return bool(bound.baseline) and not list_unmet(bound.baseline, cell)
 
 
+def has_protocol(text: str, protocol: str) -> bool:
+    """Whether a text names a protocol, perhaps by the path of its file."""
+    return any(protocol in (each, PurePath(each).stem) for each in parse(text).get(PROTOCOL, ()))
+
+
 def has_value(cell: Conditions, key: str, text: str) -> bool:
     """Whether a setting of the cell has the typed value. A file may be named by its path."""
     value = get_setting(cell, key)

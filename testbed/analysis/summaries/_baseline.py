@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
+from testbed.analysis.queries._cell_choice import has_protocol
 from testbed.analysis.summaries import _settings
 from testbed.analysis.summaries._axes import RIVALS, Grid, TableCell, group
 
@@ -16,7 +17,8 @@ def find_pairs(
     grid: Grid, cells: Sequence[TableCell], lacks: Callable[[TableCell], int]
 ) -> list[list[TableCell]]:
     """Each cell after the baseline's cell with the same conditions. Of several protocols, the
-    baseline is the first one that ran most often and `lacks` the fewest measures."""
+    baseline is that of a claim, or else the first one that ran most often and `lacks` the fewest
+    measures."""
     unordered = (
         axis
         for axis in grid.axes
@@ -29,12 +31,17 @@ def find_pairs(
     shared = grid.shared_by(axis)
     variants = group(cells, lambda c: c.values(n for n in (axis, *grid.axes) if n not in shared))
     if axis == RIVALS:
-        variants.sort(key=lambda own: (-len(own), sum(map(lacks, own))))
+        variants.sort(key=lambda own: (not _is_claimed(own[0]), -len(own), sum(map(lacks, own))))
     elif axis in grid.numeric:
         variants.sort(key=lambda own: own[0].settings.get(axis, 0))
     bases = {cell.values(shared): cell for cell in reversed(variants[0])}
     pairs = ([bases.get(cell.values(shared), cell), cell] for cell in cells)
     return [[base, cell] for base, cell in pairs if base is not cell]
+
+
+def _is_claimed(cell: TableCell) -> bool:
+    baselines = (each["claim"]["baseline"] for each in cell.row.get("comparisons", ()))
+    return any(has_protocol(text, cell.row["protocol"]) for text in baselines)
 
 
 def find_settings(pairs: Sequence[Sequence[TableCell]]) -> _settings.Settings:

@@ -55,10 +55,10 @@ def bound_figures(rows: Sequence[Row]) -> list[Figure]:
 
 
 def choose(grid: Grid, shown: Figures) -> Choice | None:
-    """Returns the cheapest cell that keeps the bounds. Only cells with the same size, loss and
-    faults are rivals. Of several such groups, it takes the largest size, then the highest loss."""
+    """Returns the cheapest cell that keeps the bounds. Only cells with the same size, loss, faults
+    and bounds are rivals. Of several groups, it takes the largest size, then the highest loss."""
     judged = [cell for cell in grid.cells if cell.row.get("bounds")]
-    groups = group(judged, lambda c: (c.row["nodes"], c.row["loss_ratio"], c.row.get("faults")))
+    groups = group(judged, lambda cell: _get_task(cell.row))
     groups.sort(key=lambda cells: (cells[0].row["nodes"], cells[0].row["loss_ratio"]))
     prefix = "for equal faults, " if len({cell.row.get("faults") for cell in judged}) > 1 else ""
     for cells in reversed(groups):
@@ -67,6 +67,11 @@ def choose(grid: Grid, shown: Figures) -> Choice | None:
         if found := is_choice and find_cheapest(rivals, shown):
             return Choice(cells, found[0], prefix + found[1])
     return None
+
+
+def _get_task(row: Row) -> tuple[object, ...]:
+    bounds = (each["bound"] for each in row["bounds"])
+    return row["nodes"], row["loss_ratio"], row.get("faults"), *bounds
 
 
 def find_cheapest(rivals: Mapping[str, Row], shown: Figures) -> tuple[Row, str] | None:

@@ -94,7 +94,9 @@ def _word_number(bound: Bound) -> str:
         is_one, singular = limits and limits[-1][1] == 1, re.sub(r"(?<!/)s\b", "", head, count=1)
         text = f"{amount} {singular if is_one else head}"
     else:
-        text = f"{_name_without_unit(bound)} {amount} {_name_unit(bound.metric)}"
+        head, unit = _name_without_unit(bound), _name_unit(bound.metric)
+        has_unit = "/s" in head or " a round" in head or unit in head.lower().split()
+        text = f"{head} {amount}" if has_unit else f"{head} {amount} {unit}".rstrip()
     return " ".join([text, *_name_cells(bound.cells, "for")])
 
 

@@ -40,7 +40,7 @@ _ENOUGH_RUNS = 20
 """With 5 or 10 runs of gossip a size, a further size alone often leaves a claim open."""
 
 
-def is_law(verdict: Verdict) -> bool:
+def is_law_or_comparison(verdict: Verdict) -> bool:
     """Whether a verdict is on a user's law or comparison, and so spans several cells."""
     return verdict.claim == BOUND and "sizes" in verdict.conditions
 

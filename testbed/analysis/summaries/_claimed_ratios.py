@@ -38,6 +38,8 @@ from testbed.experiment._bound import Bound, list_limits
 _UNDECIDED = PairTest(1.0, 1.0)
 _MAX_FACTOR = 8
 """The advice is for at most so many times the runs. A further step can follow."""
+_MAX_RUNS = 1000
+"""If a narrow interval needs more runs than these, the ratio is at the limit."""
 
 
 @dataclass(frozen=True)
@@ -83,8 +85,17 @@ def judge(
         kinds = _kinds.select_measuring(rows, _find_entry(rows, name)["metric"])
         for kind, own in kinds.items():
             pairs = [*_make_pairs(Grid(own, swept), name)]
-            for alike in group(pairs, lambda pair: pair.cells[0].row["protocol"]):
-                verdict, change = _judge_protocol(alike, len(pairs), kind * (len(kinds) > 1))
+            judged = [
+                _judge_protocol(alike, len(pairs), kind if len(kinds) > 1 else "")
+                for alike in group(pairs, lambda pair: pair.cells[0].row["protocol"])
+            ]
+            # More repeats go to all protocols, so one command serves all that lack runs.
+            repeats = max(
+                (each.settings.get("repeats", 0) for _, each in judged if each), default=0
+            )
+            for verdict, change in judged:
+                is_more_runs = change and change.settings.keys() == {"repeats"}
+                change = Change("Add runs", {"repeats": repeats}) if is_more_runs else change
                 verdicts.append(replace(verdict, remedy=advise(change, own) if change else ""))
     return verdicts
 
@@ -122,6 +133,7 @@ def _find_baselines(
     if "protocol" not in named:
         baselines = [each for each in baselines if each.row["protocol"] == cell.row["protocol"]]
     varied = {*_settings.differing([each.settings for each in baselines])}
+    varied -= {axis for axis in varied if axis.replace(" ", ".") in named}
     options = {*cell.row.get("options", ())} if "protocol" in named else set()
     partners = []
     for other in baselines:
@@ -239,10 +251,10 @@ def _judge_protocol(pairs: Sequence[_Pair], among: int, kind: str) -> tuple[Verd
     low, high = worst.ratio.interval(level)
     change = None if refuting else _choose_more_runs(failing, factor)
     if failing and not (refuting or change):
-        reasons.insert(0, "that is at the limit; allow a margin")
+        reasons.insert(0, "that is at the limit, so claim a looser factor")
     if failing or len(pairs) == 1:
-        ends = ", ".join(_format_ratio(each, factor) for each in (low, high))
-        shown = f"×{_format_ratio(worst.ratio.value, factor)} [{ends}] {worst.where}".strip()
+        value, *ends = _format_ratios([worst.ratio.value, low, high], factor)
+        shown = f"×{value} [{', '.join(ends)}] {worst.where}".strip()
         shown = shown if math.isfinite(low) else f"the baseline has 0 {worst.where}".strip()
     else:
         shown = _describe_range(pairs, factor, sizes)
@@ -261,9 +273,10 @@ def _choose_more_runs(pairs: Sequence[_Pair], factor: float) -> Change | None:
         half_width = gap.interval(LEVEL).high - gap.value
         needed = (half_width / gap.value) ** 2 if gap.value else math.inf if half_width else 1
         needed = _more_runs_advice.RESERVE * max(needed, 1)
-        if needed > _MAX_FACTOR and half_width < ALIKE * factor * pair.ratio.baseline.up.value:
-            return None
         runs = max(cell.row["runs"] for cell in pair.cells)
+        is_narrow = half_width < ALIKE * factor * pair.ratio.baseline.up.value
+        if is_narrow and needed > _MAX_FACTOR and needed * runs > _MAX_RUNS:
+            return None
         wanted = _more_runs_advice.scale({"repeats": runs}, min(needed, _MAX_FACTOR))
         repeats = max(repeats, wanted["repeats"])
     return Change("Add runs", {"repeats": repeats}) if repeats else None
@@ -277,15 +290,17 @@ def _name_pairs(pairs: Sequence[_Pair]) -> str:
 
 def _describe_range(pairs: Sequence[_Pair], factor: float, sizes: Sequence[int]) -> str:
     ratios = sorted(pair.ratio.value for pair in pairs if pair.ratio)
-    ends = dict.fromkeys(f"×{_format_ratio(each, factor)}" for each in (ratios[0], ratios[-1]))
+    ends = dict.fromkeys(f"×{each}" for each in _format_ratios([ratios[0], ratios[-1]], factor))
     span = f"over {sizes[0]:,} to {sizes[-1]:,} hosts"
     return f"{' to '.join(ends)}, {span if len(sizes) == len(pairs) else f'in {len(pairs)} cells'}"
 
 
-def _format_ratio(ratio: float, limit: float) -> str:
-    """Returns two digits, or more if the ratio would seem to be at the limit or across it."""
-    if not 0 < ratio < 100:
-        return f"{ratio:,.0f}"
-    texts = [f"{ratio:#.{digits}g}".rstrip(".") for digits in (2, 3, 4)]
-    is_fair = (text for text in texts if (float(text) - limit) * (ratio - limit) > 0)
-    return next(is_fair, texts[0])
+def _format_ratios(ratios: Sequence[float], limit: float) -> list[str]:
+    """Returns two digits of each, or more if different ratios would look equal, or if one would
+    seem to be at the limit."""
+    numbers = [*ratios, limit]
+    for digits in 2, 3:
+        texts = [f"{x:#.{digits}g}".rstrip(".") if 0 < x < 10 else f"{x:,.0f}" for x in numbers]
+        if len({*texts}) == len({*numbers}):
+            break
+    return texts[:-1]

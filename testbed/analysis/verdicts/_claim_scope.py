@@ -62,14 +62,14 @@ def _describe_hosts(metric: str, runs: pd.DataFrame) -> str:
 
 
 def _depends_on_round(metric: str, runs: pd.DataFrame, cell: Conditions) -> bool:
-    """Seconds follow the round unless the protocol forwards at once. Rounds follow it if hops take
-    time."""
+    """Seconds follow the round unless the protocol forwards at once. Times and counts in rounds
+    follow it if hops take time."""
     if cell.is_program or not cell.rounds_s:
         return False
     if "second" in metrics.load(metric).UNIT:
         return is_rate(metric) or not ("forwarded_at_once" in runs and _forwards_at_once(runs))
     has_delay = not cell.engine and (cell.longest_delay_ms or cell.run.check_ms or cell.has_queues)
-    return traits(metric).kind == "time" and bool(has_delay)
+    return bool(has_delay) and not traits(metric).is_share
 
 
 def _forwards_at_once(runs: pd.DataFrame) -> bool:

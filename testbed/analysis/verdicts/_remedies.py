@@ -3,6 +3,7 @@ comparisons share them, and `summaries/_law_remedies.py` words them."""
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any, NamedTuple
@@ -20,7 +21,6 @@ from testbed.records.tables import RunTables
 _OF_STREAMS = {
     "rounds_to_all": "t_last",
     "seconds_to_all": "seconds_to_last",
-    "reached_all": "atomicity",
 }
 """For a metric of one multicast, the closest one of a stream."""
 _CORE_TOTALS = ("core_packets_per_multicast", "added_core_packets")
@@ -58,17 +58,37 @@ def change_metric(action: str, bound: Bound, metric: str) -> Change:
     return Change(action, {}, claim=claim, replaces=str(bound))
 
 
-def measure_spread(bound: Bound, per_multicast: str) -> Change:
-    """Returns the change from a claim on a saturated load to one that includes the first copies.
-    `per_multicast` is the metric that counts them."""
+def count_multicasts(bound: Bound, per_multicast: str, packets: float = 1.0) -> Change | None:
+    """Returns the change from a claim on a rate to one on the metric `per_multicast`; None if that
+    takes no bound. `packets` is the packets a round in one unit of the rate."""
     action, other = "Judge the packets a multicast", replace(bound, metric=per_multicast)
     if is_number(bound):
-        if not (bound.metric.endswith("packets_per_round") and other.of_mean):
-            return Change("Judge it during the spread", {}, "latency", format_typed(bound))
-        least, most = (x and round(_SPREAD_ROUNDS * x, 9) for x in (bound.least, bound.most))
+        if not (other.of_mean and 0 < packets < math.inf):
+            return None
+        limits = (bound.least, bound.most)
+        least, most = (x and float(f"{_SPREAD_ROUNDS * packets * x:.3g}") for x in limits)
         action += f", here against {_SPREAD_ROUNDS} rounds at your limit"
         other = replace(other, least=least, most=most)
-    return Change(action, {}, "latency", format_typed(other))
+    return Change(action, {}, claim=format_typed(other), replaces=str(bound))
+
+
+def measure_spread(bound: Bound, per_multicast: str, packets: float = 1.0) -> Change | None:
+    """Returns `count_multicasts` in the experiment latency, whose runs include the first copies."""
+    change = count_multicasts(bound, per_multicast, packets)
+    return change._replace(experiment="latency", replaces="") if change else None
+
+
+def _explain_missing_rate(bound: Bound, cell: Conditions, batches: pd.DataFrame) -> Obstacle | None:
+    """Returns why runs that ended within a round have no load for each round or second."""
+    is_rate = traits(bound.metric).kind == "rate" and cell.run.kind == "dissemination"
+    totals = {"core_": "added_core_packets", "between_": "between_groups_packets_per_multicast"}
+    total = next((name for start, name in totals.items() if bound.metric.startswith(start)), "")
+    has_values = batches.reindex(columns=[bound.metric, total]).notna().any()
+    if not (is_rate and total and has_values[total]) or has_values[bound.metric]:
+        return None
+    packets = 1.0 if bound.metric.endswith("packets_per_round") else math.nan
+    reason = f"runs that end within a round have no {bound.metric}"
+    return Obstacle(reason, count_multicasts(bound, total, packets))
 
 
 def get_extra_protocol(tables: RunTables) -> str:
@@ -84,7 +104,11 @@ def find_obstacle(bound: Bound, tables: RunTables, index: int) -> Obstacle | Non
     is_wanted = _cell_choice.is_about(bound, cell, extra) or _cell_choice.is_baseline(bound, cell)
     if not is_wanted:
         return Obstacle(f"only {extra} ran, for comparison; `testbed run` judges your program")
-    return find_missing_metric(bound, cell)
+    obstacle = find_missing_metric(bound, cell)
+    if obstacle or bound.metric not in metrics.names() or metrics.load(bound.metric).OF != "batch":
+        return obstacle
+    batches = metrics.per_batch(tables)
+    return _explain_missing_rate(bound, cell, batches[batches["cell"] == index])
 
 
 def find_missing_metric(bound: Bound, cell: Conditions) -> Obstacle | None:
@@ -103,10 +127,20 @@ def find_missing_metric(bound: Bound, cell: Conditions) -> Obstacle | None:
         settings = {} if of_spread else {"kind": "stream"}
         change = Change("Measure the spread", settings, "latency", format_typed(bound))
         return Obstacle(f"{reason}, because they measure only the load", change)
+    if kind == "saturated" and bound.metric == "core_crossings_per_round":
+        change = change_metric("Judge the routers' count", bound, "core_packets_per_round")
+        return Obstacle(f"{reason}, because no multicast spreads in them", change)
     if kind != "stream" and needs is streams.has_streams:
         change = Change("Send a stream", {"kind": "stream"})
         return Obstacle(f"{reason}, because only a stream has it", change)
-    if kind == "stream" and (needs is spread.has_single_multicast or bound.metric in _OF_STREAMS):
+    if kind == "stream" and bound.metric == "reached_all":
+        claim = format_typed(replace(bound, metric="delivery_ratio", least=1.0, strict=False))
+        change = Change("Judge the stream", {}, claim=claim, replaces=str(bound))
+        return Obstacle(
+            f"{reason}, because they are streams",
+            change if bound.most is None and is_number(bound) else None,
+        )
+    if kind == "stream" and needs is spread.has_single_multicast:
         twin = _OF_STREAMS.get(bound.metric)
         of_stream = change_metric("Judge the stream", bound, twin) if twin else None
         return Obstacle(f"{reason}, because they are streams", of_stream)

@@ -358,7 +358,12 @@ def _measure_load_again(
 ) -> Change | None:
     """Returns the remedy for the doubts about a saturated load; None if there are none."""
     if metric := _load_samples.suggest_metric(batches, bound.metric):
-        return _remedies.measure_spread(bound, metric)
+        place = metric.removeprefix("added_").partition("_packets")[0]
+        packets, per_round = 1.0, f"{place}_packets_per_round"
+        if bound.metric != per_round:  # a limit in bytes or bits
+            means = batches.reindex(columns=[per_round, bound.metric]).mean()
+            packets = means[per_round] / means[bound.metric] if means[bound.metric] else math.nan
+        return _remedies.measure_spread(bound, metric, packets)
     settings = _load_samples.suggest_settings(tables, _get_index(cell), batches)
     return Change("Measure it again", settings) if settings else None
 

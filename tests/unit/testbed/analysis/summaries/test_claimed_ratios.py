@@ -1,6 +1,7 @@
 """Verdicts on a user's comparisons: the rule on made-up rows, and then from the command."""
 
 import shlex
+import subprocess
 from pathlib import Path
 
 import numpy as np
@@ -174,3 +175,18 @@ def test_a_sweep_compares_its_trials_and_narrows_a_bound(run):
     )
     assert status == 3 and "push holds ×" in text
     assert "with fan_out = 1, in 95% of the runs: broken by 12 of 12 runs" in text
+
+
+@pytest.mark.long
+def test_a_baseline_may_have_several_values_and_an_extension_a_new_claim(run):
+    claim = "rounds_to_all(loss_ratio=0.5) <= 9 * rounds_to_all(loss_ratio=0,0.1)"
+    run("simulate latency --protocol push --set nodes=8 --set loss_ratio=0,0.1,0.5 --repeats 5")
+    status, text = run(
+        f"simulate --extend latest --repeats 9 --expect '{claim}' --expect 'seconds_to_all < 0.1'"
+    )
+    assert status == 3 and "push holds ×" in text and "rounds of 0.5 s: broken in 3 of 3" in text
+    command = testbed.load().tables.manifest["command"]
+    stub = "testbed() { echo step; return 4; }; "  # each step is open
+    assert (
+        subprocess.run(["sh", "-c", stub + command], capture_output=True).stdout.count(b"step") == 2
+    )

@@ -46,6 +46,24 @@ def test_a_run_that_did_not_finish_has_no_figure_among_the_breaches() -> None:
     assert bounds._span(bound, [math.inf]) == ", by not finishing"
 
 
+def test_a_value_that_differs_by_rounding_is_at_the_limit() -> None:
+    assert Bound("seconds_to_all", most=0.7).keeps(7 * 0.1)
+    assert not Bound("seconds_to_all", least=0.3, strict=True).keeps(3 * 0.1)
+    assert not Bound("seconds_to_all", most=0.7).keeps(0.700000001)
+
+
+def test_a_limit_on_a_share_of_the_runs_is_that_share() -> None:
+    """97 of 100 runs: the binomial p is 0.0078 against 90%, and 0.00015 against 99.9%."""
+    tables = synthetic.latency((16,), 100, protocols={"push": synthetic.push})
+    tables.runs["reached_all"] = [1.0] * 97 + [0.0] * 3
+    limits = [{"least": 0.9}, {"least": 0.999}, {"least": 0.96}, {"most": 0.999}, {"most": 0.9}]
+    found = expectations.read("mine.toml", {"reached_all": limits})
+    tables.manifest["experiment"] = {"cells": [], "expect": [*map(asdict, found)]}
+    verdicts = bounds.judge(tables)
+    assert [*map(wording.word, verdicts)] == ["holds", "refuted", "open", "holds", "refuted"]
+    assert [bool(row.details[0]["change"]) for row in verdicts] == [0, 0, 1, 0, 0]
+
+
 def test_both_ends_of_a_range_count() -> None:
     found = verdicts(60, rounds_to_all={"least": 0, "most": 99}, rounds_to_half={"least": 9})
     assert found["rounds_to_all"].verdict == "supported"
