@@ -6,6 +6,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from itertools import groupby
 from typing import Any
 from weakref import WeakKeyDictionary
 
@@ -66,12 +67,20 @@ _cache: WeakKeyDictionary[RunTables, list[PlotCell]] = WeakKeyDictionary()
 
 def cells_of(tables: Iterable[RunTables]) -> list[PlotCell]:
     """Returns the cells of some run directories."""
-    cells = []
+    tables, cells = [*tables], []
     for run_tables in tables:
         if run_tables not in _cache:
             _cache[run_tables] = from_rows(run_tables, cell_summary.rows(run_tables))
-        cells += _cache[run_tables]
-    return add_verdicts(cells)
+    for _, together in groupby(tables, _identify_question):
+        cells += add_verdicts([cell for each in together for cell in _cache[each]])
+    return cells
+
+
+def _identify_question(tables: RunTables) -> tuple[object, ...]:
+    """Equal for the trials of a sweep. Results with another method or other claims are judged
+    apart, as on their own screens."""
+    claims = tables.manifest.get("experiment", {}).get("expect")
+    return tables.evidence, tables.manifest.get("engine"), claims
 
 
 def add_verdicts(cells: Sequence[PlotCell]) -> list[PlotCell]:

@@ -10,6 +10,7 @@ from matplotlib.figure import Figure
 
 import testbed
 from testbed.reports.plots import _numbers, _style
+from testbed.reports.plots._general.cells import cells_of
 from tests.unit.testbed.reports.plots import legibility
 
 QUIET = {"seed": 1, "plots": False, "progress": False}
@@ -77,6 +78,18 @@ def test_each_bound_has_a_panel_with_its_line_and_verdicts(bounded, size) -> Non
     assert read_heights(traffic, "cheapest") == [10]
     with _style.sized(size or ""), _style.style_context():
         assert legibility.faults(figure) == []
+
+
+@pytest.mark.long
+def test_results_with_other_bounds_keep_their_own_cheapest_cells(bounded, tmp_path: Path) -> None:
+    settings = {"nodes": 4, "retention": "counter", "k_counter": [6, 8], "repeats": 6, **QUIET}
+    expect = "traffic <= 30 in 50% of the runs"
+    other = testbed.simulate(
+        "latency", protocol="push", expect=expect, results=tmp_path, **settings
+    )
+    alone = [cell.cheapest for each in (bounded, other) for cell in cells_of([each.tables])]
+    assert sum(map(bool, alone)) == 2
+    assert [cell.cheapest for cell in cells_of([bounded.tables, other.tables])] == alone
 
 
 @pytest.mark.long
