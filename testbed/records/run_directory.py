@@ -356,8 +356,11 @@ def headline(run_dir: Path) -> str:
 def keep_headline(run_dir: Path, text: str) -> None:
     """Stores the summary of a run beside its tables, so that listing thousands of runs needs no
     analysis."""
-    atomic_files.write_atomically(run_dir / HEADLINE, f"{text}\n")
-    atomic_files.write_atomically(run_dir / _HEADLINE_VERSION_FILE, _HEADLINE_VERSION)
+    for name, content in ((HEADLINE, f"{text}\n"), (_HEADLINE_VERSION_FILE, _HEADLINE_VERSION)):
+        if (file := run_dir / name).is_symlink():  # a mere listing must not overwrite its target
+            with atomic_files.catch_write_errors(file):
+                file.unlink(missing_ok=True)
+        atomic_files.write_atomically(file, content)
 
 
 def current_headline(run_dir: Path) -> str:

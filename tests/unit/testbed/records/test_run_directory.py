@@ -31,6 +31,13 @@ def write_whole(folder: Path, experiment: str = "latency", seed: int = 7) -> Pat
         return directory.finish()
 
 
+def test_a_link_in_place_of_the_headline_is_not_followed(tmp_path: Path) -> None:
+    (notes := tmp_path / "notes").write_text("mine")
+    (tmp_path / run_directory.HEADLINE).symlink_to(notes)
+    run_directory.keep_headline(tmp_path, "Push won.")
+    assert (notes.read_text(), run_directory.current_headline(tmp_path)) == ("mine", "Push won.")
+
+
 def test_a_whole_run_is_read_back(tmp_path: Path) -> None:
     tables = run_directory.load(write_whole(tmp_path))
     assert tables.manifest["seed"] == 7
