@@ -513,7 +513,8 @@ def _thin_out(axis: Axis, along: str) -> None:
 def write_whole(file: Path, write: Callable[[Path], object]) -> None:
     """Writes a file under another name until it is complete, so that a killed command leaves no
     half plot."""
-    file = file.resolve() if file.is_file() else file  # a symbolic link stays
+    if file.is_file() or not file.exists():  # a symbolic link stays, unless it leads to a device
+        file = file.resolve()
     beside = file.with_name(f".partial-{file.name}")
     try:
         write(beside)

@@ -31,6 +31,12 @@ def test_a_plot_that_finds_no_room_leaves_the_one_before(tmp_path: Path) -> None
     assert [path.read_text() for path in tmp_path.iterdir()] == ["before"]
 
 
+def test_a_plot_is_written_through_a_link_whose_target_is_missing(tmp_path: Path) -> None:
+    (link := tmp_path / "overview.svg").symlink_to("paper.svg")
+    _style.write_whole(link, lambda path: path.write_text("new"))
+    assert link.is_symlink() and (tmp_path / "paper.svg").read_text() == "new"
+
+
 def test_a_long_title_stays_inside_its_figure() -> None:
     figure, _ = _style.canvas()
     _style.title(figure, "C6", "half of the nodes dead, or half the group with half the packets?")
