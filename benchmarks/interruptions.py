@@ -247,7 +247,7 @@ def series(
     plots.draw = lambda *_, **__: {}  # type: ignore[assignment]
     plots.sketches = lambda *_, **__: []  # type: ignore[assignment]
     claims.on_runs = claims.on_samples = cell_summary.rows = lambda *_, **__: []  # type: ignore[assignment]
-    provenance._run = lambda _: ""  # type: ignore[assignment]
+    provenance._read_command_output = lambda _: ""  # type: ignore[assignment]
     # Loads what commands load, once for all of them.
     simulated = experiment.load("latency", settings=["protocol=push", "nodes=8"], repeats=2)
     simulation.run(simulated, folder=work / "first", progress=progress.Progress(), seed=1)

@@ -28,17 +28,18 @@ _TUPLE = "(tuple)"
 
 
 def save(run_dir: Path, tables: RunTables) -> None:
-    """Writes what has been computed so far. A full disk is no error here."""
+    """Writes the summary and predictions computed so far into the run's cache file. A full disk is
+    no error here."""
     # A link in someone else's result must not make a mere reading overwrite a file.
     if len(tables.runs) > _MAX_RUNS or os.path.islink(run_dir / FILE):
         return
     with suppress(OSError, TypeError, atomic_files.ResultsError):
         content = {
-            "results": _encode(_computed.results.get(tables, {})),
+            "results": _encode_for_json(_computed.results.get(tables, {})),
             "predictions": _computed.predictions,
         }
         text = json.dumps(content, separators=(",", ":"))
-        atomic_files.write_atomically(run_dir / FILE, f"{_checksum(run_dir, text)}\n{text}")
+        atomic_files.write_atomically(run_dir / FILE, f"{_compute_checksum(run_dir, text)}\n{text}")
 
 
 def load_tables(run_dir: Path) -> RunTables:
@@ -47,47 +48,48 @@ def load_tables(run_dir: Path) -> RunTables:
     tables = run_directory.load(run_dir)
     with suppress(OSError, ValueError):
         checksum, _, text = (run_dir / FILE).read_text("utf-8").partition("\n")
-        if checksum == _checksum(run_dir, text):
-            content = json.loads(text, object_hook=_decode)
+        if checksum == _compute_checksum(run_dir, text):
+            content = json.loads(text, object_hook=_restore_tuple)
             _computed.results[tables] = content["results"] | _computed.results.get(tables, {})
             _computed.predictions.update(content["predictions"])
     return tables
 
 
-def _encode(value: Any) -> Any:
-    """Arrays become lists. Raises `TypeError` for any other value that JSON would change."""
+def _encode_for_json(value: Any) -> Any:
+    """Returns a value in a form for JSON: arrays become lists, and tuples are tagged. Raises
+    `TypeError` for a key that is not a string."""
     if isinstance(value, np.ndarray):
         return value.tolist()
     if isinstance(value, tuple):
-        return {_TUPLE: [*map(_encode, value)]}
+        return {_TUPLE: [*map(_encode_for_json, value)]}
     if isinstance(value, list):
-        return [*map(_encode, value)]
+        return [*map(_encode_for_json, value)]
     if isinstance(value, dict):
         if not all(isinstance(key, str) for key in value):
             raise TypeError(f"keys must be text: {[*value]}")
-        return {key: _encode(each) for key, each in value.items()}
+        return {key: _encode_for_json(each) for key, each in value.items()}
     return value
 
 
-def _decode(fields: dict[str, Any]) -> Any:
+def _restore_tuple(fields: dict[str, Any]) -> Any:
     return tuple(fields[_TUPLE]) if _TUPLE in fields else fields
 
 
-def _checksum(run_dir: Path, text: str) -> str:
-    """Of the code, of the run's records, and of the cache's own text."""
+def _compute_checksum(run_dir: Path, text: str) -> str:
+    """Returns a checksum of the testbed's code, the run's files and the cache's own text."""
     records = [run_dir / "manifest.json", run_dir / "health.json", *run_dir.glob("*.parquet")]
-    return f"{_crc_of_code():x} {_crc(records):x} {zlib.crc32(text.encode()):x}"
+    return f"{_compute_code_crc():x} {_compute_crc(records):x} {zlib.crc32(text.encode()):x}"
 
 
 @cache
-def _crc_of_code() -> int:
-    """A user's own metrics are files of the package too."""
+def _compute_code_crc() -> int:
+    """Returns the CRC of the testbed's Python files, which include a user's own metrics."""
     root = Path(__file__).parents[2]
     packages = ("agents", "testbed", "topologies")
-    return _crc(path for package in packages for path in (root / package).rglob("*.py"))
+    return _compute_crc(path for package in packages for path in (root / package).rglob("*.py"))
 
 
-def _crc(paths: Iterable[Path]) -> int:
+def _compute_crc(paths: Iterable[Path]) -> int:
     crc = 0
     for path in sorted(paths, key=str):
         with path.open("rb") as file:

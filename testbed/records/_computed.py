@@ -15,7 +15,8 @@ predictions: dict[str, Any] = {}
 
 
 def result(tables: RunTables, name: str, compute: Callable[[], _T]) -> _T:
-    """Computes a result of these tables once. The caller must not change it."""
+    """Returns the cached result `name` of these tables, calling `compute` the first time. The
+    caller must not change it."""
     known = results.setdefault(tables, {})
     if name not in known:
         known[name] = compute()
@@ -24,8 +25,8 @@ def result(tables: RunTables, name: str, compute: Callable[[], _T]) -> _T:
 
 
 def prediction(key: tuple[Any, ...], compute: Callable[[], _T]) -> _T:
-    """Computes a number or a list of numbers once that depends on nothing but the key, such as a
-    mean of the reference."""
+    """Returns the cached prediction for `key`, calling `compute` the first time. It is a number or
+    a list of numbers that depends only on the key, such as a mean of the reference."""
     if repr(key) not in predictions:
         predictions[repr(key)] = compute()
     value: _T = predictions[repr(key)]

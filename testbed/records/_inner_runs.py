@@ -19,7 +19,7 @@ _is_validating = False
 
 @contextmanager
 def validating() -> Iterator[None]:
-    """The experiments that are finished in this block belong to a validation."""
+    """Within this context, finished experiments are marked as belonging to a validation."""
     global _is_validating
     before, _is_validating = _is_validating, True
     try:
@@ -36,7 +36,8 @@ def mark_if_inner(run_dir: Path) -> bool:
 
 
 def is_inner(run_dir: Path) -> bool:
-    """Older versions left no mark, but their validations name their runs."""
+    """Returns whether a validation made this run directory. Older versions left no mark, so the
+    manifests of validations are searched too."""
     if (run_dir / _MARK).exists():
         return True
     name = run_dir.resolve().name

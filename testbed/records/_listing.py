@@ -26,7 +26,7 @@ _TOO_LONG = ("faults", "network")
 
 @dataclass(frozen=True)
 class StoredResult:
-    """docs/reference/json.md describes the fields."""
+    """One row in the list of stored results. docs/reference/json.md describes the fields."""
 
     name: str
     date: str
@@ -37,7 +37,8 @@ class StoredResult:
 
 
 def stored_results(results: Path) -> list[StoredResult]:
-    """The oldest first. A damaged result is listed as unreadable."""
+    """Returns the runs, sweeps and validations in a results folder, oldest first. A damaged one is
+    listed as unreadable."""
     try:
         folders = [*results.iterdir()]
     except FileNotFoundError:
@@ -51,7 +52,7 @@ def stored_results(results: Path) -> list[StoredResult]:
     for path in (path for folder in folders for path in folder.glob("*")):
         with suppress(FileNotFoundError):  # a run that ends meanwhile removes its folder
             if _is_result(path):
-                found.append(_read(path))
+                found.append(_describe_result(path))
     return sorted(found, key=lambda each: (each.date, each.name))
 
 
@@ -62,29 +63,33 @@ def _is_result(path: Path) -> bool:
     return any(os.path.isfile(path / name) for name in files)
 
 
-def _read(path: Path) -> StoredResult:
-    date = _date(path).isoformat(timespec="seconds")
-    result = StoredResult(f"{path.parent.name}/{path.name}", date, _size_bytes(path))
+def _describe_result(path: Path) -> StoredResult:
+    date = _find_date(path).isoformat(timespec="seconds")
+    result = StoredResult(f"{path.parent.name}/{path.name}", date, _measure_size_bytes(path))
     try:
         if run_directory.is_complete_run(path):
             manifest = schema_checks.document(path / run_directory.MANIFEST)
             if "experiment" in manifest:
-                return _of_run(result, manifest)
-            return _of_validation(result, manifest, path.parents[1])
+                return _add_run_details(result, manifest)
+            return _add_validation_details(result, manifest, path.parents[1])
         if unfinished.is_unfinished(path):
             with (path / LINES).open("rb") as lines:
-                return replace(_of_run(result, json.loads(lines.readline())), state="unfinished")
-        return _of_sweep(result, path)
+                return replace(
+                    _add_run_details(result, json.loads(lines.readline())), state="unfinished"
+                )
+        return _add_sweep_details(result, path)
     except (TestbedError, OSError, ValueError, LookupError, TypeError, AttributeError):
         return replace(result, state="unreadable")
 
 
-def _of_run(result: StoredResult, manifest: Mapping[str, Any]) -> StoredResult:
-    varied = _varied([_settings(cell) for cell in manifest["experiment"]["cells"]])
+def _add_run_details(result: StoredResult, manifest: Mapping[str, Any]) -> StoredResult:
+    varied = _find_varied_settings(
+        [_flatten_settings(cell) for cell in manifest["experiment"]["cells"]]
+    )
     return replace(result, evidence=str(manifest["evidence"]), varied=varied)
 
 
-def _of_validation(
+def _add_validation_details(
     result: StoredResult, manifest: Mapping[str, Any], results: Path
 ) -> StoredResult:
     evidence = set() if manifest["runs"] else {"simulated"}  # models need no runs
@@ -96,18 +101,18 @@ def _of_validation(
     return replace(result, evidence=" and ".join(sorted(evidence)), varied=claims)
 
 
-def _of_sweep(result: StoredResult, path: Path) -> StoredResult:
+def _add_sweep_details(result: StoredResult, path: Path) -> StoredResult:
     plan = schema_checks.document(path / run_directory.SWEEP)
     points = [trial["point"] for trial in sorted(plan["trials"], key=lambda each: each["index"])]
-    varied = {key: _distinct(point[key] for point in points) for key in points[0]}
+    varied = {key: _list_distinct(point[key] for point in points) for key in points[0]}
     finished = run_directory.complete_runs(path)
     if finished:  # each trial has a grid of its own
-        varied = {**_of_run(result, schema_checks.document(finished[0])).varied, **varied}
+        varied = {**_add_run_details(result, schema_checks.document(finished[0])).varied, **varied}
     state = "complete" if len(finished) >= len(points) else "unfinished"
     return replace(result, evidence=str(plan["evidence"]), varied=varied, state=state)
 
 
-def _settings(cell: Mapping[str, Any]) -> dict[str, Any]:
+def _flatten_settings(cell: Mapping[str, Any]) -> dict[str, Any]:
     settings = {key: cell[key] for key in _GRID}
     for group, prefix in _GROUPS.items():
         settings |= {prefix + key: value for key, value in cell[group].items()}
@@ -118,13 +123,14 @@ def _settings(cell: Mapping[str, Any]) -> dict[str, Any]:
     return settings | {key: cell.get(key) for key in _TOO_LONG}
 
 
-def _varied(cells: Sequence[Mapping[str, Any]]) -> dict[str, list[Any]]:
-    """Leaves out settings that follow from earlier ones, such as the defaults of each protocol."""
+def _find_varied_settings(cells: Sequence[Mapping[str, Any]]) -> dict[str, list[Any]]:
+    """Returns the values of each setting that differs between cells. Settings that follow from
+    earlier ones, such as the defaults of each protocol, are left out."""
     varied = {}
     points: list[tuple[str, ...]] = [()] * len(cells)
     keys = dict.fromkeys(key for cell in cells for key in cell)
     for key in sorted(keys, key=_TOO_LONG.__contains__):
-        values = _distinct(cell[key] for cell in cells if key in cell)
+        values = _list_distinct(cell[key] for cell in cells if key in cell)
         if len(values) > 1:
             finer = [(*at, repr(cell.get(key))) for at, cell in zip(points, cells, strict=True)]
             if key in _GRID or len({*finer}) > len({*points}):
@@ -132,22 +138,23 @@ def _varied(cells: Sequence[Mapping[str, Any]]) -> dict[str, list[Any]]:
     return varied
 
 
-def _distinct(values: Iterable[Any]) -> list[Any]:
+def _list_distinct(values: Iterable[Any]) -> list[Any]:
     return [*{repr(value): value for value in values}.values()]
 
 
-def _date(path: Path) -> datetime:
-    """From the name if that has one, because a copy has new times."""
+def _find_date(path: Path) -> datetime:
+    """Returns the date of a result. The time in its name is preferred, because a copied folder has
+    a new modification time."""
     with suppress(ValueError):
         stamp = path.name.removeprefix(unfinished.PREFIX).partition("-")[0]
         return datetime.strptime(stamp, "%Y%m%dT%H%M%S.%fZ").replace(tzinfo=UTC)
     if trials := run_directory.complete_runs(path):
-        return _date(trials[0].parent)
+        return _find_date(trials[0].parent)
     return datetime.fromtimestamp(path.stat().st_mtime, UTC)
 
 
-def _size_bytes(path: Path) -> int:
-    """As `du` counts it."""
+def _measure_size_bytes(path: Path) -> int:
+    """Returns the disk space that a folder takes, as `du` counts it."""
     blocks = 0
     for entry in (path, *path.rglob("*")):
         with suppress(OSError):

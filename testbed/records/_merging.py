@@ -41,18 +41,18 @@ def merge_stored_run(
     for name in COLUMNS:
         old = getattr(stored, name)
         old = old.assign(cell=old["cell"].map(indices)) if "cell" in old else old
-        new = _renumbered(pd.read_parquet(directory.partial / f"{name}.parquet"), offsets)
-        table = _concatenated(old, new)
+        new = _renumber_rows(pd.read_parquet(directory.partial / f"{name}.parquet"), offsets)
+        table = _concatenate_tables(old, new)
         directory.write_table(name, table)
         if name == "runs":
-            state = _merged_health(table, stored.health, state)
+            state = _merge_health(table, stored.health, state)
     _copy_files(stored_dir, stored.manifest, directory.partial)
-    return _merged_manifest(stored.manifest, manifest, offsets, indices), dict(state)
+    return _merge_manifests(stored.manifest, manifest, offsets, indices), dict(state)
 
 
 def describe_looks(manifest: Mapping[str, Any]) -> list[str]:
-    """For an extended result, a warning of its error rate. By Bonferroni's inequality, k looks at
-    growing data err at most k times as often as one."""
+    """Returns a warning that an extended result has a higher error rate; none for other results. By
+    Bonferroni's inequality, k analyses of growing data err at most k times as often as one."""
     if "extends" not in manifest:
         return []
     looks = len(manifest["arguments"])
@@ -63,7 +63,7 @@ def describe_looks(manifest: Mapping[str, Any]) -> list[str]:
     ]
 
 
-def _renumbered(table: pd.DataFrame, offsets: Mapping[str, int]) -> pd.DataFrame:
+def _renumber_rows(table: pd.DataFrame, offsets: Mapping[str, int]) -> pd.DataFrame:
     shifted = {name: table[name] + offsets[name] for name in ("batch", "boot") if name in table}
     # An idle batch and a driver's own events belong to no run, and keep their 0.
     for name in {"run", "first_run"} & {*table}:
@@ -71,14 +71,14 @@ def _renumbered(table: pd.DataFrame, offsets: Mapping[str, int]) -> pd.DataFrame
     return table.assign(**shifted)
 
 
-def _concatenated(old: pd.DataFrame, new: pd.DataFrame) -> pd.DataFrame:
+def _concatenate_tables(old: pd.DataFrame, new: pd.DataFrame) -> pd.DataFrame:
     if old.empty or new.empty:  # an empty table has no types
         return new if old.empty else old
     table = pd.concat([old, new], ignore_index=True)
     return table.astype(dict.fromkeys(old.select_dtypes("category"), "category"))
 
 
-def _merged_health(runs: pd.DataFrame, old: Mapping[str, Any], new: Mapping[str, Any]) -> Document:
+def _merge_health(runs: pd.DataFrame, old: Mapping[str, Any], new: Mapping[str, Any]) -> Document:
     computed = {"ok", "reasons", "unexplained", "runs", "voided", *health.GATES}
     notes = {
         name: old[name] + new[name] if name in old and name in new else value
@@ -88,7 +88,7 @@ def _merged_health(runs: pd.DataFrame, old: Mapping[str, Any], new: Mapping[str,
     return health.summarize(runs, [*old["unexplained"], *new["unexplained"]], notes)
 
 
-def _merged_manifest(
+def _merge_manifests(
     old: Mapping[str, Any],
     new: Mapping[str, Any],
     offsets: Mapping[str, int],
@@ -112,16 +112,16 @@ def _merged_manifest(
         **{name: new[name] for name in ("arguments", "repeat", "machine", "tools", "sysctls")},
         "metrics": new["metrics"],
         "experiment": {**new["experiment"], "cells": cells},
-        **_merged_files(old, new),
+        **_merge_file_entries(old, new),
         "extends": {name: extends[name] for name in ("run", "renumberings")},
         "boots": [*old["boots"], *boots],
         "timelines": timelines,
     }
 
 
-def _merged_files(old: Mapping[str, Any], new: Mapping[str, Any]) -> Document:
-    """The entries on the user's files. A file that has a stored copy is not needed at the path
-    where the extension has found it."""
+def _merge_file_entries(old: Mapping[str, Any], new: Mapping[str, Any]) -> Document:
+    """Merges the entries of two manifests on the user's files. A file that has a stored copy is not
+    needed at the path where the extension has found it."""
     copied = {(Path(n).name, old["sources"][n]) for n in old["sources"].keys() - old["not_copied"]}
     needless = {n for n in new["not_copied"] if (Path(n).name, new["sources"][n]) in copied}
     return {
@@ -134,7 +134,8 @@ def _merged_files(old: Mapping[str, Any], new: Mapping[str, Any]) -> Document:
 
 
 def _copy_files(stored_dir: Path, stored: Mapping[str, Any], folder: Path) -> None:
-    """A private file that somebody has put among the stored copies stays there."""
+    """Copies the stored run's sources, logs and packet captures into `folder`. Sources that its
+    manifest lists as not copied, such as private files, are left out."""
     with atomic_files.catch_write_errors(folder):
         for name in stored["sources"].keys() - stored["not_copied"].keys():
             copy = Path(_sources.FOLDER, name)

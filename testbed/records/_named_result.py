@@ -10,7 +10,8 @@ from testbed.records import run_directory
 
 
 def find_result(name: str, results: Path) -> Path:
-    """`latest` is never a sweep, and scripts rely on that. So a `Notice` names a newer sweep."""
+    """Returns the folder of the run or sweep that `name` stands for. Scripts rely on `latest` never
+    being a sweep, so a newer sweep only gets a `Notice`."""
     if sweep := run_directory.sweep(name, results):
         return sweep
     sweeps = results.glob("sweeps/*") if name == run_directory.LATEST else ()

@@ -10,8 +10,9 @@ from testbed.experiment._sources import FOLDER, PLACEHOLDER
 
 
 def repeat_command(manifest: Mapping[str, Any]) -> str:
-    """The shell command to give inside the directory; empty if the manifest has none. An extended
-    result takes one command for each step, which go on after the status of a verdict."""
+    """Returns the shell command that repeats a result from inside its directory; "" if the manifest
+    has none. An extended result has one command for each step, and a step's verdict does not stop
+    the next one."""
     steps = [
         shlex.join(str(word).replace(PLACEHOLDER, f"./{FOLDER}") for word in words)
         for words in manifest.get("repeat", ())

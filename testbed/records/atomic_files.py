@@ -55,12 +55,13 @@ class ResultsError(TestbedError):
         return "".join(self.args)
 
     def keeping(self, what: str) -> ResultsError:
-        """The same error with another end of the message: it says what is kept."""
+        """Returns a copy of this error that ends with `what`, a note on which results are kept,
+        instead of suggesting another folder."""
         return ResultsError(f"{self.args[0]}; {what}")
 
 
 def shortage(error: Exception) -> str:
-    """The resource that was missing when this error was raised, with the remedy; "" for other
+    """Names the resource that an error shows to be exhausted, with the remedy. Returns "" for other
     errors."""
     number = errno.ENOMEM if isinstance(error, MemoryError) else getattr(error, "errno", None)
     if number not in SHORTAGES:
@@ -71,8 +72,8 @@ def shortage(error: Exception) -> str:
 
 @contextmanager
 def catch_shortage(what: str) -> Iterator[None]:
-    """Turns a lack of memory, files or room in the body into an error that names `what` is made,
-    and the remedy."""
+    """Turns a lack of memory, file descriptors or disk space into a `TestbedError` with the remedy.
+    The message names the error's file, or else `what`."""
     try:
         yield
     except (OSError, MemoryError) as error:
@@ -85,8 +86,7 @@ def catch_shortage(what: str) -> Iterator[None]:
 
 @contextmanager
 def catch_write_errors(path: Path) -> Iterator[None]:
-    """Turns errors of the system into `ResultsError`. The body of the `with` writes to that
-    place."""
+    """Turns an `OSError` in the body, which writes to `path`, into a `ResultsError`."""
     try:
         yield
     except OSError as error:
@@ -165,17 +165,17 @@ def chown_to_sudo_user(path: Path) -> None:
 def handing_over(folder: Path) -> Iterator[None]:
     """Makes the user who called sudo the owner of the folder and of the files that the body makes
     there, but not of older files."""
-    before = _entries(folder)
+    before = _list_inodes(folder)
     try:
         yield
     finally:
-        for path, _ in _entries(folder) - before:
+        for path, _ in _list_inodes(folder) - before:
             chown_to_sudo_user(path)
 
 
-def _entries(folder: Path) -> set[tuple[Path, int]]:
-    """All files with their inodes. A file that is written again keeps its name and gets another
-    inode."""
+def _list_inodes(folder: Path) -> set[tuple[Path, int]]:
+    """Returns the path and inode of a folder and of everything below it. A file that is replaced
+    keeps its path and gets another inode."""
     entries = set()
     for path in (folder, *folder.rglob("*")):
         with suppress(FileNotFoundError):
@@ -189,8 +189,8 @@ def write_atomically(path: Path, text: str) -> None:
 
 
 def write_atomically_by(path: Path, write: Callable[[Path], object]) -> None:
-    """The same for a file that `write` writes. A symbolic link stays, and its target is written.
-    Raises `ResultsError`."""
+    """Lets `write` fill a temporary file, and renames that to `path`. A symbolic link stays, and
+    its target is written. Raises `ResultsError`."""
     with catch_write_errors(path):
         with suppress(FileNotFoundError):  # `stat` raises for a link that the kernel protects
             if stat.S_IFMT(path.stat().st_mode) in (stat.S_IFCHR, stat.S_IFIFO):
@@ -198,7 +198,7 @@ def write_atomically_by(path: Path, write: Callable[[Path], object]) -> None:
                 return
         path = path.resolve()
         partial = path.with_name(f"{PARTIAL}{path.name}")
-        lock = _held(partial)
+        lock = _create_and_lock(partial)
         try:
             write(partial)
             fsync(partial)
@@ -213,11 +213,11 @@ def write_atomically_by(path: Path, write: Callable[[Path], object]) -> None:
 
 @contextmanager
 def plots_lock(folder: Path) -> Iterator[None]:
-    """The body draws plots into the folder. It waits until no other command does."""
+    """Locks a folder of plots for the body, waiting until no other command draws into it."""
     file = folder / f"{PARTIAL}lock"
     with catch_write_errors(folder), handing_over(folder):
         folder.mkdir(exist_ok=True)
-        lock = _held(file)
+        lock = _create_and_lock(file)
         try:
             yield
         finally:
@@ -227,8 +227,8 @@ def plots_lock(folder: Path) -> Iterator[None]:
             os.close(lock)
 
 
-def _held(file: Path) -> int:
-    """Makes a file and locks it. Returns the lock.
+def _create_and_lock(file: Path) -> int:
+    """Creates a file and locks it. Returns the descriptor that holds the lock.
 
     Another command may rename or remove the file while this waits for the lock. Then it is made
     again.
@@ -252,7 +252,7 @@ def fsync(path: Path) -> None:
 
 
 def sync(descriptor: int) -> None:
-    """The same for an open file."""
+    """Waits until the disk has an open file. A file system without fsync is no error."""
     try:
         os.fsync(descriptor)
     except OSError as error:
@@ -261,7 +261,8 @@ def sync(descriptor: int) -> None:
 
 
 def spare_folders() -> Iterator[Path]:
-    """New folders, possibly on other disks. /var/tmp survives a reboot, /tmp may not."""
+    """Yields new temporary folders as fallbacks, possibly on other disks. /var/tmp comes before
+    /tmp, because it survives a reboot."""
     for place in (os.environ.get("TMPDIR"), "/var/tmp", "/tmp", ".", os.path.expanduser("~")):
         if place and not lab_boundary.is_private_path(Path(place)):
             with suppress(OSError):
@@ -271,7 +272,8 @@ def spare_folders() -> Iterator[Path]:
 
 
 def locked(folder: Path) -> int:
-    """Makes a folder and locks it. Returns the lock, which shows that its run is alive.
+    """Makes a folder and locks it, which shows that its run is alive. Returns the lock's
+    descriptor.
 
     The lock ends with the process that holds it. Before the lock is taken, another run may take the
     folder for abandoned and remove it. Then it is made again.
@@ -283,8 +285,8 @@ def locked(folder: Path) -> int:
 
 
 def lock_of(directory: Path, flags: int = 0) -> int:
-    """The lock of a directory. It is -1 if the directory is gone, or if it is locked and `flags`
-    say not to wait.
+    """Locks a directory, and returns the lock's descriptor. Returns -1 if the directory is gone, or
+    if it is locked and `flags` say not to wait.
 
     A directory that was removed while this waited for its lock is gone, even if a new one has the
     same name.

@@ -90,7 +90,7 @@ class Checkpoints:
         self, parts: int, tables: Mapping[str, pd.DataFrame], run: int | None = None
     ) -> None:
         """Atomically replaces the rows that the last `parts` checkpoints added to these tables.
-        With `run`, the last of them is the checkpoint that has this fact."""
+        With `run`, the replaced checkpoints end at the one whose last run has this number."""
         end, facts = len(self), {} if run is None else {"run": run}
         if facts:
             end = [part["facts"].get("run") for part in self._parts].index(run) + 1
@@ -101,13 +101,13 @@ class Checkpoints:
     def add_file(self, name: str, text: bytes) -> None:
         """Adds a file, such as a log, for the run directory. `name` is a relative path."""
 
-        def write() -> None:
+        def write_file() -> None:
             path = self.files / name
             with atomic_files.catch_write_errors(path):
                 atomic_files.make(path.parent)
                 path.write_bytes(text)
 
-        self._write_or_move(write)
+        self._write_or_move(write_file)
 
     @property
     def files(self) -> Path:
@@ -167,10 +167,10 @@ class Checkpoints:
             for start in range(0, max(len(table), 1), ROWS):
                 stream = _encode_stream(table.iloc[start : start + ROWS])
                 length = stream.size.to_bytes(_LENGTH_PREFIX_BYTES, "little")
-                sizes[name] = self._write(name, sizes.get(name, 0), length, stream)
+                sizes[name] = self._write_at(name, sizes.get(name, 0), length, stream)
         is_sync_due = time.monotonic() - self._last_sync_s > SYNC_S
         if is_sync_due:
-            self._sync(*tables)
+            self._fsync_files(*tables)
         part = {
             "sizes": sizes,
             "facts": facts,
@@ -179,11 +179,11 @@ class Checkpoints:
         self._append_index_line(part)
         self._parts.append(part)
         if is_sync_due:
-            self._sync(LINES)
+            self._fsync_files(LINES)
             self._last_sync_s = time.monotonic()
 
     def _get_table_sizes(self, parts: int) -> dict[str, int]:
-        """Returns the size of each table's file after so many checkpoints."""
+        """Returns the size of each table's file after the first `parts` checkpoints."""
         return dict(self._parts[parts - 1]["sizes"]) if parts > 0 else {}
 
     def _sort_parts(self) -> list[int]:
@@ -195,7 +195,7 @@ class Checkpoints:
 
     def _append_index_line(self, line: Mapping[str, Any]) -> None:
         text = json.dumps(line, default=str).encode() + b"\n"
-        self._index_size = self._write(LINES, self._index_size, text)
+        self._index_size = self._write_at(LINES, self._index_size, text)
 
     def _get_file(self, name: str) -> FileIO:
         """Returns the open file of a table, or of the index. It stays readable if its folder is
@@ -211,8 +211,8 @@ class Checkpoints:
             self._open_files[name] = FileIO(descriptor, "r+" if self._flags else "r")
         return self._open_files[name]
 
-    def _write(self, name: str, position: int, *buffers: Any) -> int:
-        """Writes at a position of a file. Returns the position after it."""
+    def _write_at(self, name: str, position: int, *buffers: Any) -> int:
+        """Writes `buffers` at a position of a file. Returns the position after them."""
         with atomic_files.catch_write_errors(self.folder or Path(tempfile.gettempdir())):
             file = self._get_file(name)
             file.seek(position)
@@ -222,7 +222,7 @@ class Checkpoints:
                     unwritten = unwritten[file.write(unwritten) :]
             return file.tell()
 
-    def _sync(self, *names: str) -> None:
+    def _fsync_files(self, *names: str) -> None:
         with atomic_files.catch_write_errors(self.folder or Path(tempfile.gettempdir())):
             for name in names:
                 atomic_files.sync(self._get_file(name).fileno())

@@ -18,11 +18,11 @@ RUN_KEPT = ("user", "media")
 
 
 def inside() -> bool:
-    """True in every process of a lab, also after an exec."""
+    """Returns whether this process runs in a lab. That also holds after an exec."""
     return MARK in os.environ and os.environ[MARK] == os.readlink("/proc/self/ns/pid")
 
 
 def is_private_path(path: Path) -> bool:
-    """Whether a path is private to the lab. Files there are lost when the lab ends."""
+    """Returns whether a path is private to the lab. Files there are lost when the lab ends."""
     parts = path.resolve().parts
     return parts[:2] == ("/", "run") and parts[2:3] not in [(name,) for name in RUN_KEPT]

@@ -39,8 +39,8 @@ _FEW_COUNTERS = 64
 
 @dataclass(frozen=True, slots=True)
 class Measurement:
-    """The load during the rows of a batch up to its row number `part`, since the measurement
-    before."""
+    """The load of all routers and links since the previous measurement. It ends with the row number
+    `part` of its batch."""
 
     cell: Cell
     batch: int
@@ -51,15 +51,15 @@ class Measurement:
 
 
 def data_types(cell: Cell) -> set[int]:
-    """The types of the messages that carry data."""
+    """Returns the type numbers of the messages that carry data in a cell's protocol."""
     return {kind for kind, each in catalog.load(cell.protocol_source).messages.items() if each.DATA}
 
 
 def amounts_of(
     graph: Graph, counts: Iterable[Count], data: Container[int], *, with_own: bool = False
 ) -> Amounts:
-    """The sums of the kernel's counts. `data` are the `data_types`. `with_own` adds the two further
-    columns of `Amounts`."""
+    """Sums the kernel's counts into packets and bytes for each router and link. `data` has the
+    message types that carry data. `with_own` adds the two further columns of `Amounts`."""
     subnets = {subnet.name for subnet in graph.subnets}
     sums: dict[int, list[int]] = {}
     for count in counts:
@@ -80,17 +80,18 @@ def amounts_of(
 
 
 def boundaries(periods: int, least: int = 1, runs: int = 1) -> list[int]:
-    """The periods of saturated runs after which all routers are read, from 0. They are `least`
-    periods apart or more, if the runs are that long. Each of the `runs` is measured by itself."""
+    """Returns the periods of a saturated run after which all routers are read, beginning with 0.
+    They are `least` periods apart or more, if the runs are that long. Each of the `runs` is
+    measured by itself."""
     parts = max(1, min(math.ceil(MEASUREMENTS / runs), periods // least))
     return [part * periods // parts for part in range(parts + 1)]
 
 
 def tables(measurements: Sequence[Measurement]) -> dict[str, pd.DataFrame]:
-    """The two tables; none without measurements."""
+    """Returns the tables `routers` and `links` by name; none without measurements."""
     cells = {each.cell.index: each.cell for each in measurements}
     parts = [
-        _of_cell(cell, [each for each in measurements if each.cell.index == index])
+        _make_cell_tables(cell, [each for each in measurements if each.cell.index == index])
         for index, cell in cells.items()
     ]
     return {
@@ -100,7 +101,9 @@ def tables(measurements: Sequence[Measurement]) -> dict[str, pd.DataFrame]:
     }
 
 
-def _of_cell(cell: Cell, measurements: Sequence[Measurement]) -> tuple[pd.DataFrame, pd.DataFrame]:
+def _make_cell_tables(
+    cell: Cell, measurements: Sequence[Measurement]
+) -> tuple[pd.DataFrame, pd.DataFrame]:
     graph = cell.graph()
     amounts, own = np.split(np.stack([each.amounts for each in measurements]), [4], axis=2)
     rounds = np.stack([np.broadcast_to(each.rounds, len(graph.routers)) for each in measurements])
@@ -109,7 +112,7 @@ def _of_cell(cell: Cell, measurements: Sequence[Measurement]) -> tuple[pd.DataFr
     split = amounts * math.nan if catalog.find(cell.protocol_source) else amounts.astype(float)
     values = [*np.moveaxis(amounts[..., :2] + amounts[..., 2:], 2, 0), *np.moveaxis(split, 2, 0)]
 
-    def frame(places: slice, **names: Sequence[str]) -> pd.DataFrame:
+    def make_table(places: slice, **names: Sequence[str]) -> pd.DataFrame:
         size = len(names["label"])
         columns: dict[str, Any] = {
             "batch": np.repeat([each.batch for each in measurements], size),
@@ -125,7 +128,7 @@ def _of_cell(cell: Cell, measurements: Sequence[Measurement]) -> tuple[pd.DataFr
 
     titles = {router.name: router.title for router in graph.routers}
     directions = [*graph.places][len(titles) :]
-    links = frame(
+    links = make_table(
         slice(len(titles), None),
         link=[graph.link(*ends).name for ends in directions],
         label=[link_label(*(titles[end] for end in sorted(ends))) for ends in directions],
@@ -134,7 +137,7 @@ def _of_cell(cell: Cell, measurements: Sequence[Measurement]) -> tuple[pd.DataFr
     )
     if own.size and not graph.cores:
         links[["own_packets", "own_bytes"]] = own[:, len(titles) :].reshape(-1, 2).astype(float)
-    routers = frame(slice(len(titles)), router=[*titles], label=[*titles.values()])
+    routers = make_table(slice(len(titles)), router=[*titles], label=[*titles.values()])
     if own.size and graph.detour_routers:
         returned = own[:, : len(titles)].reshape(-1, 2)
         routers[["returned_packets", "returned_bytes"]] = np.where(returned < 0, math.nan, returned)

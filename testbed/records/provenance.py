@@ -39,28 +39,27 @@ TOOLS = (("nft", "--version"), ("tc", "-V"), ("ip", "-V"))
 
 
 def describe(protocols: Iterable[str] = ()) -> dict[str, Any]:
-    """The part of a manifest that does not depend on the experiment, except for the hash of the
-    code.
+    """Returns the manifest's entries on the code, the command, the tools and the machine.
 
     `protocols` may be a user's files, which the hash then includes.
     """
     hashed = code_hash(protocols)
     return {
         "code": hashed,
-        **_origin(hashed),
-        **_stale(),
+        **_read_git_state(hashed),
+        **_report_stale_modules(),
         "command": shlex.join(["testbed", *sys.argv[1:]]),
         "kernel": platform.release(),
         "python": platform.python_version(),
-        "packages": {name: _version(name) for name in PACKAGES},
-        "tools": {name: _first_line(name, flag) for name, flag in TOOLS},
-        "sysctls": {name.replace("/", "."): _sysctl(name) for name in SYSCTLS},
+        "packages": {name: _find_package_version(name) for name in PACKAGES},
+        "tools": {name: _read_first_output_line(name, flag) for name, flag in TOOLS},
+        "sysctls": {name.replace("/", "."): _read_sysctl(name) for name in SYSCTLS},
         "machine": {
             "architecture": platform.machine(),
-            "cpu": _cpu(),
+            "cpu": _read_cpu_model(),
             "cores": machine.processors(),
             "memory_mb": machine.memory_bytes() // 2**20,
-            "root": _caller() == 0,
+            "root": _find_caller_uid() == 0,
         },
     }
 
@@ -69,14 +68,14 @@ _imported: dict[str, Hashable] = {}
 """The state of the file of each of our modules, when a run first found the module imported."""
 
 
-def _stale() -> dict[str, list[str]]:
-    """Warns of our own modules whose files have changed since, and names them for the manifest.
-    Python keeps running their old code."""
+def _report_stale_modules() -> dict[str, list[str]]:
+    """Warns of the testbed's modules whose files were edited after their import, because Python
+    keeps running the old code. Returns the manifest's entry that names them."""
     names = []
     for name, module in list(sys.modules.items()):
         ours = name.partition(".")[0] in ("testbed", "agents", "topologies")
         if ours and (file := getattr(module, "__file__", None)) and name == module.__name__:
-            state = _state(file)
+            state = _stat_file(file)
             if _imported.setdefault(file, state) != state:
                 names.append(name)
     if not names:
@@ -91,38 +90,44 @@ def _stale() -> dict[str, list[str]]:
 
 
 @cache
-def _origin(_code: str) -> dict[str, Any]:
-    """Asks git once for each hash of the code, because git takes longer than a small simulation."""
+def _read_git_state(_code: str) -> dict[str, Any]:
+    """Returns the commit, and whether files are modified. The result is cached for each hash of the
+    code, because git takes longer than a small simulation."""
     return {"commit": commit.commit(), "modified": commit.modified()}
 
 
 def code_hash(more: Iterable[str | Path] = ()) -> str:
-    """A hash of all files that decide what a run does and how it is judged, and of `more` files.
+    """Returns a hash of all files that decide what a run does and how it is judged, and of `more`
+    files.
 
     The commit alone is not enough, because files may have been changed since.
     """
-    own = (*_sources((".py", ".toml", ".csv")), str(commit.set_up_file("requirements.lock")))
-    digest = _own_digest(own, (*map(_state, own),)).copy()
-    _add(digest, sorted(set(map(Path, more))))
+    own = (
+        *_walk_source_files((".py", ".toml", ".csv")),
+        str(commit.set_up_file("requirements.lock")),
+    )
+    digest = _hash_own_files(own, (*map(_stat_file, own),)).copy()
+    _add_files_to_digest(digest, sorted(set(map(Path, more))))
     return digest.hexdigest()[:16]
 
 
 def files_hash(files: Iterable[str | Path]) -> str:
-    """A hash of these files alone."""
+    """Returns a hash of the names and contents of these files, without the testbed's code."""
     digest = hashlib.sha256()
-    _add(digest, files)
+    _add_files_to_digest(digest, files)
     return digest.hexdigest()
 
 
 @lru_cache(maxsize=1)
-def _own_digest(files: tuple[str, ...], _states: Hashable) -> hashlib._Hash:
-    """Each run of a sweep asks, so the files are only read again if one has changed."""
+def _hash_own_files(files: tuple[str, ...], _states: Hashable) -> hashlib._Hash:
+    """Returns the digest of the testbed's own files. Each run of a sweep needs it, so it is cached
+    until the files' `_states` change."""
     digest = hashlib.sha256()
-    _add(digest, files)
+    _add_files_to_digest(digest, files)
     return digest
 
 
-def _state(path: str) -> Hashable:
+def _stat_file(path: str) -> Hashable:
     try:
         status = os.stat(path)
     except OSError:
@@ -130,7 +135,7 @@ def _state(path: str) -> Hashable:
     return status.st_ino, status.st_size, status.st_ctime_ns
 
 
-def _add(digest: hashlib._Hash, files: Iterable[str | Path]) -> None:
+def _add_files_to_digest(digest: hashlib._Hash, files: Iterable[str | Path]) -> None:
     for path in files:
         if os.path.isfile(path):
             with open(path, "rb", buffering=0) as file:
@@ -139,13 +144,14 @@ def _add(digest: hashlib._Hash, files: Iterable[str | Path]) -> None:
 
 
 def sources(*suffixes: str) -> list[Path]:
-    """The files of the packages with these suffixes, sorted by `place`. A clone and a wheel have
-    the same ones."""
-    return [*map(Path, _sources(suffixes))]
+    """Returns the testbed's files with these suffixes, sorted by their paths in a clone. A clone
+    and a wheel have the same ones."""
+    return [*map(Path, _walk_source_files(suffixes))]
 
 
-def _sources(suffixes: tuple[str, ...]) -> Iterator[str]:
-    """`sources` as strings. Each run needs them, and pathlib would take ten times as long."""
+def _walk_source_files(suffixes: tuple[str, ...]) -> Iterator[str]:
+    """Yields the paths of the testbed's files with these suffixes, as strings. Each run needs them,
+    and pathlib would take ten times as long."""
     own = REPOSITORY / "testbed"
     packages = {own.name: own} | {name: commit.set_up_file(name) for name in commit.BESIDE}
     for _, package in sorted(packages.items()):
@@ -158,14 +164,15 @@ def _sources(suffixes: tuple[str, ...]) -> Iterator[str]:
 
 
 def place(source: Path) -> str:
-    """The path of one of `sources` in a clone."""
+    """Returns the relative path that one of the testbed's files has in a clone."""
     packed = REPOSITORY / "testbed" / "clone"
     above = packed if packed in source.parents else REPOSITORY
     return source.relative_to(above).as_posix()
 
 
-def _caller() -> int:
-    """The user who gave the command. Inside a lab, every user is called root."""
+def _find_caller_uid() -> int:
+    """Returns the id of the user who gave the command, as seen outside the lab. Inside a lab, every
+    user is called root."""
     user = os.getuid()
     if not lab_boundary.inside():
         return user
@@ -177,7 +184,7 @@ def _caller() -> int:
 
 
 @cache
-def _version(package: str) -> str:
+def _find_package_version(package: str) -> str:
     if version := getattr(sys.modules.get(package), "__version__", None):
         return str(version)  # its metadata would take 3 ms to read
     try:
@@ -187,11 +194,11 @@ def _version(package: str) -> str:
 
 
 @cache
-def _first_line(*command: str) -> str:
-    return _run(list(command)).split("\n")[0] or "missing"
+def _read_first_output_line(*command: str) -> str:
+    return _read_command_output(list(command)).split("\n")[0] or "missing"
 
 
-def _run(command: list[str]) -> str:
+def _read_command_output(command: list[str]) -> str:
     try:
         done = subprocess.run(command, capture_output=True, text=True, timeout=10, check=False)
     except (OSError, subprocess.TimeoutExpired):
@@ -199,16 +206,16 @@ def _run(command: list[str]) -> str:
     return (done.stdout or done.stderr).strip() if done.returncode == 0 else ""
 
 
-def _sysctl(name: str) -> str | None:
+def _read_sysctl(name: str) -> str | None:
     try:
         return Path("/proc/sys", name).read_text().strip()
     except OSError:
         return None
 
 
-def _cpu() -> str:
+def _read_cpu_model() -> str:
     if sys.platform == "darwin":
-        return _first_line("sysctl", "-n", "machdep.cpu.brand_string")
+        return _read_first_output_line("sysctl", "-n", "machdep.cpu.brand_string")
     for line in Path("/proc/cpuinfo").read_text().splitlines():
         if line.startswith("model name"):
             return line.partition(":")[2].strip()

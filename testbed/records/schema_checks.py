@@ -48,16 +48,16 @@ KINDS: dict[str, Callable[[Any], bool]] = {
     TEXT: lambda value: isinstance(value, str),
     TABLE: lambda value: isinstance(value, dict),
     OPTIONAL: lambda value: value is None or KINDS[NUMBER](value),
-    PAIR: lambda value: value is None or _pair(value),
-    EITHER: lambda value: KINDS[OPTIONAL](value) or _pair(value),
+    PAIR: lambda value: value is None or _is_number_pair(value),
+    EITHER: lambda value: KINDS[OPTIONAL](value) or _is_number_pair(value),
     TRUTH: lambda value: isinstance(value, bool),
     _FAULT: lambda value: isinstance(value, str) and value in fault_kinds.KINDS,
-    _PROFILE: lambda value: value is None or not any(_misfits(value, [_WEATHER])),
+    _PROFILE: lambda value: value is None or not any(_find_schema_errors(value, [_WEATHER])),
     _SETTING: lambda value: isinstance(value, list) and len(value) == 2,
 }
 
 
-def _pair(value: Any) -> bool:
+def _is_number_pair(value: Any) -> bool:
     return isinstance(value, list) and len(value) == 2 and all(map(KINDS[OPTIONAL], value))
 
 
@@ -131,7 +131,7 @@ class RunError(UsageError):
 
 
 def document(path: Path) -> dict[str, Any]:
-    """The JSON object in a file."""
+    """Reads the JSON object in a file. Raises `RunError` if it is missing or damaged."""
     try:
         content = json.loads(path.read_bytes())
         json.dumps(content, ensure_ascii=False).encode()  # a lone surrogate cannot be encoded
@@ -147,7 +147,7 @@ def document(path: Path) -> dict[str, Any]:
 
 
 def table(path: Path, name: str) -> pd.DataFrame:
-    """One of the tables of a run directory, with all its columns."""
+    """Reads a run directory's table `name` from a Parquet file, and checks its columns."""
     import pyarrow.parquet as pq  # imported here, because folders are checked before it is loaded
 
     try:
@@ -186,7 +186,8 @@ def columns(found: pd.DataFrame, name: str, path: Path) -> None:
 
 
 def loads(found: pd.DataFrame, batches: pd.DataFrame, path: Path) -> None:
-    """Checks that the table `routers` or `links` has whole measurements of rows of `batches`."""
+    """Checks that the table `routers` or `links` holds complete measurements, each of which belongs
+    to a row of `batches`."""
     import numpy as np
 
     if found.empty:
@@ -213,12 +214,12 @@ def manifest(found: Mapping[str, Any], path: Path, version: int) -> None:
     experiment = found.get("experiment")
     if not isinstance(experiment, dict) or not isinstance(experiment.get("name"), str):
         raise RunError(f"{path}: names no experiment; restore it or run again")
-    for misfit in _misfits(found, MANIFEST):
+    for misfit in _find_schema_errors(found, MANIFEST):
         raise RunError(f"{path}: {misfit}; restore it or run again")
 
 
-def _misfits(value: Any, shape: Any, where: str = "") -> Iterator[str]:
-    """Each place where a value does not fit its shape, and why."""
+def _find_schema_errors(value: Any, shape: Any, where: str = "") -> Iterator[str]:
+    """Yields a message for each part of a JSON value that does not fit the schema `shape`."""
     if isinstance(shape, str):
         if not KINDS[shape](value):
             yield f"{where} is {repr(value)[:20]}, not {shape}"
@@ -227,20 +228,20 @@ def _misfits(value: Any, shape: Any, where: str = "") -> Iterator[str]:
         yield f"{where} is {repr(value)[:20]}, not {kind}"
     elif isinstance(shape, list):
         for place, each in enumerate(value):
-            yield from _misfits(each, shape[0], f"{where}[{place}]")
+            yield from _find_schema_errors(each, shape[0], f"{where}[{place}]")
     else:
         for key, inner in shape.items():
             name = key.rstrip("?")
             path = f"{where}.{name}".lstrip(".")
             if name in value:
-                yield from _misfits(value[name], inner, path)
+                yield from _find_schema_errors(value[name], inner, path)
             elif name == key:
                 yield f"{path} is missing"
 
 
 def verdicts(found: Mapping[str, Any], path: Path) -> None:
     """Checks the verdicts of a run or a validation."""
-    for misfit in _misfits(found, VERDICTS):
+    for misfit in _find_schema_errors(found, VERDICTS):
         raise RunError(f"{path}: {misfit}; restore it or run again")
 
 

@@ -161,14 +161,14 @@ def cached_frame(compute: Callable[P, Rows]) -> Callable[P, Rows]:
     by_tables: WeakKeyDictionary[Any, dict[Any, Rows]] = WeakKeyDictionary()
 
     @wraps(compute)
-    def cached(*args: P.args, **kwargs: P.kwargs) -> Rows:
+    def get_or_compute(*args: P.args, **kwargs: P.kwargs) -> Rows:
         cache = by_tables.setdefault(args[0], {})
         key = args[1:], tuple(kwargs.items())
         if key not in cache:
             cache[key] = compute(*args, **kwargs)
         return cache[key].copy(deep=False)
 
-    return cached
+    return get_or_compute
 
 
 def select_runs(tables: RunTables, runs: Collection[int]) -> RunTables:

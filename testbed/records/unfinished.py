@@ -54,13 +54,13 @@ SAME = {
 def open_checkpoints(
     folder: Path, plan: Mapping[str, Any], *, resume: bool = False
 ) -> Iterator[Checkpoints]:
-    """Begins a run below the results `folder`. With `resume`, continues the unfinished run with the
-    same plan and seed, if there is one.
+    """Yields the checkpoints of a new run below the results `folder`. With `resume`, continues the
+    unfinished run with the same plan and seed, if there is one.
 
     The body adds parts, and calls `remove` when the run directory is complete. If it raises an
     exception before, the parts stay, and a note at the exception says so.
     """
-    plan = _as_read(plan)
+    plan = _normalize_as_json(plan)
     name = plan["experiment"]["name"]
     taken = _lock_matching_run(folder, plan) if resume else None
     if taken is None:
@@ -86,7 +86,8 @@ def open_checkpoints(
 
 
 def final_name(run: Checkpoints) -> str | None:
-    """The name of the run directory. None if the folder has none."""
+    """Returns the name that the run's directory gets when it is complete; None for temporary
+    checkpoints."""
     return None if run.folder is None else run.folder.name.removeprefix(PREFIX)
 
 
@@ -97,13 +98,16 @@ def remove(run: Checkpoints) -> None:
 
 
 def seed_of(folder: Path, plan: Mapping[str, Any], seed: int | None) -> int:
-    """The seed of the newest unfinished run with this plan, whatever seed the plan has. Raises
-    `UsageError` if there is none, or none with the wanted `seed`."""
-    plan, others = _as_read(plan), []
+    """Returns the seed of the newest unfinished run with this plan, whatever seed the plan has.
+    Raises `UsageError` if there is none, or none with the wanted `seed`."""
+    plan, others = _normalize_as_json(plan), []
     place = folder / plan["experiment"]["name"]
     for path in newest_first(place):
-        with may_end(path), _open_checkpoints(path) as run:
-            if not (other := _differences(run.header, plan)) and seed in (None, run.header["seed"]):
+        with may_end(path), _open_for_reading(path) as run:
+            if not (other := _list_plan_differences(run.header, plan)) and seed in (
+                None,
+                run.header["seed"],
+            ):
                 return int(run.header["seed"])
             differences = ", ".join(other) or _spelling.option("seed")
             others.append(f"{path} was started with another {differences}")
@@ -114,12 +118,13 @@ def seed_of(folder: Path, plan: Mapping[str, Any], seed: int | None) -> int:
 
 
 def is_unfinished(path: Path) -> bool:
-    """Whether a path leads to an unfinished run."""
+    """Returns whether a path leads to an unfinished run."""
     return os.path.isfile(path / LINES)
 
 
 def is_obsolete(path: Path) -> bool:
-    """Whether an unfinished run has finished nothing, or has become a whole run directory."""
+    """Returns whether an unfinished run has finished nothing, or has become a whole run
+    directory."""
     whole = path.with_name(path.name.removeprefix(PREFIX)) / "manifest.json"
     try:
         return (
@@ -133,8 +138,8 @@ def is_obsolete(path: Path) -> bool:
 
 @contextmanager
 def may_end(path: Path) -> Iterator[None]:
-    """For a body that reads the run of another process. If that process completes and removes its
-    run meanwhile, the rest of the body is left out."""
+    """Suppresses read errors in the body if another process has meanwhile completed and removed the
+    run at `path`."""
     try:
         yield
     except (OSError, RunError):
@@ -143,8 +148,8 @@ def may_end(path: Path) -> Iterator[None]:
 
 
 def load(path: Path) -> RunTables:
-    """The tables of the finished runs. The health says that the run is unfinished."""
-    with _open_checkpoints(path) as run:
+    """Returns the tables of an unfinished run so far. Their health says that it is unfinished."""
+    with _open_for_reading(path) as run:
         if not len(run):
             raise RunError(f"{path}: no cell is finished yet; wait for the first one")
         tables = {name: run.table(name) for name in COLUMNS}
@@ -157,7 +162,7 @@ def load(path: Path) -> RunTables:
 
 
 def manifest(run: Checkpoints) -> dict[str, Any]:
-    """The manifest of the runs that are finished."""
+    """Returns the manifest for the runs that the checkpoints hold."""
     plan = {name: value for name, value in run.header.items() if name != ASKED}
     boots: dict[int, dict[str, Any]] = {}
     for facts in run.joined("boots"):
@@ -166,7 +171,8 @@ def manifest(run: Checkpoints) -> dict[str, Any]:
 
 
 def health(run: Checkpoints, runs: pd.DataFrame) -> dict[str, Any]:
-    """The document `health.json`. Notes of several parts are added up."""
+    """Returns the contents of `health.json` for the runs so far. The notes of all checkpoints are
+    added up."""
     from testbed.records.fidelity import health  # loads pandas
 
     notes: dict[str, Any] = {}
@@ -176,65 +182,67 @@ def health(run: Checkpoints, runs: pd.DataFrame) -> dict[str, Any]:
 
 
 def progress(run: Checkpoints) -> str:
-    """Says how much of a run is finished, and where it is."""
-    done, cells = _cells(run)
+    """Returns a sentence on how many cells of a run are complete, and where they are kept."""
+    done, cells = _count_checkpointed_cells(run)
     return f"finished runs are kept in {run.folder} ({done} of {cells} cells are complete)"
 
 
 def cells(path: Path) -> tuple[int, int]:
-    """How many cells of a run are complete, and how many there are."""
-    with _open_checkpoints(path) as run:
-        return _cells(run)
+    """Returns the numbers of complete cells and of all cells of an unfinished run."""
+    with _open_for_reading(path) as run:
+        return _count_checkpointed_cells(run)
 
 
-def _cells(run: Checkpoints) -> tuple[int, int]:
+def _count_checkpointed_cells(run: Checkpoints) -> tuple[int, int]:
     return len({*run.joined("cells")}), len(run.header["experiment"]["cells"])
 
 
 def resume_hint(path: Path, moved: Path | None = None) -> str:
-    """Says what is kept of an interrupted run, and how it goes on. If its disk was full, it has
-    `moved` to another results folder."""
+    """Returns a note on what is kept of an interrupted run, and how to resume it. `moved` is the
+    results folder to which it was moved because its disk was full."""
     options = _spelling.option("resume", True)
     if moved:
         folder = _spelling.either(shlex.quote(str(moved)), str(moved))
         options += _spelling.either(" ", ", ") + _spelling.option("results", folder)
-    with _open_checkpoints(path) as run:
+    with _open_for_reading(path) as run:
         return f"{progress(run)}; the same {_spelling.command_or_call()} with {options} continues"
 
 
 @contextmanager
-def _open_checkpoints(path: Path) -> Iterator[Checkpoints]:
-    """The parts of an unfinished run, to read them. Raises `RunError` if the plan is damaged."""
+def _open_for_reading(path: Path) -> Iterator[Checkpoints]:
+    """Opens the checkpoints of an unfinished run read-only. Raises `RunError` if the plan is
+    damaged."""
     with closing(Checkpoints(path, reads=True)) as run:
         schema_checks.manifest(run.header, path / LINES, FORMAT)
         yield run
 
 
-def _as_read(plan: Mapping[str, Any]) -> dict[str, Any]:
-    """The plan as it is read from a file, where a tuple is a list."""
+def _normalize_as_json(plan: Mapping[str, Any]) -> dict[str, Any]:
+    """Returns the plan as it would be read from a JSON file, where a tuple is a list."""
     return dict(json.loads(json.dumps(plan, default=str)))
 
 
 def newest_first(place: Path) -> list[Path]:
-    """The unfinished runs in the folder of an experiment."""
+    """Returns the unfinished runs in the folder of an experiment, newest first."""
     return sorted(filterfalse(is_obsolete, place.glob(f"{PREFIX}*")), reverse=True)
 
 
 def _lock_matching_run(folder: Path, plan: Mapping[str, Any]) -> tuple[Checkpoints, int] | None:
-    """The newest unfinished run with the same plan and seed, and its lock. Runs that are still
-    going on are locked."""
+    """Locks the newest unfinished run with the same plan and seed that no other command is using.
+    Returns its checkpoints and the lock; None if there is none."""
     for path in newest_first(folder / plan["experiment"]["name"]):
         if (lock := atomic_files.lock_of(path, fcntl.LOCK_NB)) >= 0:
             run = Checkpoints(path)
-            if run.header["seed"] == plan["seed"] and not _differences(run.header, plan):
+            if run.header["seed"] == plan["seed"] and not _list_plan_differences(run.header, plan):
                 return run, lock
             run.close()
             os.close(lock)
     return None
 
 
-def _differences(header: Mapping[str, Any], plan: Mapping[str, Any]) -> list[str]:
-    """What differs between two plans, in words. Simulated runs do not depend on the kernel."""
+def _list_plan_differences(header: Mapping[str, Any], plan: Mapping[str, Any]) -> list[str]:
+    """Returns the names, as shown to users, of the entries in which two plans differ. The kernel
+    does not count for simulated runs."""
     names = [name for name in SAME if name != "kernel" or plan["evidence"] == "emulated"]
     if "opened" not in header:  # an earlier version has not recorded them
         names.remove("opened")

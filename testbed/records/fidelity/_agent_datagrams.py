@@ -14,7 +14,8 @@ from agents.wire import Reason
 
 
 def select_datagrams(records: NDArray[Any]) -> tuple[NDArray[np.bool_], NDArray[np.bool_]]:
-    """Which records stand for a datagram that was sent, and which for one that was read."""
+    """Returns two masks over trace records: those of sent datagrams, and those of read
+    datagrams."""
     # A message with its size in `parent` has further records for its datagrams.
     kinds = np.where(records["parent"] > 0, 0, records["event"])
     refused = (kinds == Event.drop) & (records["reason"] != Reason.send_error)
@@ -38,7 +39,8 @@ class DatagramTally:
         """Whether an agent has sent an IP multicast or a broadcast."""
 
     def add(self, records: NDArray[Any], hosts: NDArray[np.int32]) -> None:
-        """Earlier sends are left out, because their receipts may have been counted before."""
+        """Counts the datagrams in these trace records. Sends from before `restart` are left out of
+        `sent`, because their receipts may have been counted before."""
         sends, reads = select_datagrams(records)
         self.surplus += int(reads.sum()) - int(sends.sum())
         sends &= records["time_ns"] > self.since_ns

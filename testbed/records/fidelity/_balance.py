@@ -51,17 +51,17 @@ class Balance:
         return missing if missing < 0 else max(0, missing - sum(self.unasked.values()))
 
     def lost(self, spared: Collection[str] = ()) -> int:
-        """Datagrams that the network certainly lost, without those of the hosts and routers in
-        `spared`."""
+        """Returns the number of datagrams that the network certainly lost by itself, except at the
+        hosts and routers in `spared`."""
         excused = sum(packets for (_, who), packets in self.unasked.items() if who in spared)
         return max(0, min(self.missing, sum(self.unasked.values())) - excused)
 
     def worded(self) -> str:
-        """The terms in words, without those that are 0."""
-        text = f"{_joined(self.came.items())} against {_joined(self.went.items())}"
-        bounds = [*self.at_most.items(), *_named(self.unasked)]
+        """Returns the balance's non-zero counts as text, such as "10 sent against 9 read"."""
+        text = f"{_format_sum(self.came.items())} against {_format_sum(self.went.items())}"
+        bounds = [*self.at_most.items(), *_label_losses(self.unasked)]
         if any(packets for _, packets in bounds):
-            text += f" and at most {_joined(bounds)}"
+            text += f" and at most {_format_sum(bounds)}"
         return text
 
 
@@ -86,19 +86,19 @@ class Unexplained:
 
 
 def unplanned_loss_reason(balance: Balance, packets: int) -> str:
-    """The complaint about datagrams that the network lost although the experiment did not ask for
-    it."""
+    """Returns the error message for datagrams that the network lost although the experiment did not
+    ask for it."""
     kinds = {how for (how, _), most in balance.unasked.items() if most}
     return (
         f"{balance.place}: {packets} datagrams were lost that nobody asked to lose: at most "
-        f"{_joined(_named(balance.unasked))}; the remedy is "
+        f"{_format_sum(_label_losses(balance.unasked))}; the remedy is "
         + " and ".join(remedy for how, remedy in REMEDIES.items() if how in kinds)
     )
 
 
-def _named(unasked: Mapping[tuple[str, str], int]) -> list[tuple[str, int]]:
+def _label_losses(unasked: Mapping[tuple[str, str], int]) -> list[tuple[str, int]]:
     return [(f"{how} {who}", packets) for (how, who), packets in unasked.items()]
 
 
-def _joined(terms: Iterable[tuple[str, int]]) -> str:
+def _format_sum(terms: Iterable[tuple[str, int]]) -> str:
     return " + ".join(f"{number} {name}" for name, number in terms if number) or "0"

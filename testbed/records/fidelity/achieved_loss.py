@@ -18,8 +18,8 @@ FALSE_ALARM = 1e-6
 
 
 def complaints(by_ratio: Mapping[float, tuple[int, int]]) -> list[str]:
-    """Complaints about loss ratios that were not achieved. `packets` has (dropped, offered) by
-    ratio."""
+    """Returns a message for each configured loss ratio that the measured loss contradicts.
+    `by_ratio` maps each ratio to its numbers of dropped and offered packets."""
     return [
         f"loss {ratio:g} asked, {dropped / offered:.4g} achieved, n = {offered:,}: "
         "chance alone hardly ever causes such a difference; does another program drop packets "
@@ -30,7 +30,8 @@ def complaints(by_ratio: Mapping[float, tuple[int, int]]) -> list[str]:
 
 
 def p_value(dropped: int, offered: int, ratio: float) -> float:
-    """Two-sided, exact: twice the smaller tail. p_value(8, 10, 0.5) = 0.109"""
+    """Returns the p-value of an exact two-sided binomial test: twice the smaller tail. p_value(8,
+    10, 0.5) = 0.109"""
     fewer = scipy.special.bdtr(dropped, offered, ratio)
     more = scipy.special.bdtrc(dropped - 1, offered, ratio) if dropped else 1.0
     return min(1.0, 2 * float(min(fewer, more)))

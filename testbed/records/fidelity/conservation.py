@@ -46,7 +46,7 @@ def imbalances(
     agents: Mapping[int, AgentCounts] | None = None,
     kills: Mapping[int, int] | None = None,
 ) -> list[Unexplained]:
-    """The balances with a difference; empty if every datagram is accounted for.
+    """Returns the places where datagrams are unaccounted for; empty if there are none.
 
     Without `agents` (by node), only the kernel's own counts are compared. `kills` says how often
     the program of each node was killed.
@@ -61,7 +61,7 @@ def imbalances(
 def unplanned_losses(
     graph: Graph, terms: KernelCounts, kills: Mapping[int, int], spared: Collection[str] = ()
 ) -> list[str]:
-    """A complaint for each place where devices or routers lost datagrams by themselves.
+    """Returns a message for each place where devices or routers lost datagrams by themselves.
 
     `kills` has the number of kills by node. `spared` are the hosts and routers at links that faults
     took down, where losses are expected.
@@ -80,30 +80,35 @@ def balances(
     agents: Mapping[int, AgentCounts] | None = None,
     kills: Mapping[int, int] | None = None,
 ) -> Iterator[Balance]:
-    """All balances of the network, from the senders to the receivers."""
+    """Yields the balance of incoming and outgoing datagrams at each place of the network, from the
+    senders to the receivers."""
     agents = agents or {}
     killed = {node: agent.kills for node, agent in agents.items()} | {**(kills or {})}
     for host in graph.hosts:
         if host.node in agents:
-            yield from _agent(host, terms.hosts[host.name], agents[host.node])
+            yield from _balance_agent(host, terms.hosts[host.name], agents[host.node])
     for subnet in graph.subnets:
         if graph.lan == "switched":
-            yield _switched(graph, subnet, terms)
+            yield _balance_switched_subnet(graph, subnet, terms)
         else:
-            yield _into_router(graph, subnet, terms)
-            yield _into_subnet(graph, subnet, terms)
+            yield _balance_subnet_to_router(graph, subnet, terms)
+            yield _balance_router_to_subnet(graph, subnet, terms)
     for router in graph.routers:
-        yield from _copied(graph, router.name, terms.routers[router.name].fanned)
+        yield from _balance_multicast_copies(graph, router.name, terms.routers[router.name].fanned)
     for link in graph.links:
-        yield _crossing(link, link.upper, link.lower, terms)
-        yield _crossing(link, link.lower, link.upper, terms)
+        yield _balance_link(link, link.upper, link.lower, terms)
+        yield _balance_link(link, link.lower, link.upper, terms)
     for host in graph.hosts:
-        yield _into_host(host, terms.hosts[host.name], killed.get(host.node, 0) * terms.room)
+        yield _balance_host_arrivals(
+            host, terms.hosts[host.name], killed.get(host.node, 0) * terms.room
+        )
     if len(agents) == graph.nodes:
-        yield _network(graph, terms, agents)
+        yield _balance_network(graph, terms, agents)
 
 
-def _agent(host: Host, terms: HostCounts, agent: AgentCounts) -> Iterator[Balance]:
+def _balance_agent(host: Host, terms: HostCounts, agent: AgentCounts) -> Iterator[Balance]:
+    """Yields two balances that compare an agent's records with the kernel's counts: of sent and of
+    read datagrams."""
     unrecorded = {"unrecorded when killed": agent.kills}
     recorded = {"recorded by its agent": agent.sent}
     yield Balance(f"{host.name}, sending", {"sent": terms.sent}, recorded, unrecorded)
@@ -111,7 +116,7 @@ def _agent(host: Host, terms: HostCounts, agent: AgentCounts) -> Iterator[Balanc
     yield Balance(f"{host.name}, receiving", {"read": terms.read}, recorded, unrecorded)
 
 
-def _into_router(graph: Graph, subnet: Subnet, terms: KernelCounts) -> Balance:
+def _balance_subnet_to_router(graph: Graph, subnet: Subnet, terms: KernelCounts) -> Balance:
     hosts = [terms.hosts[host.name] for host in graph.hosts_of(subnet.name)]
     router = terms.routers[subnet.router]
     return Balance(
@@ -121,41 +126,43 @@ def _into_router(graph: Graph, subnet: Subnet, terms: KernelCounts) -> Balance:
             "copied by shaping": sum(host.lost_up.copies for host in hosts),
         },
         {
-            "forwarded": _single(router, came=subnet.name),
-            "multicasts that arrived": _arrived(router, subnet.name),
-            "lost by shaping": _surely_up(hosts),
-            **_in_queues(host.lost_up for host in hosts),
+            "forwarded": _count_forwarded_unicasts(router, came=subnet.name),
+            "multicasts that arrived": _count_arrived_multicasts(router, subnet.name),
+            "lost by shaping": _count_certain_uplink_losses(hosts),
+            **_count_queue_drops(host.lost_up for host in hosts),
         },
         {
-            "lost by shaping, of unknown kind": _maybe_up(hosts),
-            **_with_queues(host.lost_up for host in hosts),
+            "lost by shaping, of unknown kind": _count_possible_uplink_losses(hosts),
+            **_bound_queue_drops(host.lost_up for host in hosts),
         },
         sum(host.lost_up.doubtful for host in hosts),
-        _lost_up(graph, subnet, terms),
+        _bound_uplink_drops(graph, subnet, terms),
     )
 
 
-def _into_subnet(graph: Graph, subnet: Subnet, terms: KernelCounts) -> Balance:
+def _balance_router_to_subnet(graph: Graph, subnet: Subnet, terms: KernelCounts) -> Balance:
     hosts = [terms.hosts[host.name] for host in graph.hosts_of(subnet.name)]
     router = terms.routers[subnet.router]
     return Balance(
         f"{subnet.router} to {subnet.name}",
         {
-            "forwarded": _sum(router, went=subnet.name),
-            "copies": _copies_in(graph, subnet, router.fanned),
+            "forwarded": _count_forwarded(router, went=subnet.name),
+            "copies": _count_bridge_copies(graph, subnet, router.fanned),
         },
         {
             "cut by faults": router.cut.get(subnet.name, 0),
             "offered to its hosts": sum(host.offered for host in hosts),
         },
         {
-            "copies of multicasts that faults cut": _uncopied(subnet, router, len(hosts)),
+            "copies of multicasts that faults cut": _count_prevented_copies(
+                subnet, router, len(hosts)
+            ),
             "copies for links that were down": router.fanned.withheld.get(subnet.name, 0),
         },
     )
 
 
-def _switched(graph: Graph, subnet: Subnet, terms: KernelCounts) -> Balance:
+def _balance_switched_subnet(graph: Graph, subnet: Subnet, terms: KernelCounts) -> Balance:
     # Hosts of a switched subnet reach each other without the router's forward hook.
     hosts = [terms.hosts[host.name] for host in graph.hosts_of(subnet.name)]
     router = terms.routers[subnet.router]
@@ -164,48 +171,50 @@ def _switched(graph: Graph, subnet: Subnet, terms: KernelCounts) -> Balance:
         {
             "sent": sum(host.sent - host.looped for host in hosts),
             "copied by shaping": sum(host.lost_up.copies for host in hosts),
-            "forwarded into it": _sum(router, went=subnet.name),
-            "copies": _copies_in(graph, subnet, router.fanned),
+            "forwarded into it": _count_forwarded(router, went=subnet.name),
+            "copies": _count_bridge_copies(graph, subnet, router.fanned),
         },
         {
-            "forwarded out of it": _single(router, came=subnet.name),
-            "multicasts that arrived": _arrived(router, subnet.name),
+            "forwarded out of it": _count_forwarded_unicasts(router, came=subnet.name),
+            "multicasts that arrived": _count_arrived_multicasts(router, subnet.name),
             "cut by faults": router.cut.get(subnet.name, 0),
             "offered to its hosts": sum(host.offered for host in hosts),
-            "lost by shaping": _surely_up(hosts),
-            **_in_queues(host.lost_up for host in hosts),
+            "lost by shaping": _count_certain_uplink_losses(hosts),
+            **_count_queue_drops(host.lost_up for host in hosts),
         },
         {
-            "lost by shaping, of unknown kind": _maybe_up(hosts),
-            **_with_queues(host.lost_up for host in hosts),
-            "copies of multicasts that faults cut": _uncopied(subnet, router, len(hosts)),
+            "lost by shaping, of unknown kind": _count_possible_uplink_losses(hosts),
+            **_bound_queue_drops(host.lost_up for host in hosts),
+            "copies of multicasts that faults cut": _count_prevented_copies(
+                subnet, router, len(hosts)
+            ),
             "copies for links that were down": router.fanned.withheld.get(subnet.name, 0),
         },
         sum(host.lost_up.doubtful for host in hosts),
-        _lost_up(graph, subnet, terms),
+        _bound_uplink_drops(graph, subnet, terms),
     )
 
 
-def _crossing(link: Link, sender: str, receiver: str, terms: KernelCounts) -> Balance:
+def _balance_link(link: Link, sender: str, receiver: str, terms: KernelCounts) -> Balance:
     output, came = link.side(sender), link.side(receiver)
     port = terms.routers[sender].ports.get(link.device(sender), PortCounts())
     lost, doubtful = port.lost.split(terms.routers[sender].others)
     return Balance(
         f"{sender} to {receiver}",
         {
-            "forwarded": _sum(terms.routers[sender], went=output),
+            "forwarded": _count_forwarded(terms.routers[sender], went=output),
             "copied by shaping": port.lost.copies,
         },
         {
             "cut by faults": terms.routers[sender].cut.get(output, 0),
             "lost by shaping": lost,
-            **_in_queues([port.lost]),
-            "forwarded on": _single(terms.routers[receiver], came=came),
-            "multicasts that arrived": _arrived(terms.routers[receiver], came),
+            **_count_queue_drops([port.lost]),
+            "forwarded on": _count_forwarded_unicasts(terms.routers[receiver], came=came),
+            "multicasts that arrived": _count_arrived_multicasts(terms.routers[receiver], came),
         },
         {
             "lost by shaping, of unknown kind": doubtful,
-            **_with_queues([port.lost]),
+            **_bound_queue_drops([port.lost]),
         },
         port.lost.doubtful,
         {
@@ -215,7 +224,7 @@ def _crossing(link: Link, sender: str, receiver: str, terms: KernelCounts) -> Ba
     )
 
 
-def _into_host(host: Host, terms: HostCounts, unread: int) -> Balance:
+def _balance_host_arrivals(host: Host, terms: HostCounts, unread: int) -> Balance:
     lost, doubtful = terms.lost.split(terms.offered_other)
     return Balance(
         f"{host.name}, arriving",
@@ -227,14 +236,14 @@ def _into_host(host: Host, terms: HostCounts, unread: int) -> Balance:
         {
             "cut by faults": terms.cut,
             "lost by shaping": lost,
-            **_in_queues([terms.lost]),
+            **_count_queue_drops([terms.lost]),
             "read": terms.read,
             "no port": terms.no_port,
             "socket errors": terms.errors,
         },
         {
             "lost by shaping, of unknown kind": doubtful,
-            **_with_queues([terms.lost]),
+            **_bound_queue_drops([terms.lost]),
             # When a socket is closed, the kernel drops its queue without counting it. Later
             # datagrams find no port, and are counted.
             "unread when killed": unread,
@@ -245,10 +254,12 @@ def _into_host(host: Host, terms: HostCounts, unread: int) -> Balance:
     )
 
 
-def _network(graph: Graph, terms: KernelCounts, agents: Mapping[int, AgentCounts]) -> Balance:
+def _balance_network(
+    graph: Graph, terms: KernelCounts, agents: Mapping[int, AgentCounts]
+) -> Balance:
     hosts, routers = terms.hosts.values(), terms.routers.values()
     losses = [host.lost.split(host.offered_other) for host in hosts]
-    losses.append((_surely_up(hosts), _maybe_up(hosts)))
+    losses.append((_count_certain_uplink_losses(hosts), _count_possible_uplink_losses(hosts)))
     for router in routers:
         losses += [port.lost.split(router.others) for port in router.ports.values()]
     shaped = [loss for host in hosts for loss in (host.lost, host.lost_up)]
@@ -261,27 +272,31 @@ def _network(graph: Graph, terms: KernelCounts, agents: Mapping[int, AgentCounts
             "sent": sent,
             "unrecorded sends": max(0, min(kills, sum(h.sent for h in hosts) - sent)),
             "copied by shaping": sum(each.copies for each in shaped),
-            "copies": sum(_copies_on(graph, router.name, terms) for router in graph.routers),
+            "copies": sum(
+                _count_router_copies(graph, router.name, terms) for router in graph.routers
+            ),
         },
         {
             "received": sum(agent.received for agent in agents.values()),
             "cut by faults": sum(host.cut for host in hosts)
             + sum(sum(router.cut.values()) for router in routers),
             "lost by shaping": sum(lost for lost, _ in losses),
-            **_in_queues(shaped),
+            **_count_queue_drops(shaped),
             "no port": sum(host.no_port for host in hosts),
             "socket errors": sum(host.errors for host in hosts),
         },
         {
             "lost by shaping, of unknown kind": sum(doubtful for _, doubtful in losses),
-            **_with_queues(shaped),
+            **_bound_queue_drops(shaped),
             "dropped by devices": sum(host.dropped_up + host.dropped_down for host in hosts)
             + sum(port.dropped for router in routers for port in router.ports.values()),
             "refused by routers": sum(router.refused for router in routers),
             "unread when killed": kills * terms.room,
             "unrecorded when killed": kills,
             "copies of multicasts that faults cut": sum(
-                _uncopied(subnet, terms.routers[subnet.router], len(graph.hosts_of(subnet.name)))
+                _count_prevented_copies(
+                    subnet, terms.routers[subnet.router], len(graph.hosts_of(subnet.name))
+                )
                 for subnet in graph.subnets
             ),
             "copies for links that were down": sum(
@@ -292,8 +307,11 @@ def _network(graph: Graph, terms: KernelCounts, agents: Mapping[int, AgentCounts
     )
 
 
-def _copied(graph: Graph, router: str, fanned: MulticastCounts) -> Iterator[Balance]:
-    """The copies that a router makes of the multicasts from each side, if there were any."""
+def _balance_multicast_copies(
+    graph: Graph, router: str, fanned: MulticastCounts
+) -> Iterator[Balance]:
+    """Yields, for each side of a router, the balance of due and forwarded multicast copies. Yields
+    nothing if the router saw no multicasts."""
     if not (fanned.arrived or fanned.forwarded):
         return
     for came in multicast_reach.sides(graph, router):
@@ -315,8 +333,9 @@ def _copied(graph: Graph, router: str, fanned: MulticastCounts) -> Iterator[Bala
         )
 
 
-def _copies_in(graph: Graph, subnet: Subnet, fanned: MulticastCounts) -> int:
-    """Datagrams that the bridge of a subnet adds: for each multicast, one less than its hosts.
+def _count_bridge_copies(graph: Graph, subnet: Subnet, fanned: MulticastCounts) -> int:
+    """Returns the number of datagrams that a subnet's bridge adds: for each multicast, one less
+    than the subnet has hosts.
 
     A multicast from the router is one datagram already. For a multicast from a host of the subnet,
     the datagram that comes to the router is counted there.
@@ -326,39 +345,40 @@ def _copies_in(graph: Graph, subnet: Subnet, fanned: MulticastCounts) -> int:
     )
 
 
-def _copies_on(graph: Graph, name: str, terms: KernelCounts) -> int:
-    """Datagrams that a router and the bridges of its subnets add by copying multicasts."""
+def _count_router_copies(graph: Graph, name: str, terms: KernelCounts) -> int:
+    """Returns the number of datagrams that a router and the bridges of its subnets add by copying
+    multicasts."""
     fanned = terms.routers[name].fanned
     came = sum(fanned.arrived.values()) + sum(fanned.ended.values())
-    bridges = sum(_copies_in(graph, subnet, fanned) for subnet in graph.subnets_of(name))
+    bridges = sum(_count_bridge_copies(graph, subnet, fanned) for subnet in graph.subnets_of(name))
     return sum(fanned.forwarded.values()) - came + bridges
 
 
-def _uncopied(subnet: Subnet, router: RouterCounts, hosts: int) -> int:
-    """The largest number of copies that a bridge did not make because a fault had already dropped
-    the multicast."""
+def _count_prevented_copies(subnet: Subnet, router: RouterCounts, hosts: int) -> int:
+    """Returns the largest number of copies that a bridge did not make because a fault had already
+    dropped the multicast."""
     spread = sum(
         packets for (_, went), packets in router.fanned.forwarded.items() if went == subnet.name
     )
     return min(router.cut.get(subnet.name, 0), spread) * (hosts - 1)
 
 
-def _arrived(router: RouterCounts, came: str) -> int:
-    """The number of multicasts that arrived at a router from one side."""
+def _count_arrived_multicasts(router: RouterCounts, came: str) -> int:
+    """Returns the number of multicasts that arrived at a router from one side."""
     fanned = router.fanned
     ways = (*fanned.arrived.items(), *fanned.ended.items())
     return sum(packets for (side, _), packets in ways if side == came)
 
 
-def _single(router: RouterCounts, *, came: str) -> int:
-    """The number of datagrams to single nodes that a router forwarded from one side."""
+def _count_forwarded_unicasts(router: RouterCounts, *, came: str) -> int:
+    """Returns the number of unicast datagrams that a router forwarded from the side `came`."""
     copies = sum(packets for (side, _), packets in router.fanned.forwarded.items() if side == came)
-    return _sum(router, came=came) - copies
+    return _count_forwarded(router, came=came) - copies
 
 
-def _in_queues(ways: Iterable[Loss]) -> dict[str, int]:
-    """Datagrams that shaping dropped because a queue was full or a link went down, not by
-    chance."""
+def _count_queue_drops(ways: Iterable[Loss]) -> dict[str, int]:
+    """Returns the numbers of datagrams that shaping dropped because a queue was full or a link went
+    down, by cause."""
     each = list(ways)
     return {
         "found a queue full": sum(queue.full for queue in each),
@@ -366,15 +386,17 @@ def _in_queues(ways: Iterable[Loss]) -> dict[str, int]:
     }
 
 
-def _with_queues(ways: Iterable[Loss]) -> dict[str, int]:
-    """The largest number of packets that were lost in queues of links that went down, if the
-    backend does not count them."""
+def _bound_queue_drops(ways: Iterable[Loss]) -> dict[str, int]:
+    """Returns the largest number of packets that were lost in queues of links that went down, if
+    the backend does not count them."""
     return {"in the queues of links that went down": sum(queue.emptied for queue in ways)}
 
 
-def _lost_up(graph: Graph, subnet: Subnet, terms: KernelCounts) -> dict[tuple[str, str], int]:
-    """The largest number of packets that devices and the router lost between hosts and their
-    router."""
+def _bound_uplink_drops(
+    graph: Graph, subnet: Subnet, terms: KernelCounts
+) -> dict[tuple[str, str], int]:
+    """Returns the largest number of packets that devices and the router lost between hosts and
+    their router."""
     hosts = [host.name for host in graph.hosts_of(subnet.name)]
     return {
         **{(DROPPED, name): terms.hosts[name].dropped_up for name in hosts},
@@ -382,19 +404,23 @@ def _lost_up(graph: Graph, subnet: Subnet, terms: KernelCounts) -> dict[tuple[st
     }
 
 
-def _surely_up(hosts: Iterable[HostCounts]) -> int:
-    """Datagrams that shaping certainly lost on their way to the router."""
+def _count_certain_uplink_losses(hosts: Iterable[HostCounts]) -> int:
+    """Returns the number of datagrams that shaping certainly lost between hosts and their
+    router."""
     return sum(host.lost_up.udp or 0 for host in hosts)
 
 
-def _maybe_up(hosts: Iterable[HostCounts]) -> int:
-    """Packets that shaping lost on this way and that may have been datagrams."""
+def _count_possible_uplink_losses(hosts: Iterable[HostCounts]) -> int:
+    """Returns the number of further packets that may have been datagrams which shaping lost between
+    hosts and their router."""
     unknown = sum(host.lost_up.packets for host in hosts if host.lost_up.udp is None)
     return unknown + sum(host.lost_up.doubtful for host in hosts)
 
 
-def _sum(router: RouterCounts, *, came: str | None = None, went: str | None = None) -> int:
-    """The number of datagrams that a router forwarded from one side, or to one side."""
+def _count_forwarded(
+    router: RouterCounts, *, came: str | None = None, went: str | None = None
+) -> int:
+    """Returns the number of datagrams that a router forwarded from one side, or to one side."""
     return sum(
         packets
         for (input_, output), packets in router.forwarded.items()

@@ -34,8 +34,9 @@ def without_expected_lateness(
     windows: Mapping[int, Sequence[Window]],
     unplugged: Mapping[int, frozenset[int]],
 ) -> pd.DataFrame:
-    """The events that `health` must judge. Events that were due at a node in one of its windows are
-    left out, and so are sends that failed because a fault had taken the node's link down.
+    """Returns the events that `health` must judge. Events that were due at a node in one of its
+    windows are left out, and so are sends that failed because a fault had taken the node's link
+    down.
 
     `windows` and the nodes `unplugged` are by run; `events.time_ns` counts from the run's start,
     `runs.start_ns` says when that was. The lateness of an event is its `value`.

@@ -68,11 +68,11 @@ def cell_void_for_lateness(runs: pd.DataFrame, *, together: bool = False) -> boo
     With `together`, the runs share one packet count, as saturated runs do. Then one void run is too
     many, because it spoils the count of the others.
     """
-    allowed = 0.0 if together else _allowed_void_share(runs)
+    allowed = 0.0 if together else _get_allowed_void_share(runs)
     return bool(runs["voided"].mean() > allowed) and _are_all_voids_late(runs)
 
 
-def _allowed_void_share(runs: pd.DataFrame) -> float:
+def _get_allowed_void_share(runs: pd.DataFrame) -> float:
     """Returns the share of a cell's runs that may be void."""
     return 0.0 if (runs["kind"] == "saturated").any() else MAX_VOIDED_SHARE
 
@@ -113,7 +113,10 @@ def late_share(runs: pd.DataFrame, gates: Collection[str] = tuple(GATES)) -> flo
     after leaving out the share of runs that may be void.
     """
     return float(
-        runs[list(gates)].max(axis=1).div(runs["round_s"]).quantile(1 - _allowed_void_share(runs))
+        runs[list(gates)]
+        .max(axis=1)
+        .div(runs["round_s"])
+        .quantile(1 - _get_allowed_void_share(runs))
     )
 
 
@@ -224,6 +227,7 @@ class Pressure:
         return cls(_read_cpu_waiting_s(), _read_cpu_steal_s())
 
     def since(self, earlier: Pressure) -> dict[str, float]:
+        """Returns the seconds of waiting and of steal since an `earlier` reading."""
         return {
             "cpu_waiting_s": self.waiting_s - earlier.waiting_s,
             "cpu_steal_s": self.steal_s - earlier.steal_s,

@@ -26,7 +26,8 @@ def check(graph: Graph) -> None:
 
 
 def marks(devices: Iterable[str]) -> dict[str, int]:
-    """The marks of copies at a router, by the device through which the multicast arrived.
+    """Returns the packet mark that a router gives to copies of a multicast, by the device through
+    which the multicast arrived.
 
     `devices` are all devices of the router, in the order of `device_names`.
     """
@@ -34,7 +35,8 @@ def marks(devices: Iterable[str]) -> dict[str, int]:
 
 
 def sides(graph: Graph, router: str) -> tuple[str, ...]:
-    """The sides of a router in the spanning tree."""
+    """Returns a router's sides in the spanning tree: its subnets, its child routers, and "up" if it
+    has a parent."""
     subnets = [subnet.name for subnet in graph.subnets_of(router)]
     below = [child.name for child in graph.children(router)]
     up = [] if graph.router(router).parent is None else ["up"]
@@ -42,27 +44,29 @@ def sides(graph: Graph, router: str) -> tuple[str, ...]:
 
 
 def device_names(graph: Graph, router: str) -> dict[str, str]:
-    """Where each device of a router leads: {"br-s1": "s1", "d-r2": "r2", "up": "up"}."""
+    """Returns the side to which each device of a router leads: {"br-s1": "s1", "d-r2": "r2", "up":
+    "up"}."""
     names = {bridge_device(subnet): subnet.name for subnet in graph.subnets_of(router)}
     links = graph.adjacent(router).values()
     return names | {link.device(router): link.side(router) for link in links}
 
 
 def groups(graph: Graph) -> range:
-    """The numbers of all groups of a network."""
+    """Returns the numbers of a network's multicast groups: one for all hosts, and one for each
+    subnet."""
     return range(len(graph.subnets) + 1)
 
 
 @lru_cache(maxsize=1024)
 def subnets(graph: Graph) -> tuple[str, ...]:
-    """All subnets in the order of `View.subnets`: by their first node."""
+    """Returns the names of all subnets, sorted by their first node as in `View.subnets`."""
     names = [subnet.name for subnet in graph.subnets]
     return tuple(sorted(names, key=lambda name: graph.span(name).start))
 
 
 @lru_cache(maxsize=65536)
 def towards(graph: Graph, router: str, group: int) -> frozenset[str]:
-    """The sides of a router on which a group has members."""
+    """Returns the sides of a router on which a group has members."""
     if group == ALL:
         return frozenset(sides(graph, router))
     subnet = subnets(graph)[group - 1]
@@ -77,17 +81,18 @@ def towards(graph: Graph, router: str, group: int) -> frozenset[str]:
 
 
 def outputs(graph: Graph, router: str, came: str, group: int) -> frozenset[str]:
-    """The sides to which a router forwards a multicast that came from one of them."""
+    """Returns the sides to which a router forwards a multicast that arrived from the side
+    `came`."""
     return towards(graph, router, group) - {came}
 
 
 def floods(graph: Graph, subnet: str, group: int) -> bool:
-    """Whether the subnet itself belongs to the group."""
+    """Returns whether the hosts of a subnet belong to a multicast group."""
     return group == ALL or subnets(graph)[group - 1] == subnet
 
 
 def spread(graph: Graph, subnet: str, fanned: MulticastCounts) -> int:
-    """The number of multicasts that the bridge of a subnet sent to all its ports except the
+    """Returns the number of multicasts that the bridge of a subnet sent to all its ports except the
     sender's."""
     number = sum(packets for (_, went), packets in fanned.forwarded.items() if went == subnet)
     for (came, group), packets in (*fanned.arrived.items(), *fanned.ended.items()):
@@ -97,7 +102,7 @@ def spread(graph: Graph, subnet: str, fanned: MulticastCounts) -> int:
 
 
 def expected_copies(graph: Graph, router: str, side: str, fanned: MulticastCounts) -> int:
-    """The number of copies that a router must send to one side."""
+    """Returns the number of copies that a router must send to one side."""
     return sum(
         packets
         for (came, group), packets in fanned.arrived.items()

@@ -30,16 +30,17 @@ class Count:
     """The part of `packets` and `bytes` that the router has copied from IP multicasts."""
 
     def target(self, graph: Graph) -> str:
-        """The subnet or router that `output` stands for."""
+        """Returns the name of the subnet or router to which these packets were forwarded."""
         return self._resolve_side(graph, self.output)
 
     def returns_to_core(self, graph: Graph) -> bool:
-        """Whether a router outside the core got these packets from the core, and sent them back."""
+        """Returns whether a router outside the core got these packets from the core, and sent them
+        back."""
         source = self._resolve_side(graph, self.input)
         return graph.returns_to_core(self.router, source, self.target(graph))
 
     def select_unicast(self) -> Count:
-        """The count without the copies of IP multicasts."""
+        """Returns the count without the copies of IP multicasts."""
         amounts = self.packets - self.multicast_packets, self.bytes - self.multicast_bytes
         return Count(self.router, self.input, self.output, self.type, *amounts)
 
@@ -71,8 +72,8 @@ class Loss:
     if the backend does not count them."""
 
     def split(self, others: int) -> tuple[int, int]:
-        """The datagrams that were certainly lost, and those that may have been. `others` are the
-        packets of other kinds that crossed the port."""
+        """Returns the numbers of datagrams that were certainly lost, and that may have been lost.
+        `others` is the number of packets of other kinds that crossed the port."""
         if self.udp is not None:
             return self.udp, self.doubtful
         surely = max(0, self.packets - others)
@@ -165,10 +166,14 @@ class KernelCounts:
     killed."""
 
     def since(self, earlier: KernelCounts) -> KernelCounts:
+        """Returns the counts between an `earlier` reading and this one."""
         return KernelCounts(
-            {name: _host_since(terms, earlier.hosts[name]) for name, terms in self.hosts.items()},
             {
-                name: _router_since(terms, earlier.routers[name])
+                name: _subtract_host_counts(terms, earlier.hosts[name])
+                for name, terms in self.hosts.items()
+            },
+            {
+                name: _subtract_router_counts(terms, earlier.routers[name])
                 for name, terms in self.routers.items()
             },
             self.room,
@@ -188,7 +193,7 @@ class AgentCounts:
     unrecorded."""
 
 
-def _host_since(later: HostCounts, earlier: HostCounts) -> HostCounts:
+def _subtract_host_counts(later: HostCounts, earlier: HostCounts) -> HostCounts:
     numbers = {
         each.name: getattr(later, each.name) - getattr(earlier, each.name)
         for each in fields(HostCounts)
@@ -196,38 +201,38 @@ def _host_since(later: HostCounts, earlier: HostCounts) -> HostCounts:
     }
     return HostCounts(
         **numbers,
-        lost=_loss_since(later.lost, earlier.lost),
-        lost_up=_loss_since(later.lost_up, earlier.lost_up),
+        lost=_subtract_losses(later.lost, earlier.lost),
+        lost_up=_subtract_losses(later.lost_up, earlier.lost_up),
     )
 
 
-def _router_since(later: RouterCounts, earlier: RouterCounts) -> RouterCounts:
+def _subtract_router_counts(later: RouterCounts, earlier: RouterCounts) -> RouterCounts:
     return RouterCounts(
-        _since(later.forwarded, earlier.forwarded),
-        _since(later.cut, earlier.cut),
+        _subtract_counts(later.forwarded, earlier.forwarded),
+        _subtract_counts(later.cut, earlier.cut),
         later.refused - earlier.refused,
         later.others - earlier.others,
         {
             device: PortCounts(
-                _loss_since(port.lost, earlier.ports[device].lost),
+                _subtract_losses(port.lost, earlier.ports[device].lost),
                 port.dropped - earlier.ports[device].dropped,
             )
             for device, port in later.ports.items()
         },
         MulticastCounts(
-            _since(later.fanned.arrived, earlier.fanned.arrived),
-            _since(later.fanned.ended, earlier.fanned.ended),
-            _since(later.fanned.forwarded, earlier.fanned.forwarded),
-            _since(later.fanned.withheld, earlier.fanned.withheld),
+            _subtract_counts(later.fanned.arrived, earlier.fanned.arrived),
+            _subtract_counts(later.fanned.ended, earlier.fanned.ended),
+            _subtract_counts(later.fanned.forwarded, earlier.fanned.forwarded),
+            _subtract_counts(later.fanned.withheld, earlier.fanned.withheld),
         ),
     )
 
 
-def _since(later: Mapping[Key, int], earlier: Mapping[Key, int]) -> dict[Key, int]:
+def _subtract_counts(later: Mapping[Key, int], earlier: Mapping[Key, int]) -> dict[Key, int]:
     return {key: packets - earlier.get(key, 0) for key, packets in later.items()}
 
 
-def _loss_since(later: Loss, earlier: Loss) -> Loss:
+def _subtract_losses(later: Loss, earlier: Loss) -> Loss:
     udp = None if later.udp is None or earlier.udp is None else later.udp - earlier.udp
     return Loss(
         udp,

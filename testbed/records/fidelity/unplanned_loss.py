@@ -15,7 +15,7 @@ from topologies.graph import Graph
 
 
 class UnplannedLoss:
-    """The complaints about one network so far, and the excuses for losses since the last count."""
+    """Collects messages on one network's unplanned losses, and which losses are expected."""
 
     def __init__(self, graph: Graph) -> None:
         self.complaints: list[str] = []
@@ -28,12 +28,14 @@ class UnplannedLoss:
         self._stood: KernelCounts | None = None
 
     def mark_losses(self, stood: KernelCounts, kills: Mapping[int, int]) -> None:
-        """Adds complaints about losses since the last count."""
+        """Adds a message to `complaints` for each unplanned loss since the last count, and starts a
+        new count at the reading `stood`."""
         self.complaints += self.found(stood, kills)
         self.discard_losses(stood)
 
     def found(self, stood: KernelCounts, kills: Mapping[int, int]) -> list[str]:
-        """Complaints about losses since the last count. `kills` has the number of kills by node."""
+        """Returns messages on the unplanned losses between the last count and the reading `stood`.
+        `kills` has the number of kills by node."""
         added = stood if self._stood is None else stood.since(self._stood)
         losses = first_with_count(
             conservation.unplanned_losses(self._graph, added, kills, self.unplugged)

@@ -12,7 +12,7 @@ _NAME = ["run", "origin", "sequence"]
 
 
 def find(events: pd.DataFrame, deliveries: pd.DataFrame) -> NDArray[np.bool_]:
-    """Whether each delivery is of a multicast that was not sent.
+    """Returns a mask of the deliveries whose multicast nobody sent.
 
     A source names its multicast when it sends it, or else when it delivers it. If a source has not
     named one, every multicast with that origin counts. Runs without a recorded multicast are not
@@ -35,7 +35,7 @@ def find(events: pd.DataFrame, deliveries: pd.DataFrame) -> NDArray[np.bool_]:
 
 
 def reasons(events: pd.DataFrame) -> dict[int, VoidReason]:
-    """Why each run with such a delivery is void, by run."""
+    """Returns a void reason for each run in which a node delivers a multicast that nobody sent."""
     deliveries = events.loc[events["event"] == "deliver", [*_NAME, "host"]]
     first = deliveries[find(events, deliveries)].drop_duplicates("run")
     return {

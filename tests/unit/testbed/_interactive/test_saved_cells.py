@@ -64,7 +64,9 @@ def test_a_setting_of_the_run_varies_under_its_own_name(name: str, values: list[
     cells, _ = saved_cells.told_apart([replace(cell(0), run=run) for run in runs])
     one, other = (Conditions(parameters=c.parameters, run=c.run).settings for c in cells)
     assert [key for key in one if one[key] != other[key]] == [name]
-    assert _listing._varied([_listing._settings(asdict(c)) for c in cells]) == {name: values}
+    assert _listing._find_varied_settings(
+        [_listing._flatten_settings(asdict(c)) for c in cells]
+    ) == {name: values}
 
 
 def of_graph(graph: Graph, **parameters: Any) -> Cell:

@@ -71,7 +71,7 @@ def metrics_of(frame) -> list[str]:
 def test_a_change_makes_the_cache_invalid(run_dir, changed, tmp_path, monkeypatch) -> None:
     copy = shutil.copytree(run_dir, tmp_path / "copy")
     if changed == "code":
-        monkeypatch.setattr(_analysis_cache, "_crc_of_code", lambda: 0)
+        monkeypatch.setattr(_analysis_cache, "_compute_code_crc", lambda: 0)
     else:
         (copy / changed).write_text((copy / changed).read_text() + " ")
     (tables,) = redraw.tables_of(copy)

@@ -7,7 +7,7 @@ from testbed.records import provenance
 
 def test_the_hash_changes_with_a_file_while_a_program_goes_on(tmp_path, monkeypatch) -> None:
     own, users = tmp_path / "own.py", tmp_path / "users.py"
-    monkeypatch.setattr(provenance, "_sources", lambda _: [str(own)])
+    monkeypatch.setattr(provenance, "_walk_source_files", lambda _: [str(own)])
     users.write_text("b = 1")
     hashes = []
     for text in ("a = 1", "a = 22", "a = 1"):

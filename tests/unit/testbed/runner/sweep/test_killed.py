@@ -50,7 +50,7 @@ def test_whole_trials_are_neither_done_again_nor_counted_twice(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(
-        provenance, "_run", lambda _: ""
+        provenance, "_read_command_output", lambda _: ""
     )  # asks other programs, which take their time
     monkeypatch.setattr(provenance, "code_hash", lambda *_: "this")
     monkeypatch.setattr(entry, "Workers", Here)

@@ -201,7 +201,7 @@ def test_wherever_a_validation_is_killed_it_redoes_what_was_under_way_and_no_mor
 ) -> None:
     """Killed after each operation on a file, and gone on with from what is there then."""
     monkeypatch.setattr(
-        provenance, "_run", lambda _: ""
+        provenance, "_read_command_output", lambda _: ""
     )  # asks other programs, which take their time
     plan = _plans.make(CLAIMS, "quick", (*SETTINGS, "nodes=4", "repeats=1", "rounds=1"), {})
     names = [step.name for step in plan.steps]
