@@ -33,8 +33,9 @@ _SETTINGS_WITHOUT_DEFAULT = ("dead_ratio", "branches")
 def check_claims(
     trials: Sequence[Experiment], verb: str = "", arguments: Arguments | None = None
 ) -> None:
-    """Raises `UsageError` or warns. `trials` has one experiment, or those of a sweep. With the
-    subcommand and its `arguments`, an error has the whole command that adds the missing cells."""
+    """Raises `UsageError` or warns if the planned runs cannot decide the user's claims. `trials`
+    has one experiment, or those of a sweep. With the subcommand and its `arguments`, an error has
+    the whole command that adds the missing cells."""
     if not any(trial.expect for trial in trials):
         return
     planned = [[*map(cell_conditions.from_cell, each.manifest()["cells"])] for each in trials]
@@ -67,7 +68,8 @@ def check_claims(
 
 
 def _count_fewest_runs(cells: Sequence[Conditions]) -> float:
-    """The repeats of a saturated cell are only a lower limit, so such cells do not count."""
+    """Returns the smallest number of repeats among the cells. Saturated cells do not count, because
+    their repeats are only a lower limit."""
     return min((c.run.repeats for c in cells if c.run.kind != "saturated"), default=math.inf)
 
 
@@ -80,7 +82,7 @@ def _describe_missing_metric(bound: Bound, cells: Sequence[Conditions]) -> Itera
         elif change and change.claim:
             remedies.append(f'claim "{change.claim}"')
         if change and change.settings:
-            remedies.append(f"add {_spell_settings(change.settings)}")
+            remedies.append(f"add {_format_settings(change.settings)}")
         remedy = f"; {' and '.join(remedies)}" if remedies else ""
         yield f"{bound} will stay open: {reason}{remedy}"
 
@@ -116,7 +118,7 @@ def _check_named_cells(
         protocols = [*dict.fromkeys([*typed, *protocols])]
     raise UsageError(
         f"{format_typed(bound)}: the experiment has no {_spelling.join_words(missing)}; "
-        + _word_addition(protocols, settings, verb, arguments)
+        + _suggest_addition(protocols, settings, verb, arguments)
     )
 
 
@@ -134,7 +136,7 @@ def _list_values(
     return [*dict.fromkeys([*map(value_words, present), *lacking])]
 
 
-def _word_addition(
+def _suggest_addition(
     protocols: Sequence[str],
     values: Mapping[str, Sequence[str]],
     verb: str,
@@ -185,7 +187,7 @@ def _advise_sizes(bound: Bound, cells: Sequence[Conditions], fixed_size: Collect
     sizes = _growth_laws.complete_sizes({cell.nodes for cell in cells}, bound.grows)
     first = cells[0]
     if first.topology not in fixed_size and first.parameters.get("hosts_per_subnet") is None:
-        return _spell_settings({"nodes": sizes})
+        return _format_settings({"nodes": sizes})
     counts = {
         name: value
         for name, value in first.parameters.items()
@@ -196,10 +198,10 @@ def _advise_sizes(bound: Bound, cells: Sequence[Conditions], fixed_size: Collect
     name = (
         "hosts_per_subnet" if "hosts_per_subnet" in counts else max(counts, key=counts.__getitem__)
     )
-    return _spell_settings({f"topology.{name}": [n * counts[name] // first.nodes for n in sizes]})
+    return _format_settings({f"topology.{name}": [n * counts[name] // first.nodes for n in sizes]})
 
 
-def _spell_settings(settings: Mapping[str, Any]) -> str:
+def _format_settings(settings: Mapping[str, Any]) -> str:
     options = shlex.join(_spelling.format_options(settings))
     has_dots = any("." in key for key in settings)
     keywords = f"settings={dict(settings)}" if has_dots else _spelling.format_keywords(settings)

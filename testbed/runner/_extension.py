@@ -63,43 +63,44 @@ class Extension:
         self.stored = StoredResult(self._run_dir, self._manifest, self._option)
         self.stored.choose_files(results)
         cells = self._manifest["experiment"]["cells"]
-        self._cells: dict[str, StoredCell] = {_key(cell): cell for cell in cells}
+        self._cells: dict[str, StoredCell] = {_make_cell_key(cell): cell for cell in cells}
         if len(self._cells) < len(cells):
             self._refuse("it has two cells with the same conditions")
 
-    def seed(self, typed: int | None) -> int:
-        """The stored run's seed, from which the new runs derive theirs."""
+    def check_seed(self, typed: int | None) -> int:
+        """Returns the stored run's seed, from which the new runs derive theirs. Raises `UsageError`
+        if the user has `typed` another one."""
         seed = int(self._manifest["seed"])
         if typed not in (None, seed):
             self._refuse(f"this run has the seed {seed}", f"leave out {_spelling.option('seed')}")
         return seed
 
-    def missing_runs(self, typed: Arguments) -> Experiment:
-        """An experiment with only the runs that the stored one lacks."""
+    def plan_missing_runs(self, typed: Arguments) -> Experiment:
+        """Returns an experiment with only the runs that the stored one lacks."""
         steps = [*map(self.stored.locate, self._manifest["arguments"])]
-        wanted = load(**_combined([*steps, typed]))
+        wanted = load(**_merge_arguments([*steps, typed]))
         self.stored.check_loaded(wanted.sources, wanted.cells)
         with chdir(self.stored.working_directory or "."):
-            earlier = _load_again(steps, typed)
+            earlier = _load_stored_commands(steps, typed)
         for each in earlier:
             self.stored.check_loaded(each.sources, each.cells)
         self._check_protocols(earlier, wanted)
         self.stored.warn_of_variables(wanted.sources)
-        cells = [cell for each in (*earlier, wanted) for cell in self._runnable(each)]
-        if not any(_sets(each, "round_s") for each in typed["settings"]):
+        cells = [cell for each in (*earlier, wanted) for cell in self._select_runnable_cells(each)]
+        if not any(_sets_any_of(each, "round_s") for each in typed["settings"]):
             cells = [*map(self._keep_auto_round, cells)]
         # An original and its copy may have other files beside them, so all cells use the same one.
         code = {cell.protocol: cell.protocol_source for cell in cells}
         cells = [replace(cell, protocol_source=code[cell.protocol]) for cell in cells]
-        grid = self._arrange(cells, _size_settings(wanted, typed))
+        grid = self._arrange_cells(cells, _list_size_settings(wanted, typed))
         renumberings = self._manifest.get("extends", {}).get("renumberings", 0)
         renumberings += len(grid) > len(self._cells)
         missing, whole, indices = [], [], []
         for index, cell in enumerate(grid):
-            stored = self._cells.get(_key(asdict(cell)))
+            stored = self._cells.get(_make_cell_key(asdict(cell)))
             plan = self._plan_saturated_runs if cell.run.kind == "saturated" else _plan_runs
             done, more, total = plan(cell, stored)
-            entry = stored or _as_json(asdict(cell))
+            entry = stored or _to_stored_cell(asdict(cell))
             if cell.timers:  # those of a shipped protocol are only found once there is a bound
                 entry = {**entry, "timers": [*map(asdict, cell.timers)]}
             whole.append({**entry, "index": index, "run": {**entry["run"], **total}})
@@ -108,7 +109,9 @@ class Extension:
                 first = done + renumberings * _REPEATS_PER_NUMBERING
                 rest = replace(cell.run, **more)
                 new = replace(cell, index=index, run=rest, first_repeat=first)
-                missing.append(self.stored.with_choices(new, stored["index"]) if stored else new)
+                missing.append(
+                    self.stored.with_stored_auto_values(new, stored["index"]) if stored else new
+                )
         added = replace(wanted, name=self._manifest["experiment"]["name"], cells=tuple(missing))
         self._check_addition(added, replace(added, cells=tuple(grid)))
         self._keep_both_experiment_files(added)
@@ -117,15 +120,17 @@ class Extension:
         return with_arguments(added, typed, self._manifest["arguments"], extends=extends)
 
     def _keep_auto_round(self, cell: Cell) -> Cell:
-        """A new claim may fix a round that was "auto", but new runs must equal the stored ones."""
+        """Returns the cell with its round set back to "auto" if the stored runs had that. A new
+        claim may fix the round, but new runs must equal the stored ones."""
         stored = [each for each in self._cells.values() if each["protocol"] == cell.protocol]
         was_auto = stored and all(each["run"]["round_s"] is None for each in stored)
         is_fixed = was_auto and cell.run.round_s == AUTO_ROUND_S
         return replace(cell, run=replace(cell.run, round_s=None)) if is_fixed else cell
 
     def _plan_saturated_runs(self, cell: Cell, stored: StoredCell | None) -> _Addition:
-        """If only the repeats or only the rounds rise, new runs are as long as the stored ones,
-        unless the new `rounds` ask for longer runs."""
+        """Returns the runs that a saturated cell lacks. If only the repeats or only the rounds
+        rise, new runs are as long as the stored ones, unless the new `rounds` ask for longer
+        runs."""
         if stored is None:
             return _Addition(0, {"rounds": cell.run.rounds}, {})
         cells = schema_checks.table(self._run_dir / "runs.parquet", "runs")["cell"]
@@ -192,14 +197,16 @@ class Extension:
 
     def _check_protocols(self, earlier: Sequence[Experiment], wanted: Experiment) -> None:
         """Refuses other code under a stored protocol's name, such as ./push.py for push."""
-        stored = {name: code for each in earlier for name, code in _name_code(each).items()}
-        for name, (words, identity) in _name_code(wanted).items():
+        stored = {
+            name: code for each in earlier for name, code in _identify_protocols(each).items()
+        }
+        for name, (words, identity) in _identify_protocols(wanted).items():
             if name in stored and stored[name][1] != identity:
                 self._refuse(f"the code of {name} was {stored[name][0]} and is {words}")
 
-    def _runnable(self, experiment: Experiment) -> list[Cell]:
-        """The cells without those that the stored run has left out, such as programs in a
-        simulation."""
+    def _select_runnable_cells(self, experiment: Experiment) -> list[Cell]:
+        """Returns an experiment's cells without those that the stored run has left out, such as
+        programs in a simulation."""
         ran = {cell["protocol"] for cell in self._cells.values()}
         typed = self._manifest["arguments"][0]["protocols"]
         simulated = self._manifest["evidence"] == "simulated"
@@ -211,15 +218,15 @@ class Extension:
 
         return [cell for cell in experiment.cells if not was_left_out(cell)]
 
-    def _arrange(self, cells: Sequence[Cell], by_size: Collection[str]) -> list[Cell]:
-        """The stored cells in their order, with each new size in its series. Of two cells with the
-        same conditions, the later one counts."""
-        latest = {_key(asdict(cell)): cell for cell in cells}
+    def _arrange_cells(self, cells: Sequence[Cell], by_size: Collection[str]) -> list[Cell]:
+        """Returns the stored cells in their order, with each new size inserted into its series. Of
+        two cells with the same conditions, the later one counts."""
+        latest = {_make_cell_key(asdict(cell)): cell for cell in cells}
         if lost := [cell for key, cell in self._cells.items() if key not in latest]:
             self._refuse(f"its files give another cell {lost[0]['index']} today")
         grid = [latest.pop(key) for key in self._cells]
         for cell in latest.values():
-            changes = [_changes(other, cell, by_size) for other in grid]
+            changes = [_describe_changes(other, cell, by_size) for other in grid]
             series = [place for place, changed in enumerate(changes) if not changed]
             if not series:
                 fewest = min(changes, key=len)
@@ -229,7 +236,8 @@ class Extension:
         return grid
 
     def _keep_both_experiment_files(self, added: Experiment) -> None:
-        """The first command still needs the stored file, so an edited one gets another name."""
+        """Gives an edited experiment file another name among the stored copies, because the first
+        command still needs the old version."""
         name, digests = added.sources.experiment, added.sources.digests()
         if name and self._manifest["sources"].get(name, digests[name]) != digests[name]:
             step = len(self._manifest["arguments"])
@@ -243,21 +251,23 @@ def _plan_runs(cell: Cell, stored: StoredCell | None) -> _Addition:
     return _Addition(done, {"repeats": asked - done}, {"repeats": asked})
 
 
-def _load_again(steps: Sequence[Arguments], typed: Arguments) -> list[Experiment]:
-    """Loads the experiment of each stored command, with the typed number of repeats or rounds if
-    it is only one."""
-    lengths = [each for each in typed["settings"] if _sets(each, "repeats", "rounds")]
+def _load_stored_commands(steps: Sequence[Arguments], typed: Arguments) -> list[Experiment]:
+    """Loads the experiment of each stored command. The typed repeats or rounds apply to these too,
+    if they are a single number."""
+    lengths = [each for each in typed["settings"] if _sets_any_of(each, "repeats", "rounds")]
     longer = {
         "settings": [each for each in lengths if each.rpartition("=")[2].isdecimal()],
         "repeats": typed["repeats"],
     }
     with warnings.catch_warnings(action="ignore"):  # the stored run has given them
-        return [load(**_combined([*steps[:count], longer])) for count in range(1, len(steps) + 1)]
+        return [
+            load(**_merge_arguments([*steps[:count], longer])) for count in range(1, len(steps) + 1)
+        ]
 
 
-def _name_code(experiment: Experiment) -> dict[str, tuple[str, str]]:
-    """Returns the source of each protocol in words, and what identifies it wherever it lies: the
-    hash of a Python file, or else these words."""
+def _identify_protocols(experiment: Experiment) -> dict[str, tuple[str, str]]:
+    """Returns a description and an identity of each protocol's source, by name. The identity is the
+    hash of a Python file, or else the description."""
     named = {}
     for name, source in {cell.protocol: cell.protocol_source for cell in experiment.cells}.items():
         words = experiment.sources.relocate(source).replace(PLACEHOLDER, ".")
@@ -265,11 +275,11 @@ def _name_code(experiment: Experiment) -> dict[str, tuple[str, str]]:
     return named
 
 
-def _size_settings(wanted: Experiment, typed: Arguments) -> set[str]:
-    """The settings that may differ between two sizes of a series. If the user has not set `nodes`,
-    a whole number or a list among the topology's parameters sets the size."""
+def _list_size_settings(wanted: Experiment, typed: Arguments) -> set[str]:
+    """Returns the settings that may differ between two sizes of a series. If the user has not set
+    `nodes`, a whole number or a list among the topology's parameters sets the size."""
     names = {"nodes", "network", "overlay", *wanted.by_size}
-    has_nodes = any(_sets(each, "nodes") for each in typed["settings"])
+    has_nodes = any(_sets_any_of(each, "nodes") for each in typed["settings"])
     for cell in wanted.cells:
         for name, value in cell.parameters.items():
             if isinstance(value, int | list | tuple) and (value == cell.nodes or not has_nodes):
@@ -277,11 +287,12 @@ def _size_settings(wanted: Experiment, typed: Arguments) -> set[str]:
     return names
 
 
-def _changes(old: Cell, new: Cell, by_size: Collection[str]) -> list[str]:
-    """The settings in which two cells differ, in words. The size and the number of runs may."""
-    both = [from_cell(_as_json(asdict(cell))) for cell in (old, new)]
+def _describe_changes(old: Cell, new: Cell, by_size: Collection[str]) -> list[str]:
+    """Returns a clause for each setting in which two cells differ, apart from their size and their
+    number of runs."""
+    both = [from_cell(_to_stored_cell(asdict(cell))) for cell in (old, new)]
     was, now = asdict(old.run) | {**both[0].settings}, asdict(new.run) | {**both[1].settings}
-    free = {*_length_settings(new.run.kind), *(by_size if old.nodes != new.nodes else ())}
+    free = {*_list_length_settings(new.run.kind), *(by_size if old.nodes != new.nodes else ())}
     free |= {"warmup_rounds"} if all(each.has_default_warm_up for each in both) else set()
     changed = [name for name in was | now if name not in free and was.get(name) != now.get(name)]
     # Another protocol has other options, and any change of the links gives another network.
@@ -290,8 +301,9 @@ def _changes(old: Cell, new: Cell, by_size: Collection[str]) -> list[str]:
     return [f"{name} was {was.get(name)} and is {now.get(name)}" for name in causes]
 
 
-def _combined(steps: Sequence[Arguments]) -> dict[str, Any]:
-    """The arguments of several commands as those of one. Later values replace earlier ones."""
+def _merge_arguments(steps: Sequence[Arguments]) -> dict[str, Any]:
+    """Merges the arguments of several commands into those of one. Later values replace earlier
+    ones."""
     arguments: dict[str, Any] = {"settings": [], "protocols": [], "expect": []}
     for step in steps:
         arguments["settings"] = [*arguments["settings"], *step["settings"]]
@@ -304,27 +316,27 @@ def _combined(steps: Sequence[Arguments]) -> dict[str, Any]:
     return arguments
 
 
-def _sets(setting: str, *names: str) -> bool:
+def _sets_any_of(setting: str, *names: str) -> bool:
     key = setting.partition("=")[0].strip()
     return key.removeprefix("run.").removeprefix("grid.") in names
 
 
-def _length_settings(kind: str) -> tuple[str, ...]:
+def _list_length_settings(kind: str) -> tuple[str, ...]:
     return ("repeats", "rounds") if kind == "saturated" else ("repeats",)
 
 
-def _key(cell: StoredCell) -> str:
-    """Equal for cells with the same conditions, wherever their files lie."""
+def _make_cell_key(cell: StoredCell) -> str:
+    """Returns a key that is equal for cells with the same conditions, wherever their files lie."""
     unlike = ["index", "protocol_source", "checked", "left_out", "first_repeat", "fixed_autos"]
     unlike.append("dead_ratio")  # it is also among the faults
     unlike += ["timers", "max_run_rounds", "may_share_faults", "early_loads", "label"]
-    lengths = dict.fromkeys(_length_settings(cell["run"]["kind"]), 0)
+    lengths = dict.fromkeys(_list_length_settings(cell["run"]["kind"]), 0)
     run = {**cell["run"], **lengths, "overlay": ""}
     conditions = {name: cell[name] for name in cell if name not in unlike} | {"run": run}
     return json.dumps(conditions, sort_keys=True, default=str)
 
 
-def _as_json(cell: Mapping[str, Any]) -> StoredCell:
+def _to_stored_cell(cell: Mapping[str, Any]) -> StoredCell:
     stored: dict[str, Any] = json.loads(json.dumps(cell, default=str))
     del stored["first_repeat"], stored["fixed_autos"], stored["may_share_faults"], stored["label"]
     if stored["dead_ratio"] is None:

@@ -21,19 +21,19 @@ def raise_again() -> Iterator[None]:
         return
     previous_hook = sys.unraisablehook
 
-    def hook(lost: sys.UnraisableHookArgs) -> None:
+    def handle_unraisable(lost: sys.UnraisableHookArgs) -> None:
         if issubclass(lost.exc_type, KeyboardInterrupt):
-            sys.setprofile(interrupt)  # a new signal would be lost in this hook
+            sys.setprofile(raise_interrupt)  # a new signal would be lost in this hook
         else:
             previous_hook(lost)
 
-    def interrupt(frame: FrameType, _event: str, _argument: object) -> None:
-        if frame.f_code is not hook.__code__:
+    def raise_interrupt(frame: FrameType, _event: str, _argument: object) -> None:
+        if frame.f_code is not handle_unraisable.__code__:
             raise KeyboardInterrupt  # Python then removes the profile function
 
-    sys.unraisablehook = hook
+    sys.unraisablehook = handle_unraisable
     try:
         yield
     finally:
-        if sys.unraisablehook is hook:
+        if sys.unraisablehook is handle_unraisable:
             sys.unraisablehook = previous_hook

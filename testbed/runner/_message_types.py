@@ -19,10 +19,11 @@ NEXT = 4096
 
 
 def numbers(experiment: Experiment) -> dict[str, dict[int, int]]:
-    """The number of each TYPE, by the name of its protocol."""
+    """Returns, for each protocol, a mapping from its message TYPEs to their numbers in the
+    tables."""
     owners: dict[int, list[str]] = {}
     found: dict[str, dict[int, int]] = {}
-    for name, messages in _messages(experiment).items():
+    for name, messages in _load_message_classes(experiment).items():
         for kind in messages:
             before = owners.setdefault(kind, [])
             found.setdefault(name, {})[kind] = kind + NEXT * len(before)
@@ -31,11 +32,11 @@ def numbers(experiment: Experiment) -> dict[str, dict[int, int]]:
 
 
 def classes(experiment: Experiment) -> list[tuple[int, type[Message]]]:
-    """All message classes with their numbers."""
+    """Returns each message class of an experiment with its number in the tables."""
     known = numbers(experiment)
     return [
         (known[name][kind], message)
-        for name, messages in _messages(experiment).items()
+        for name, messages in _load_message_classes(experiment).items()
         for kind, message in messages.items()
     ]
 
@@ -43,7 +44,8 @@ def classes(experiment: Experiment) -> list[tuple[int, type[Message]]]:
 def renumber_types(
     experiment: Experiment, tables: Mapping[str, pd.DataFrame]
 ) -> dict[str, pd.DataFrame]:
-    """The tables with these numbers instead of TYPEs."""
+    """Returns the tables with each message TYPE replaced by a number that is unique to its
+    protocol."""
     protocols = {cell.index: cell.protocol for cell in experiment.cells}
     cells = {
         "events": tables["runs"].set_index("run")["cell"],
@@ -60,7 +62,7 @@ def renumber_types(
     return changed
 
 
-def _messages(experiment: Experiment) -> dict[str, Mapping[int, type[Message]]]:
-    """The message classes of each protocol or program, by TYPE."""
+def _load_message_classes(experiment: Experiment) -> dict[str, Mapping[int, type[Message]]]:
+    """Returns the message classes of each protocol or program, by TYPE."""
     sources = {cell.protocol: cell.protocol_source for cell in experiment.cells}
     return {name: catalog.load(source).messages for name, source in sorted(sources.items())}

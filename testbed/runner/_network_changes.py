@@ -27,7 +27,8 @@ class NetworkChange(NamedTuple):
         return f"the network {self.topology} has changed: {self._summarize()}"
 
     def describe_as_upgrade(self) -> str:
-        """Like `describe`, if the files are the same and the testbed's version is not."""
+        """Describes the change as caused by another version of the testbed, and not by the user's
+        files."""
         old, new = manifest_json.from_text(self.old), manifest_json.from_text(self.new)
         if {*old.cores} != {*new.cores}:
             was, now = (", ".join(sorted(graph.cores)) or "none" for graph in (old, new))
@@ -44,9 +45,10 @@ class NetworkChange(NamedTuple):
 def find_change(
     stored: Sequence[Mapping[str, Any]], cells: Sequence[Cell], *, has_stored_settings: bool
 ) -> NetworkChange | None:
-    """Returns the first network of `cells` that no stored cell with the same settings has, beside
-    the most similar stored one. With `has_stored_settings`, the command is the stored one, so a
-    cell whose settings match none is compared with all stored cells of its topology."""
+    """Returns the first network of `cells` that differs from all stored ones with the same
+    settings, paired with the most similar of these; or None. With `has_stored_settings`, the
+    command is the stored one, so a cell whose settings match none is compared with all stored cells
+    of its topology."""
     for cell in cells:
         given = {name: getattr(cell, name) for name in _OF_NETWORK}
         given = json.loads(json.dumps(given, default=str))
@@ -63,7 +65,7 @@ def find_change(
 
 
 def _list_changes(old: Any, new: Any, place: Iterable[str] = ()) -> Iterator[str]:
-    """The differences between two networks in JSON, such as `s1-s2 up loss_ratio was 0.8 and
+    """Yields the differences between two networks in JSON, such as `s1-s2 up loss_ratio was 0.8 and
     is the default`."""
     if isinstance(old, dict) and isinstance(new, dict):
         for key in old | new:
@@ -86,5 +88,5 @@ def _list_changes(old: Any, new: Any, place: Iterable[str] = ()) -> Iterator[str
 
 
 def _name_part(part: Mapping[str, Any]) -> str:
-    """The name of a router, subnet, host or link in a network's JSON."""
+    """Returns the name of a router, subnet, host or link in a network's JSON."""
     return str(part.get("name") or f"{part.get('upper')}-{part.get('lower')}")

@@ -27,7 +27,7 @@ ours would not do: the program may wait for its own subclass of `SystemExit`."""
 def as_error() -> Iterator[None]:
     """Raises `TestbedError` in place of a plug-in's `SystemExit`."""
     try:
-        with _signal_exits_marked():
+        with _mark_signal_exits():
             yield
     except TestbedError:  # `UnsupportedSystem` is also a `SystemExit`
         raise
@@ -36,15 +36,16 @@ def as_error() -> Iterator[None]:
             raise
         if end.code and isinstance(end.__context__, BrokenPipeError):  # Rich exits then
             raise
-        reason = describe_error_in(end, _file_to_name(end))
+        reason = describe_error_in(end, _find_exiting_file(end))
         error = TestbedError(f"{reason}: a plug-in must not exit; return, or raise an exception")
         error.__notes__ = getattr(end, "__notes__", [])
         raise error from None
 
 
 @contextmanager
-def _signal_exits_marked() -> Iterator[None]:
-    """Wraps the handlers that a program has set, so that their exits have `_FROM_SIGNAL`."""
+def _mark_signal_exits() -> Iterator[None]:
+    """Wraps the program's signal handlers, so that a `SystemExit` from one has the attribute
+    `_FROM_SIGNAL`."""
     wrapped = []
     try:
         if threading.current_thread() is threading.main_thread():
@@ -69,8 +70,9 @@ def _call_handler(handler: Callable[..., object], *arguments: object) -> None:
         raise
 
 
-def _file_to_name(end: SystemExit) -> str:
-    """The traceback's last file outside libraries: the caller of argparse, and not argparse."""
+def _find_exiting_file(end: SystemExit) -> str:
+    """Returns the traceback's last file outside libraries, such as the caller of argparse rather
+    than argparse itself."""
     libraries = (sysconfig.get_path("stdlib"), sysconfig.get_path("purelib"), "<")
     files = [entry.filename for entry in traceback.extract_tb(end.__traceback__)]
     return next((file for file in reversed(files) if not file.startswith(libraries)), files[-1])

@@ -64,11 +64,11 @@ class Pool(ABC, Generic[Task]):
 
     @abstractmethod
     def __len__(self) -> int:
-        """The number of tasks that are being worked on."""
+        """Returns the number of tasks that are being worked on."""
 
     @abstractmethod
     def start(self, task: Task) -> None:
-        """Starts on a task."""
+        """Starts a task, without waiting for its end."""
 
     @abstractmethod
     def answers(self) -> Iterator[Answer[Task]]:
@@ -176,7 +176,8 @@ def call_in_lab(name: str, work: Callable[[], Result]) -> Result:
 
 
 def ending(status: int) -> str:
-    """Describes how a process ended that gave no answer. -9 means SIGKILL."""
+    """Returns a message for a process that ended without an answer, given its exit status. A
+    negative status is a signal: -9 means SIGKILL."""
     if status >= 0:
         return (
             f"its process ended with status {status}; run the {_spelling.command_or_call()} again"
@@ -187,7 +188,8 @@ def ending(status: int) -> str:
 
 
 def attempt(work: Callable[[Task], Any], task: Task) -> tuple[TestbedError | None, Any]:
-    """The error of a task, or its result."""
+    """Calls `work` on a task. Returns (None, result), or (error, None) if it raised an
+    exception."""
     try:
         with _plugin_exit.as_error():
             return None, work(task)

@@ -49,13 +49,13 @@ def with_arguments(
 
 
 def without_metrics(steps: Sequence[Arguments]) -> list[Arguments]:
-    """Returns the arguments that decide the runs."""
+    """Returns each command's arguments without `metrics`, which do not affect the runs."""
     return [{key: step[key] for key in step if key != "metrics"} for step in steps]
 
 
 def describe_metrics(plan: Mapping[str, Any], experiment: Experiment) -> dict[str, Any]:
-    """Returns the manifest's entries that have the chosen metrics. A resumed run has the `plan` of
-    its first command, and gets the metrics of the present one."""
+    """Returns the manifest's entries that depend on the chosen metrics. A resumed run has the
+    `plan` of its first command, and gets the metrics of the present one."""
     entries: dict[str, Any] = {"metrics": [*experiment.metrics]}
     if "arguments" in plan and "arguments" in experiment.origin:
         *earlier, last = plan["arguments"]
@@ -122,19 +122,19 @@ def describe_copies(manifest: Mapping[str, Any]) -> Iterator[str]:
     """Yields a line on the user's copied files, and one on the other files that a repeat needs."""
     reasons = manifest.get("not_copied", {})
     if kept := sorted(manifest.get("sources", {}).keys() - reasons.keys()):
-        yield f"Kept in {FOLDER}/: {_list_some(kept)}."
+        yield f"Kept in {FOLDER}/: {_join_names(kept)}."
     needed = [f"{name} ({why})" for name, why in sorted(reasons.items())]
     needed += [f"{each} (a virtual environment)" for each in manifest.get("environments", ())]
     for name, listing in sorted(manifest.get("listed", {}).items()):
         if len(fnmatch.filter(manifest["sources"], name.replace("**/", ""))) < listing["files"]:
             needed.append(f"the rest of {name} (listed, but not opened)")
     if needed:
-        yield f"Not copied, but a repeat needs: {_list_some(needed)}."
+        yield f"Not copied, but a repeat needs: {_join_names(needed)}."
     if stale := manifest.get("stale_data"):
-        yield f"Edited after your module read it, so a repeat may differ: {_list_some(stale)}."
+        yield f"Edited after your module read it, so a repeat may differ: {_join_names(stale)}."
 
 
-def _list_some(names: Sequence[str]) -> str:
+def _join_names(names: Sequence[str]) -> str:
     rest = len(names) - _MAX_LISTED
     more = f" and {rest} more in the manifest" if rest > 0 else ""
     return ", ".join(names[:_MAX_LISTED]) + more

@@ -75,7 +75,7 @@ class RunTableBuffer:
 
     def _take_metadata(self, last_run: int, finished_cells: Iterable[Cell]) -> dict[str, Any]:
         """Returns the metadata for a checkpoint of the buffered runs, and empties the buffer."""
-        self._last_checkpointed_batch = self._last_batch_number()
+        self._last_checkpointed_batch = self._get_last_batch_number()
         metadata = {
             "run": last_run,
             "batch": self._last_checkpointed_batch,
@@ -88,7 +88,7 @@ class RunTableBuffer:
         self.network_entries, self.hosts, self._loads = [], [], []
         return metadata
 
-    def _last_batch_number(self) -> int:
+    def _get_last_batch_number(self) -> int:
         return int(self.batches[-1]["batch"]) if self.batches else self._last_checkpointed_batch
 
     def drop(self, runs: Set[int]) -> None:
@@ -142,7 +142,7 @@ class RunTableBuffer:
         if length_ns is None:
             length_ns = sum(replicate.window_ns for replicate in replicates) / len(replicates)
         rounds = length_ns / 1e9 * len(replicates) / replicates[0].order.round_s
-        batch = self._last_batch_number()
+        batch = self._get_last_batch_number()
         self._loads.append(
             loads.Measurement(replicates[0].cell, batch, last_interval, rounds, amounts)
         )
@@ -189,7 +189,7 @@ class RunTableBuffer:
     ) -> None:
         """Adds a new batch: its rows of `counters`, and a row of `batches` for each interval
         between two `samples`."""
-        batch_number, has_core = self._last_batch_number() + 1, bool(cell.graph().cores)
+        batch_number, has_core = self._get_last_batch_number() + 1, bool(cell.graph().cores)
         self.samples += collector.sample_rows(samples, batch_number)
         for (from_ns, before), (until_ns, after) in pairwise(samples):
             packets, byte_count = (

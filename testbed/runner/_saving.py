@@ -29,8 +29,8 @@ from testbed.runner._stored_result import StoredResult
 def begin_run(
     experiment: Experiment, plan: Mapping[str, Any], folder: Path, *, resume: bool
 ) -> Iterator[Checkpoints]:
-    """Opens the checkpoints of the run with this `plan_manifest` below the results `folder`, and
-    copies the user's files that the experiment uses, such as protocols, into them."""
+    """Opens a run's checkpoints below the results `folder`, and copies the user's files, such as
+    protocols, into them. `plan` is the result of `plan_manifest`."""
     run_directory.remove_abandoned(folder)
     with unfinished.open_checkpoints(folder, plan, resume=resume) as checkpoints:
         _repetition.write_copies(experiment.sources, checkpoints.files)

@@ -18,7 +18,8 @@ from topologies._hooks import OTHER_DRAWS, drawing_from
 
 
 def choose_seed(seed: int | None, *, continues: bool) -> int | None:
-    """The given seed or a new one. None if the stored run that a command `continues` decides."""
+    """Returns the given seed, or a new random one. Returns None if none is given and the command
+    `continues` a stored run, whose seed then applies."""
     return secrets.randbits(32) if seed is None and not continues else seed
 
 
@@ -29,10 +30,11 @@ def has_random_network(experiment: Experiment) -> bool:
 def load_with_seed(
     load: Callable[[], Experiment], seed: int | None, results: Path, *, resume: bool
 ) -> tuple[Experiment, int | None]:
-    """Returns the experiment and the result of `choose_seed`. To `resume` without a seed, it draws
-    from that of the newest unfinished run with the same arguments, or else of the newest of all."""
+    """Loads an experiment whose topology may draw from the seed. Returns it with the result of
+    `choose_seed`. To `resume` without a seed, the topology draws from the seed of the newest
+    unfinished run with the same arguments, or else of the newest of all."""
     seed = choose_seed(seed, continues=resume)
-    plans = [*_list_unfinished_draws(results)] if seed is None else []
+    plans = [*_list_unfinished_random_plans(results)] if seed is None else []
     with drawing_from(plans[0]["seed"] if plans else seed):
         loaded = load()
     own = without_metrics(loaded.origin["arguments"]) if plans else []
@@ -43,8 +45,8 @@ def load_with_seed(
     return loaded, seed
 
 
-def _list_unfinished_draws(results: Path) -> Iterator[Mapping[str, Any]]:
-    """The plans of the unfinished runs on random networks, newest first."""
+def _list_unfinished_random_plans(results: Path) -> Iterator[Mapping[str, Any]]:
+    """Yields the plans of the unfinished runs on random networks, newest first."""
     paths = (path for place in results.glob("*/") for path in unfinished.newest_first(place))
     for path in sorted(paths, key=lambda path: path.name, reverse=True):
         # A damaged run of the user's experiment is reported when it is resumed.

@@ -29,23 +29,26 @@ class Originals:
         originals: Mapping[str, str] = manifest.get("originals", {})
         self._manifest, self._first_folder = manifest, originals.get(".", "")
         self.folder = folder or self._first_folder
-        self.paths = {name: self._move(path) for name, path in originals.items() if name != "."}
+        self.paths = {
+            name: self._rebase_path(path) for name, path in originals.items() if name != "."
+        }
         """By the name of the copy."""
 
     def list_data_changes(self) -> Iterator[str]:
         """Yields a clause for each data file or listed folder that has changed."""
         yield from self.list_edits(self._manifest.get("opened", {}))
         for name, old in self._manifest.get("listed", {}).items():
-            new = list_folder(self._move(old["folder"]), old["pattern"])
+            new = list_folder(self._rebase_path(old["folder"]), old["pattern"])
             if change := describe_change(name, old, new):
                 yield change
 
     def list_code_changes(self, exempt: str = "") -> Iterator[str]:
-        """The same for all other files, except the one named `exempt`."""
+        """Yields a clause for each changed or missing file that is not a data file, except
+        `exempt`."""
         return self.list_edits(self.paths.keys() - {exempt, *self._manifest.get("opened", ())})
 
     def list_edits(self, names: Iterable[str]) -> Iterator[str]:
-        """The same for the files with these names."""
+        """Yields a clause for each of the named files that is missing or has changed."""
         digests = self._manifest.get("sources", {}) | self._manifest.get("rewritten", {})
         for name in sorted(self.paths.keys() & names):
             if not os.path.isfile(self.paths[name]):
@@ -53,7 +56,7 @@ class Originals:
             elif file_digest(Path(self.paths[name])) != digests.get(name):
                 yield f"{name} has changed since"
 
-    def _move(self, path: str) -> str:
+    def _rebase_path(self, path: str) -> str:
         if not Path(path).is_relative_to(self._first_folder):
             return path
         return str(self.folder / Path(path).relative_to(self._first_folder))

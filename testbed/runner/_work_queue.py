@@ -36,8 +36,8 @@ _INDEX = Struct("H")
 
 
 def workers(further_bytes: int = 0) -> int:
-    """The number of workers for which this machine has processors and free memory, if each needs
-    `further_bytes` beyond `PROCESS_BYTES`."""
+    """Returns the number of workers for which this machine has processors and free memory, if each
+    needs `further_bytes` beyond `PROCESS_BYTES`."""
     fitting = memory_limit.free_bytes() // (PROCESS_BYTES + further_bytes) - 1
     return max(1, min(machine.processors(), fitting))
 
@@ -88,16 +88,19 @@ class WorkQueue:
         for _ in range(min(count or workers(), len(tasks))):
             receiver, sender = Pipe(duplex=False)
             with sender:
-                self._workers.append(ChildProcess(partial(_work, tasks, queue, sender)))
+                self._workers.append(ChildProcess(partial(_run_worker, tasks, queue, sender)))
             started.append((self._workers[-1], receiver))
         for worker, receiver in started:  # only now, because a fork copies a thread's held locks
-            listener = threading.Thread(target=self._listen, args=(worker, receiver), daemon=True)
+            listener = threading.Thread(
+                target=self._receive_from_worker, args=(worker, receiver), daemon=True
+            )
             listener.start()
             self._listeners.append(listener)
 
     def results(self, names: Iterable[str]) -> dict[str, Any]:
-        """Waits for those of these tasks that were given to the queue. Raises the error of any task
-        that has failed, or a `TestbedError` if a bug or a signal ended a worker."""
+        """Waits for the named tasks, and returns their results by name. Names that the queue was
+        never given are ignored. Raises the error of any task that has failed, or a `TestbedError`
+        if a bug or a signal ended a worker."""
         wanted = [name for name in names if name in self]
         with self._changed:
             self._changed.wait_for(
@@ -114,10 +117,11 @@ class WorkQueue:
         self.results(self._names)
 
     def finished(self) -> dict[str, Any]:
-        """The results so far, also after the end of the context."""
+        """Returns the results of the tasks that have finished, by name. It also works after the
+        context has ended."""
         return self._results.copy()
 
-    def _listen(self, worker: ChildProcess[None], receiver: Connection) -> None:
+    def _receive_from_worker(self, worker: ChildProcess[None], receiver: Connection) -> None:
         name = "a worker"
         try:
             for kind, value in iter(receiver.recv, None):
@@ -162,7 +166,7 @@ class WorkerProgress(RemoteProgress):
         self._sender.send((step, value))
 
 
-def _work(tasks: Mapping[str, Task], queue: int, sender: Connection) -> None:
+def _run_worker(tasks: Mapping[str, Task], queue: int, sender: Connection) -> None:
     while index := os.read(queue, _INDEX.size):
         name = [*tasks][_INDEX.unpack(index)[0]]
         sender.send(("begun", name))

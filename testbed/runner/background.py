@@ -22,7 +22,8 @@ task's libraries again at each call."""
 
 @contextmanager
 def in_background(task: Callable[[], T]) -> Iterator[Callable[[], T]]:
-    """Begins a task. Gives a function that waits for the result; call it once.
+    """Starts a task in a forked process if that is possible. Yields a function that returns the
+    task's result; call it once.
 
     A task that still runs at the end of the context is killed.
     """
@@ -34,12 +35,12 @@ def in_background(task: Callable[[], T]) -> Iterator[Callable[[], T]]:
         yield task
         return
 
-    def result() -> T:
+    def wait_for_result() -> T:
         with suppress(NoAnswer):
             return child.answer()
         return task()
 
     try:
-        yield result
+        yield wait_for_result
     finally:
         child.end()

@@ -16,8 +16,9 @@ WRITES_HELP = "_update_set_signature_and_docstring"
 
 @contextmanager
 def imports(library: str) -> Iterator[None]:
-    """For a block that imports this library, whose objects never become garbage. A program that
-    calls the testbed keeps its own garbage collector, so this only acts in the command."""
+    """Turns garbage collection off while the body imports `library`, whose objects never become
+    garbage. This acts only in the command, so a program that calls the testbed keeps its own
+    garbage collector."""
     if library in sys.modules or not background.allowed:
         yield
         return

@@ -17,7 +17,8 @@ _BAD_KEY = re.compile(r"^(?:Load key|sign_and_send_pubkey).*", re.MULTILINE)
 
 
 def of_ssh(machine: Machine, said: str) -> str:
-    """The problem that ssh has printed. It names the host, which may be a jump host."""
+    """Returns the cause and remedy of a failed login, from the text that ssh has printed (`said`).
+    It names the host, which may be a jump host."""
     port = f"-p {machine.port} " if machine.port else ""
     user = f"{machine.user}@" if machine.user else ""
     ssh = "vagrant ssh" if machine.vagrant else f"ssh {port}{shlex.quote(user + machine.host)}"

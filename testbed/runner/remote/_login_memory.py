@@ -17,25 +17,27 @@ from testbed.records import atomic_files
 
 
 def needs_ssh(account: str) -> bool:
-    return account in _read()
+    return account in _read_accounts()
 
 
 def remember(account: str, *, by_ssh: bool) -> None:
     """Notes which client has logged in. The login counts even if the file cannot be written."""
-    before = _read()
+    before = _read_accounts()
     after = before | {account} if by_ssh else before - {account}
     if after != before:
         with suppress(OSError, UnicodeError, TestbedError):
-            atomic_files.make(_locate().parent)
-            atomic_files.write_atomically(_locate(), "".join(f"{a}\n" for a in sorted(after)))
+            atomic_files.make(_get_file_path().parent)
+            atomic_files.write_atomically(
+                _get_file_path(), "".join(f"{a}\n" for a in sorted(after))
+            )
 
 
-def _read() -> set[str]:
+def _read_accounts() -> set[str]:
     try:
-        return set(_locate().read_text("utf-8", "replace").splitlines())
+        return set(_get_file_path().read_text("utf-8", "replace").splitlines())
     except OSError:
         return set()
 
 
-def _locate() -> Path:
+def _get_file_path() -> Path:
     return Path(click.get_app_dir("gossip-testbed")) / "needs_ssh.txt"

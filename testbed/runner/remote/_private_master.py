@@ -47,9 +47,8 @@ class PrivateMaster(Master):
     """A connection of ssh that ends with `close`."""
 
     def __init__(self, target: Sequence[str], options: Mapping[str, Any], accept_new: bool) -> None:
-        """`target` has the arguments of ssh that name the machine, and `options` its settings.
-        A changed host key is refused, and an unknown one unless `accept_new`. Raises
-        `LoginError`."""
+        """Logs in with ssh. `target` has the arguments of ssh that name the machine, and `options`
+        its settings."""
         settings = {**_SETTINGS, "stricthostkeychecking": "accept-new" if accept_new else "yes"}
         if "forkafterauthentication" in options:  # ssh before 8.7 refuses the name
             settings["forkafterauthentication"] = "no"
@@ -73,13 +72,16 @@ class PrivateMaster(Master):
             )
         self._closed = False
         try:
-            self._wait(path, log, connect_s * int(options.get("connectionattempts", 1)) + LOGIN_S)
+            self._wait_for_login(
+                path, log, connect_s * int(options.get("connectionattempts", 1)) + LOGIN_S
+            )
         except BaseException:
             self.close()
             raise
 
-    def _wait(self, path: str, log: Path, limit_s: int) -> None:
-        """ssh makes its socket after it has logged in."""
+    def _wait_for_login(self, path: str, log: Path, limit_s: int) -> None:
+        """Waits until ssh has made its control socket, which it does after the login. Raises
+        `LoginError`."""
         deadline = time.monotonic() + limit_s
         while not os.path.exists(path):
             if (status := self._process.poll()) is not None:

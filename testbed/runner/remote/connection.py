@@ -87,7 +87,8 @@ class Connection:
         self._client.close()
 
     def ask(self, request: str, *arguments: str, data: bytes = b"") -> dict[str, Any]:
-        """The answer to a request, which is a function of `ssh_endpoint`. Raises `RemoteError`."""
+        """Calls the function `request` of `ssh_endpoint` on the machine, and returns its answer.
+        Raises `RemoteError`."""
         document, rest = self.stream(request, *arguments, data=data)
         for _ in rest:
             pass
@@ -96,8 +97,8 @@ class Connection:
     def stream(
         self, request: str, *arguments: str, data: bytes = b""
     ) -> tuple[dict[str, Any], Iterator[bytes]]:
-        """The answer to a request, and the bytes that follow it. Raises `LostError` if the
-        connection breaks."""
+        """Sends a request to the machine. Returns its answer, and the bytes that follow it. Raises
+        `LostError` if the connection breaks."""
         source = Path(ssh_endpoint.__file__).read_bytes()
         read = f"import sys; exec(sys.stdin.buffer.read({len(source)}))"
         channel = self.channel(shlex.join(["python3", "-c", read, request, *arguments]))
@@ -108,7 +109,7 @@ class Connection:
             channel.shutdown_write()
         except OSError:  # it may answer before it has read everything
             pass
-        blocks = self._blocks(channel)
+        blocks = self._receive_blocks(channel)
         before, output = b"", b""
         for block in blocks:
             output += block
@@ -116,16 +117,17 @@ class Connection:
             if greeting and b"\n" in rest:
                 break
         else:
-            raise self._speechless(channel, before or output)
+            raise self._make_no_answer_error(channel, before or output)
         line, _, rest = rest.partition(b"\n")
         document = json.loads(line)
         if "refused" in document:
             refused = document["refused"].replace("{machine}", self.machine.name)
             raise RemoteError(f"{self.machine.name}: {refused}")
-        return document, _then(rest, blocks)
+        return document, _prepend_block(rest, blocks)
 
     def channel(self, command: str | None = None, terminal: tuple[int, int] | None = None) -> Any:
-        """A new channel, with a terminal of that size. Without a command it has the login shell."""
+        """Opens a channel that runs `command`, or the login shell if that is None. `terminal` gives
+        the columns and lines of a terminal for it."""
         if self.master and command is not None:
             channel = self.master.channel(command)
             channel.settimeout(SILENT_S)
@@ -140,24 +142,24 @@ class Connection:
             else:
                 channel.exec_command(command)
         except (OSError, EOFError, paramiko.SSHException) as error:
-            raise self._lost() from error
+            raise self._make_lost_error() from error
         return channel
 
-    def _blocks(self, channel: Any) -> Iterator[bytes]:
+    def _receive_blocks(self, channel: Any) -> Iterator[bytes]:
         """Yields the data that the other machine sends, until its command ends."""
         try:
             while block := channel.recv(_BLOCK):
                 yield block
         except OSError as error:  # silence, among others
             self._client.close()
-            raise self._lost() from error
+            raise self._make_lost_error() from error
         if channel.recv_exit_status() < 0:
-            raise self._lost()
+            raise self._make_lost_error()
 
-    def _lost(self) -> LostError:
+    def _make_lost_error(self) -> LostError:
         return LostError(f"{self.machine.name}: the connection was lost; try again")
 
-    def _speechless(self, channel: Any, output: bytes) -> RemoteError:
+    def _make_no_answer_error(self, channel: Any, output: bytes) -> RemoteError:
         words = (output + channel.recv_stderr(_BLOCK)).decode(errors="replace").strip()
         last = words.splitlines()[-1] if words else f"status {channel.recv_exit_status()}"
         remedy = "does it have Python? sudo apt-get install python3"
@@ -166,7 +168,7 @@ class Connection:
         return RemoteError(f"{self.machine.name}: gives no answer ({last[:200]}); {remedy}")
 
 
-def _then(first: bytes, rest: Iterator[bytes]) -> Iterator[bytes]:
+def _prepend_block(first: bytes, rest: Iterator[bytes]) -> Iterator[bytes]:
     if first:
         yield first
     yield from rest
@@ -210,7 +212,7 @@ class _Policy(paramiko.MissingHostKeyPolicy):  # type: ignore[misc]
 
 def connect(machine: Machine, trust: Trust | None = None) -> Connection:
     """Connects to a machine. Raises `UnreachableError`, whose text names the remedy."""
-    options = _options(machine)
+    options = _read_ssh_options(machine)
     if (path := options.get("controlpath", "none")) != "none":
         master = Master(path)
         if master.works(CONNECT_S):
@@ -219,9 +221,9 @@ def connect(machine: Machine, trust: Trust | None = None) -> Connection:
         try:
             return Connection(machine, _log_in(machine, options))
         except _UnknownKeyError as unknown:
-            if not (_accepts_new(options) or (trust and trust(unknown.question))):
+            if not (_accepts_new_keys(options) or (trust and trust(unknown.question))):
                 raise
-            _remember(_known_hosts(options)[0], unknown.line)
+            _add_known_host(_list_known_hosts_files(options)[0], unknown.line)
             return Connection(machine, _log_in(machine, options))
     except _ParamikoError as error:
         raise UnreachableError(f"{machine.name}: {error}") from error
@@ -231,11 +233,13 @@ def connect(machine: Machine, trust: Trust | None = None) -> Connection:
 
 
 def _log_in(machine: Machine, options: dict[str, Any]) -> Any:
-    """paramiko's client, or else a master of ssh. A key is unknown only if ssh agrees, because ssh
-    understands more lines of known hosts."""
+    """Logs in, and returns paramiko's client or else a master of ssh. A host key counts as unknown
+    only if ssh agrees, because ssh understands more lines of known hosts."""
     host, port = options.get("hostname", machine.host), options.get("port", PORT)
     account = f"{options.get('user', '')}@{host}:{port}"
-    target = _as_arguments(options) if machine.vagrant else _address(machine)
+    target = (
+        _make_option_arguments(options) if machine.vagrant else _make_address_arguments(machine)
+    )
     ssh_failure = None
     if _login_memory.needs_ssh(account) and shutil.which("ssh"):
         try:
@@ -243,7 +247,7 @@ def _log_in(machine: Machine, options: dict[str, Any]) -> Any:
         except LoginError as error:
             ssh_failure = error
     try:
-        client = _by_paramiko(machine, options)
+        client = _log_in_by_paramiko(machine, options)
     except _ParamikoError as failure:
         if not shutil.which("ssh"):
             raise
@@ -255,8 +259,8 @@ def _log_in(machine: Machine, options: dict[str, Any]) -> Any:
 
 
 def _log_in_by_ssh(target: list[str], options: dict[str, Any], failure: _ParamikoError) -> Master:
-    """Logs in after this failure of paramiko."""
-    accept_new = _accepts_new(options) and not isinstance(failure, _ChangedKeyError)
+    """Logs in with OpenSSH's ssh, after paramiko has failed with `failure`."""
+    accept_new = _accepts_new_keys(options) and not isinstance(failure, _ChangedKeyError)
     try:
         return PrivateMaster(target, options, accept_new)
     except LoginError as error:
@@ -265,8 +269,8 @@ def _log_in_by_ssh(target: list[str], options: dict[str, Any], failure: _Paramik
         raise
 
 
-def _by_paramiko(machine: Machine, options: dict[str, Any]) -> Any:
-    """A client that has logged in. Raises `_ParamikoError`."""
+def _log_in_by_paramiko(machine: Machine, options: dict[str, Any]) -> Any:
+    """Returns a paramiko client that has logged in. Raises `_ParamikoError`."""
     if options.get("revokedhostkeys", "none") != "none":
         raise _ParamikoError("only ssh reads RevokedHostKeys; install openssh-client")
     host = options.get("hostname", machine.host)
@@ -280,11 +284,13 @@ def _by_paramiko(machine: Machine, options: dict[str, Any]) -> Any:
     before = os.environ.get(AGENT)
     client, on_failure = paramiko.SSHClient(), ExitStack()
     try:
-        os.environ[AGENT] = _agent(options)
-        files = _known_hosts(options)
-        revoked = _load_hosts(client, [*files, *map(Path, _words(options, "globalknownhostsfile"))])
+        os.environ[AGENT] = _find_agent_socket(options)
+        files = _list_known_hosts_files(options)
+        revoked = _load_known_hosts(
+            client, [*files, *map(Path, _split_option(options, "globalknownhostsfile"))]
+        )
         client.set_missing_host_key_policy(_Policy(machine, _checks_no_keys(options), revoked))
-        if reached := _proxy(options, host, port):
+        if reached := _start_proxy(options, host, port):
             on_failure.callback(reached.process.terminate)
         elif alias:
             reached = on_failure.enter_context(socket.create_connection((host, port), CONNECT_S))
@@ -293,7 +299,7 @@ def _by_paramiko(machine: Machine, options: dict[str, Any]) -> Any:
             alias or host,
             PORT if alias else port,
             user,
-            pkey=_from_agent(keys) if only else None,
+            pkey=_find_agent_key(keys) if only else None,
             key_filename=[name for name in keys if os.path.isfile(name)],
             look_for_keys=not keys,
             allow_agent=not only,
@@ -332,22 +338,22 @@ def _by_paramiko(machine: Machine, options: dict[str, Any]) -> Any:
     raise _ParamikoError(problem)
 
 
-def _accepts_new(options: dict[str, Any]) -> bool:
+def _accepts_new_keys(options: dict[str, Any]) -> bool:
     return options.get("stricthostkeychecking") in _ACCEPTS_NEW
 
 
 def _checks_no_keys(options: dict[str, Any]) -> bool:
-    """Whether any host key is accepted and none is kept, as in Vagrant's settings."""
-    return _accepts_new(options) and _known_hosts(options) == [Path(os.devnull)]
+    """Returns whether any host key is accepted and none is kept, as in Vagrant's settings."""
+    return _accepts_new_keys(options) and _list_known_hosts_files(options) == [Path(os.devnull)]
 
 
-def _known_hosts(options: dict[str, Any]) -> list[Path]:
-    """The user's files of known hosts. New keys belong into the first one."""
-    names = _words(options, "userknownhostsfile") or ["~/.ssh/known_hosts"]
+def _list_known_hosts_files(options: dict[str, Any]) -> list[Path]:
+    """Returns the user's files of known hosts. New keys belong into the first one."""
+    names = _split_option(options, "userknownhostsfile") or ["~/.ssh/known_hosts"]
     return [Path(name).expanduser() for name in names]
 
 
-def _remember(file: Path, line: str) -> None:
+def _add_known_host(file: Path, line: str) -> None:
     try:
         new = [path for path in (file, *file.parents) if not path.exists()]
         file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -360,7 +366,7 @@ def _remember(file: Path, line: str) -> None:
         raise _ParamikoError(f"{file}: {error.strerror}; make it writable for the key") from error
 
 
-def _load_hosts(client: Any, files: Sequence[Path]) -> set[str]:
+def _load_known_hosts(client: Any, files: Sequence[Path]) -> set[str]:
     """Loads the keys of known hosts. Returns the revoked keys.
 
     paramiko knows no lines with marks (sshd(8)), and fails on damaged lines, which ssh skips.
@@ -379,33 +385,35 @@ def _load_hosts(client: Any, files: Sequence[Path]) -> set[str]:
     return revoked
 
 
-def _agent(options: dict[str, Any]) -> str:
-    """The path of the socket of ssh's agent, or "" if there is none."""
+def _find_agent_socket(options: dict[str, Any]) -> str:
+    """Returns the path of the socket of ssh's agent, or "" if there is none."""
     name = options.get("identityagent", AGENT)
     if name == AGENT or name.startswith("$"):
         return os.environ.get(name.removeprefix("$"), "")
     return "" if name == "none" else os.path.expanduser(name)
 
 
-def _from_agent(files: Sequence[str]) -> Any:
-    """The first key of ssh's agent that belongs to one of these files; None if there is none."""
+def _find_agent_key(files: Sequence[str]) -> Any:
+    """Returns the first key of ssh's agent that belongs to one of these files; None if there is
+    none."""
     public = [Path(name if name.endswith(".pub") else f"{name}.pub") for name in files]
     wanted = {file.read_text().split()[1] for file in public if file.is_file()}
     keys = paramiko.Agent().get_keys() if wanted else ()
     return next((key for key in keys if key.get_base64() in wanted), None)
 
 
-def _options(machine: Machine) -> dict[str, Any]:
-    """The options that ssh would use to reach a machine. Their names are ssh's, in lower case."""
+def _read_ssh_options(machine: Machine) -> dict[str, Any]:
+    """Returns the options that ssh would use to reach a machine. Their names are ssh's, in lower
+    case."""
     if machine.vagrant:
-        return _vagrant(machine)
+        return _read_vagrant_options(machine)
     try:
-        command = ["ssh", "-G", *_address(machine)]
+        command = ["ssh", "-G", *_make_address_arguments(machine)]
         result = subprocess.run(command, capture_output=True, errors="surrogateescape", check=False)
     except FileNotFoundError:
         file = Path("~/.ssh/config").expanduser()
         text = file.read_text() if file.is_file() else ""
-        options = _lookup(machine, text, machine.host)
+        options = _parse_ssh_config(machine, text, machine.host)
         own = {"port": str(machine.port or ""), "user": machine.user}
         return {**options, **{name: value for name, value in own.items() if value}}
     if result.returncode:
@@ -413,24 +421,24 @@ def _options(machine: Machine) -> dict[str, Any]:
         raise UnreachableError(f"{machine.name}: {last}; correct ~/.ssh/config")
     # ssh has found the canonical name already, and paramiko refuses an option without a value.
     lines = re.findall(r"^(?!host |canonical)\w+ +\S.*", result.stdout, re.MULTILINE)
-    return _lookup(machine, "\n".join(["Host *", *lines]), machine.host)
+    return _parse_ssh_config(machine, "\n".join(["Host *", *lines]), machine.host)
 
 
-def _address(machine: Machine) -> list[str]:
-    """The arguments of ssh that name a machine."""
+def _make_address_arguments(machine: Machine) -> list[str]:
+    """Returns the arguments of ssh that name a machine."""
     port = ["-p", str(machine.port)] if machine.port else []
     user = ["-l", machine.user] if machine.user else []
     return [*port, *user, "--", machine.host]
 
 
-def _as_arguments(options: dict[str, Any]) -> list[str]:
-    """The arguments of ssh for a machine that has only these options."""
+def _make_option_arguments(options: dict[str, Any]) -> list[str]:
+    """Returns the arguments of ssh for a machine that has only these options."""
     keys = [f"-i{file}" for file in options.get("identityfile", [])]
     others = [f"-o{name}={value}" for name, value in options.items() if isinstance(value, str)]
     return ["-F", "none", *keys, *others, "--", options["hostname"]]
 
 
-def _vagrant(machine: Machine) -> dict[str, Any]:
+def _read_vagrant_options(machine: Machine) -> dict[str, Any]:
     up = f"start it: cd {shlex.quote(machine.vagrant)} && vagrant up"
     try:
         command, folder = ["vagrant", "ssh-config"], machine.vagrant
@@ -441,31 +449,34 @@ def _vagrant(machine: Machine) -> dict[str, Any]:
     names = [line.split()[1] for line in result.stdout.splitlines() if line.startswith("Host ")]
     if result.returncode or not names:
         raise UnreachableError(f"{machine.name}: Vagrant's machine is not running; {up}")
-    return _lookup(machine, result.stdout, names[0])
+    return _parse_ssh_config(machine, result.stdout, names[0])
 
 
-def _lookup(machine: Machine, text: str, host: str) -> dict[str, Any]:
+def _parse_ssh_config(machine: Machine, text: str, host: str) -> dict[str, Any]:
     try:
         return dict(paramiko.SSHConfig.from_text(text).lookup(host))
     except paramiko.SSHException as error:
         raise UnreachableError(f"{machine.name}: {error}; correct ~/.ssh/config") from error
 
 
-def _words(options: dict[str, Any], name: str) -> list[str]:
+def _split_option(options: dict[str, Any], name: str) -> list[str]:
     return shlex.split(options.get(name, ""))
 
 
-def _proxy(options: dict[str, Any], host: str, port: int) -> Any:
-    """The process that connects to the machine through another one; None if ssh needs no such
-    process."""
+def _start_proxy(options: dict[str, Any], host: str, port: int) -> Any:
+    """Starts the process that connects to the machine through another one, and returns it; None if
+    ssh needs no such process."""
     command = options.get("proxycommand", "none")
     if (jump := options.get("proxyjump", "none")) != "none":
         first, _, rest = jump.rpartition(",")
         through = ["-J", first] if first else []
-        command = shlex.join(["ssh", *through, "-W", f"[{host}]:{port}", *_target(rest)])
+        command = shlex.join(
+            ["ssh", *through, "-W", f"[{host}]:{port}", *_make_jump_arguments(rest)]
+        )
     return None if command == "none" else paramiko.ProxyCommand(command)
 
 
-def _target(jump: str) -> list[str]:
-    """The arguments for ssh that name this address. Only an ssh:// address can contain a port."""
+def _make_jump_arguments(jump: str) -> list[str]:
+    """Returns the arguments for ssh that name this address. Only an ssh:// address can contain a
+    port."""
     return ["--", jump if jump.startswith("ssh://") else f"ssh://{jump}"]

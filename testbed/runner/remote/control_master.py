@@ -19,7 +19,7 @@ class Master:
     """The open connection to one machine."""
 
     def __init__(self, path: str) -> None:
-        """`path` is the socket on which the user's ssh shares the connection."""
+        """Uses the connection that the user's ssh shares on the socket `path`."""
         # The user's settings are for other sessions, for example the ports that these forward. If
         # the connection ends, ssh cannot make a new one, because its way there is `false`.
         self._ssh = ["ssh", "-F", "none", "-o", "LogLevel=ERROR", "-o", "ProxyCommand=false"]
@@ -28,7 +28,7 @@ class Master:
         self._forwardings: list[tuple[str, str]] = []
 
     def works(self, timeout_s: float) -> bool:
-        """Whether the connection is open, and the machine still answers through it."""
+        """Returns whether the connection is open, and the machine still answers through it."""
         command, nothing = self.command("true"), subprocess.DEVNULL
         try:
             return (
@@ -41,12 +41,14 @@ class Master:
             return False
 
     def command(self, command: str | None, terminal: bool = False) -> list[str]:
-        """The call of ssh that runs a command there, or the login shell if it is None."""
+        """Returns the ssh command line that runs `command` on the machine, or the login shell if
+        that is None."""
         there = [] if command is None else [command]
         return [*self._ssh, "-t" if terminal else "-T", "there", *there]
 
     def status(self, ended: int) -> int:
-        """The exit status of a command, given that of ssh. -1 if the connection was lost."""
+        """Returns the exit status of a remote command, given that of ssh; -1 if the connection was
+        lost."""
         return -1 if ended == _FAILED and not self._is_open() else ended
 
     def channel(self, command: str) -> Channel:
@@ -57,23 +59,26 @@ class Master:
     def forward(self, option: str, ports: str) -> str:
         """Forwards a port until `close`, as this option of ssh does. Returns what ssh prints.
         Raises `OSError`."""
-        done = self._control("forward", option, ports)
+        done = self._send_control_request("forward", option, ports)
         if done.returncode:
             raise OSError(done.stderr.strip())
         self._forwardings.append((option, ports))
         return done.stdout
 
     def close(self) -> None:
-        """Ends what was started here. The user's connection stays open."""
+        """Closes the channels and port forwardings of this object. The user's connection stays
+        open."""
         for channel in self._channels:
             channel.close()
         for forwarding in self._forwardings:
-            self._control("cancel", *forwarding)
+            self._send_control_request("cancel", *forwarding)
 
     def _is_open(self) -> bool:
-        return not self._control("check").returncode
+        return not self._send_control_request("check").returncode
 
-    def _control(self, request: str, *options: str) -> subprocess.CompletedProcess[str]:
+    def _send_control_request(
+        self, request: str, *options: str
+    ) -> subprocess.CompletedProcess[str]:
         command = [*self._ssh, "-O", request, *options, "there"]
         return subprocess.run(command, capture_output=True, text=True, check=False)
 

@@ -75,13 +75,14 @@ class ClusterWorkers:
         return max(Counter(each["machine"] for each in self.workers.values()).values(), default=1)
 
     def apart(self) -> ClusterWorkers:
-        """The same cluster with one worker on each machine, so that runs do not disturb each
+        """Returns a copy with only one worker on each machine, so that runs do not disturb each
         other."""
         one = {each["machine"]: address for address, each in self.workers.items()}
         workers = {address: self.workers[address] for address in one.values()}
         return replace(self, workers=workers, one_each=True, seen={*self.seen})
 
     def facts(self) -> dict[str, Any]:
+        """Returns the facts that all workers share, such as their kernel and Python version."""
         return {name: value for name, value in self.reference.items() if value is not None}
 
     def renew(self) -> None:
@@ -91,7 +92,7 @@ class ClusterWorkers:
             del self.workers[address]
         new = {address: known[address] for address in known.keys() - self.seen}
         self.seen.update(new)
-        examined = _examined(self.client, new, self.simulated, self.reference)
+        examined = _check_workers(self.client, new, self.simulated, self.reference)
         for address, facts in examined.items():
             machines = {each["machine"] for each in self.workers.values()}
             if not (self.one_each and facts["machine"] in machines):
@@ -116,7 +117,9 @@ def connect_workers(
         both = _spelling.either("--cluster --remote", "cluster and remote")
         raise UsageError(f"{both}: use only one of them")
     if cluster:
-        with _connected(cluster, _spelling.option("cluster", cluster), simulated) as workers:
+        with _connect_to_scheduler(
+            cluster, _spelling.option("cluster", cluster), simulated
+        ) as workers:
             yield workers
     elif remote:
         with _start_workers(remote.split(","), simulated) as workers:
@@ -133,7 +136,7 @@ def _start_workers(names: Sequence[str], simulated: bool) -> Iterator[ClusterWor
     from testbed.runner.remote.connection import connect
 
     option = _spelling.option("remote", ",".join(names))
-    dask = _dask(option)
+    dask = _import_dask(option)
     remotes = [machines.find(name) for name in names]
     with ExitStack() as stack:
         scheduler = dask.LocalCluster(
@@ -164,20 +167,22 @@ def _start_workers(names: Sequence[str], simulated: bool) -> Iterator[ClusterWor
             ]
             script = f"cd {shlex.quote(place['folder'])} && exec {shlex.join(command)} 2>&1"
             connection.channel(shlex.join(["sh", "-c", script]))
-        with _connected(scheduler.scheduler_address, option, simulated, len(remotes)) as workers:
+        with _connect_to_scheduler(
+            scheduler.scheduler_address, option, simulated, len(remotes)
+        ) as workers:
             yield workers
             workers.client.retire_workers(close_workers=True)
 
 
 @contextmanager
-def _connected(
+def _connect_to_scheduler(
     address: str, option: str, simulated: bool, starting: int = 0
 ) -> Iterator[ClusterWorkers]:
     """Connects to a scheduler, and checks its workers. Raises `ClusterError`.
 
     `starting` is the number of workers to wait for.
     """
-    dask = _dask(option)
+    dask = _import_dask(option)
     try:
         client = dask.Client(address.rstrip("/"), timeout=CONNECT_S, set_as_default=False)
     except (OSError, ValueError) as error:
@@ -199,7 +204,7 @@ def _connected(
         client.close(timeout=2)
 
 
-def _dask(option: str) -> Any:
+def _import_dask(option: str) -> Any:
     try:
         dask = import_module("distributed")
     except ImportError as error:
@@ -210,7 +215,7 @@ def _dask(option: str) -> Any:
     return dask
 
 
-def _examined(
+def _check_workers(
     client: Any, known: Mapping[str, Any], simulated: bool, reference: dict[str, Any]
 ) -> dict[str, dict[str, Any]]:
     """Checks these workers. Returns the facts of those that may run jobs, and prints why others may
@@ -273,9 +278,9 @@ class Cluster(Pool[Task]):
         return len(self._busy)
 
     def start(self, task: Task) -> None:
-        self._start(task, monotonic())
+        self._submit_job(task, monotonic())
 
-    def _start(self, task: Task, began: float) -> None:
+    def _submit_job(self, task: Task, began: float) -> None:
         future = self._cluster.client.submit(
             dask_worker.perform,
             job_archive.pack(self._job(task), self._said),
@@ -295,41 +300,42 @@ class Cluster(Pool[Task]):
             sleep(0.05)
             if monotonic() - looked > _LOOK_S:
                 looked = monotonic()
-                if self._alive():
+                if self._refresh_workers():
                     seen = looked
-                    self._start_again()
+                    self._resubmit_orphaned_jobs()
                 elif looked - seen > LOST_S:
-                    raise self._lost()
+                    raise self._make_lost_error()
         for future in ended:
             task, began, able = self._busy.pop(future)
-            path = self._received(task, future, able)
+            path = self._receive_run(task, future, able)
             if path is None:
-                self._start(task, began)
+                self._submit_job(task, began)
                 continue
             yield Answer(task, self._keep(task, path), monotonic() - began, self._cluster.crowd)
 
-    def _fetched(self, future: Any, able: set[str]) -> Any:
-        """The result of a job that has ended. None if it is lost with the workers that may run the
-        job: Dask would wait for them."""
+    def _fetch_result(self, future: Any, able: set[str]) -> Any:
+        """Returns the result of a job that has ended. Returns None if all workers that may run the
+        job (`able`) have gone, because Dask would wait for them."""
         seen = monotonic()
         while True:
             try:
                 return future.result(timeout=_LOOK_S)
             except TimeoutError:
-                if self._alive():
+                if self._refresh_workers():
                     seen = monotonic()
                     if not able & self._cluster.workers.keys():
                         future.cancel(force=True)
                         return None
                 elif monotonic() - seen > LOST_S:
-                    raise self._lost() from None
+                    raise self._make_lost_error() from None
 
-    def _received(self, task: Task, future: Any, able: set[str]) -> Path | None:
-        """Writes the run directory that a worker has sent; see `_fetched` for None."""
+    def _receive_run(self, task: Task, future: Any, able: set[str]) -> Path | None:
+        """Writes the run directory that a worker has sent, and returns its path. Returns None if
+        the result was lost with its workers."""
         if future.status == "cancelled":  # the scheduler is gone
-            raise self._lost()
+            raise self._make_lost_error()
         try:
-            ended = self._fetched(future, able)
+            ended = self._fetch_result(future, able)
         except ClusterError:
             raise
         except Exception as error:  # Dask gives up a job after several workers have died
@@ -342,13 +348,15 @@ class Cluster(Pool[Task]):
         if "error" in ended:
             raise ClusterError(f"{task}: {ended['error']}")
 
-        def fill(partial: Path) -> None:
+        def write_files(partial: Path) -> None:
             for file, data in ended["files"].items():
                 job_archive.safe_path(partial, file).write_bytes(data)
 
-        return job_archive.receive(self._to, ended["about"], ended["run"], fill)
+        return job_archive.receive(self._to, ended["about"], ended["run"], write_files)
 
-    def _alive(self) -> bool:
+    def _refresh_workers(self) -> bool:
+        """Updates the list of workers. Returns whether the scheduler answers and a worker is
+        left."""
         client = self._cluster.client
         if client.status != "running":
             return False
@@ -358,14 +366,14 @@ class Cluster(Pool[Task]):
             return False
         return bool(self._cluster.workers)
 
-    def _start_again(self) -> None:
+    def _resubmit_orphaned_jobs(self) -> None:
         """Gives the jobs whose workers have all gone to the present workers."""
         for future, (task, began, able) in list(self._busy.items()):
             if not (future.done() or able & self._cluster.workers.keys()):
                 del self._busy[future]
                 future.cancel(force=True)
-                self._start(task, began)
+                self._submit_job(task, began)
 
-    def _lost(self) -> ClusterError:
+    def _make_lost_error(self) -> ClusterError:
         again = f"start them again, and repeat the {_spelling.command_or_call()} to continue"
         return ClusterError(f"{self._cluster.option}: no scheduler or no worker is left; {again}")

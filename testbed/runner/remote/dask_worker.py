@@ -68,8 +68,8 @@ def perform(data: bytes) -> dict[str, Any]:
 
 
 def machine() -> dict[str, Any]:
-    """The facts that runs on hosts depend on. An ordinary user can read some of them only in a
-    lab."""
+    """Returns the kernel, Python version and shaping backends, on which runs on hosts depend. An
+    ordinary user can test the backends only in a lab."""
     from testbed.emulator.shaping import backend_choice
 
     return {

@@ -71,20 +71,21 @@ def run(
     try:
         # These requests are repeated if the connection breaks. The job still starts only once.
         if resume:
-            name = _resumable(line, data, seed is None, has_random_network(experiment))
+            name = _find_resumable_job(line, data, seed is None, has_random_network(experiment))
             line.ask("start", name, provenance.code_hash(), "again")
         else:
             line.ask("start", name, provenance.code_hash(), data=data)
         return follow(line, name, folder, progress)
     except KeyboardInterrupt as interrupt:
-        _end(line, name, interrupt)
+        _end_job(line, name, interrupt)
         raise
     finally:
         line.close()
 
 
-def _resumable(line: _Reconnector, data: bytes, any_seed: bool, is_random: bool) -> str:
-    """The name of the newest job there that equals the job in an archive. Raises `UsageError`."""
+def _find_resumable_job(line: _Reconnector, data: bytes, any_seed: bool, is_random: bool) -> str:
+    """Returns the name of the newest remote job that equals the job in the archive `data`. Raises
+    `UsageError` if there is none."""
     with tarfile.open(fileobj=io.BytesIO(data)) as archive:
         about = archive.extractfile(job_archive.ABOUT)
         assert about is not None
@@ -107,8 +108,9 @@ def _resumable(line: _Reconnector, data: bytes, any_seed: bool, is_random: bool)
     raise UsageError(f"--resume: no {run} is unfinished; start without --resume")
 
 
-def _end(line: _Reconnector, name: str, cause: BaseException) -> None:
-    """Ends a job. If it has results, they stay there, and a note at the `cause` says so."""
+def _end_job(line: _Reconnector, name: str, cause: BaseException) -> None:
+    """Ends a remote job. If it has results, they stay on the machine, and a note on the exception
+    `cause` says so."""
     if line.ask("end", name, "keep")["kept"]:
         kept = f"finished runs are kept on {line.machine.name}"
         cause.add_note(f"{kept}; the same `testbed remote run` with --resume continues")
@@ -169,10 +171,10 @@ class _Reconnector:
         self._connection = None
 
     def ask(self, request: str, *arguments: str, data: bytes = b"") -> dict[str, Any]:
-        return self.keep(lambda: self().ask(request, *arguments, data=data))
+        return self.retry(lambda: self().ask(request, *arguments, data=data))
 
-    def keep(self, request: Callable[[], _Answer]) -> _Answer:
-        """The result of a request, which is repeated if the connection breaks.
+    def retry(self, request: Callable[[], _Answer]) -> _Answer:
+        """Returns the result of `request`, which is repeated if the connection breaks.
 
         If the first connection fails, that is an error at once.
         """
@@ -203,21 +205,21 @@ def follow(line: _Reconnector, name: str, folder: Path, progress: Progress) -> P
     job has failed."""
     log = _Log(progress)
 
-    def listen() -> None:
+    def relay_log() -> None:
         _, blocks = line().stream("follow", name, str(log.offset))
         for block in blocks:
             line.losses = 0
-            log.hear(block)
+            log.relay_block(block)
 
-    line.keep(listen)
+    line.retry(relay_log)
     job = next((job for job in line.ask("look")["jobs"] if job["id"] == name), None)
     if job is None or "run" not in job:
         problem = job["error"] if job else "the run was stopped: testbed remote stop"
         failure = RemoteError(f"{line.machine.name}: {problem}")
-        _end(line, name, failure)
+        _end_job(line, name, failure)
         raise failure
     try:
-        path = line.keep(lambda: _fetched(line(), job, folder))
+        path = line.retry(lambda: _fetch_run(line(), job, folder))
     except ResultsError as error:
         kept = f"the run is kept on {line.machine.name}: testbed remote fetch {line.machine.name}"
         raise error.keeping(kept) from error
@@ -233,7 +235,7 @@ class _Log:
         self._progress = progress
         self._partial_line = b""
 
-    def hear(self, block: bytes) -> None:
+    def relay_block(self, block: bytes) -> None:
         output = block.replace(ssh_endpoint.BEAT, b"")
         self.offset += len(output)
         *lines, self._partial_line = (self._partial_line + output).split(b"\n")
@@ -243,10 +245,10 @@ class _Log:
                 print(text, file=sys.stderr)
 
 
-def _fetched(connection: Connection, job: dict[str, Any], folder: Path) -> Path:
+def _fetch_run(connection: Connection, job: dict[str, Any], folder: Path) -> Path:
     """Copies a run directory. Raises `LostError` if not all of it has arrived."""
 
-    def fill(partial: Path) -> None:
+    def write_files(partial: Path) -> None:
         document, blocks = connection.stream("results", job["id"])
         digest, rest = hashlib.sha256(), _Reader(blocks, connection.machine.name)
         for file, size in document["files"]:
@@ -257,7 +259,7 @@ def _fetched(connection: Connection, job: dict[str, Any], folder: Path) -> Path:
         if b"".join(rest.read(64)) != digest.hexdigest().encode():
             raise LostError(f"{connection.machine.name}: the results arrived damaged; try again")
 
-    return job_archive.receive(folder, job, job["run"], fill)
+    return job_archive.receive(folder, job, job["run"], write_files)
 
 
 class _Reader:

@@ -37,11 +37,13 @@ class ForkServer:
         self._process = subprocess.Popen(command, stdin=PIPE, stdout=PIPE, bufsize=0)
 
     def usable(self) -> bool:
-        """Whether it still runs, and has loaded the files of the testbed as they are now."""
+        """Returns whether the fork server still runs, and has loaded the testbed's files as they
+        are now."""
         return self._process.poll() is None and self._code == provenance.code_hash()
 
     def run(self, folder: Path) -> int:
-        """Returns the exit status of the job, or that of the fork server if it ended first."""
+        """Runs the job in `folder`. Returns its exit status, or that of the fork server if that
+        ended first."""
         assert self._process.stdin and self._process.stdout
         with suppress(BrokenPipeError):
             self._process.stdin.write(f"{json.dumps(str(folder))}\n".encode())
@@ -73,9 +75,9 @@ def _take_idle_server() -> ForkServer:
     return ForkServer()
 
 
-def _serve() -> int:
-    """Returns in the fork server when the worker has ended, and in each job with its exit
-    status."""
+def _serve_jobs() -> int:
+    """Forks a process for each job folder on standard input. Returns in each forked process with
+    the job's exit status, and in the fork server with 0 when the worker has ended."""
     answers = os.dup(1)
     # From 3.12 on, Python would warn in each job's log of the idle threads that libraries have
     # started on import. The fork server runs no code in them.
@@ -100,4 +102,4 @@ def _serve() -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(_serve())
+    sys.exit(_serve_jobs())

@@ -46,7 +46,7 @@ class Job:
 
 def main(folder: Path) -> int:
     try:
-        ended = {"run": str(_run(folder.absolute()))}
+        ended = {"run": str(_run_job(folder.absolute()))}
     except TestbedError as error:
         ended = {"error": str(error)}
     except KeyboardInterrupt:
@@ -57,7 +57,7 @@ def main(folder: Path) -> int:
     return "error" in ended
 
 
-def _run(folder: Path) -> Path:
+def _run_job(folder: Path) -> Path:
     job: Job = pickle.loads((folder / FILE).read_bytes())
     if not job.simulated and (problem := lab.problem()):
         raise TestbedError(problem)
@@ -73,7 +73,7 @@ def _run(folder: Path) -> Path:
     place = folder / "results" / job.experiment.name
     resume = bool(unfinished.newest_first(place))
     run = carry_out(
-        _settled(job.experiment, folder),
+        _resolve_protocol_paths(job.experiment, folder),
         seed=job.seed,
         folder=folder / "results",
         progress=progress,
@@ -84,8 +84,8 @@ def _run(folder: Path) -> Path:
     return run
 
 
-def _settled(experiment: Experiment, folder: Path) -> Experiment:
-    """The experiment with absolute paths for the protocols that were sent with the job."""
+def _resolve_protocol_paths(experiment: Experiment, folder: Path) -> Experiment:
+    """Returns the experiment with absolute paths for the protocols that were sent with the job."""
     cells = [
         replace(cell, protocol_source=str(folder / cell.protocol_source))
         if "/" in cell.protocol_source
@@ -98,12 +98,12 @@ def _settled(experiment: Experiment, folder: Path) -> Experiment:
 def end_with_worker() -> None:
     """Kills this process as soon as its standard input is closed."""
 
-    def watch() -> None:
+    def kill_at_end_of_input() -> None:
         while os.read(0, 4096):  # `sys.stdin` has a lock, which Python needs when it ends
             pass
         os.kill(os.getpid(), signal.SIGKILL)  # a lab ends with its command
 
-    threading.Thread(target=watch, daemon=True).start()
+    threading.Thread(target=kill_at_end_of_input, daemon=True).start()
 
 
 if __name__ == "__main__":

@@ -37,15 +37,15 @@ _NAME = re.compile(r"\w[\w.-]*")
 
 
 def pack(job: Job, said: set[str] | None = None) -> bytes:
-    """The archive of a job's folder. Warns of files beside a program that are not in it. Jobs that
-    share the set `said` give each warning once."""
+    """Returns the archive of a job's folder. Warns of files beside a program that are not in it.
+    Jobs that share the set `said` give each warning once."""
     try:
-        return _pack(job, set() if said is None else said)
+        return _build_archive(job, set() if said is None else said)
     except OSError as error:
         raise RemoteError(f"{error.filename}: {error.strerror}, so it cannot be sent") from error
 
 
-def _pack(job: Job, said: set[str]) -> bytes:
+def _build_archive(job: Job, said: set[str]) -> bytes:
     files: dict[str, Path] = {}
     moved = {}
     for source in dict.fromkeys(cell.protocol_source for cell in job.experiment.cells):
@@ -57,9 +57,9 @@ def _pack(job: Job, said: set[str]) -> bytes:
         if os.path.isabs(source):
             protocol = Path(os.path.normpath(source))
             if protocol.suffix.lower() == ".toml":
-                places = _place_program(protocol, said)
+                places = _choose_program_files(protocol, said)
             else:
-                places = _place_protocol(protocol, job.experiment.sources, said)
+                places = _choose_protocol_files(protocol, job.experiment.sources, said)
             moved[source] = places[protocol]
             files |= {place: path for path, place in places.items()}
     cells = (
@@ -87,8 +87,9 @@ def _pack(job: Job, said: set[str]) -> bytes:
     return out.getvalue()
 
 
-def _place_protocol(protocol: Path, sources: Sources, said: set[str]) -> dict[Path, str]:
-    """The protocol and the data that it has opened so far, with their paths in the job's folder."""
+def _choose_protocol_files(protocol: Path, sources: Sources, said: set[str]) -> dict[Path, str]:
+    """Maps a protocol's file, and the data files that it has opened so far, to their paths in the
+    job's folder."""
     catalog.load(str(protocol))  # loading a sweep's later trials has forgotten this one's files
     readers = catalog.files(str(protocol))
     if modules := ", ".join(readers[1:]):
@@ -113,8 +114,8 @@ def _warn_once(notice: str, said: set[str]) -> None:
         warnings.warn(notice, Notice, stacklevel=1)
 
 
-def _place_program(protocol: Path, said: set[str]) -> dict[Path, str]:
-    """The files that travel with a program, and their paths in the job's folder."""
+def _choose_program_files(protocol: Path, said: set[str]) -> dict[Path, str]:
+    """Maps the files that are sent with a program to their paths in the job's folder."""
     files, notice = _program_files.choose(protocol)
     _warn_once(notice, said)
     # Files beside two protocols may have the same name, so each has its own folder.
@@ -139,13 +140,13 @@ def receive(folder: Path, about: dict[str, Any], run: str, fill: Callable[[Path]
     with run_directory.new_run(folder, experiment, int(seed), name) as directory:
         with atomic_files.catch_write_errors(directory.partial):
             fill(directory.partial)
-        _rename_sources(directory.partial / run_directory.MANIFEST, about["sources"])
+        _restore_source_paths(directory.partial / run_directory.MANIFEST, about["sources"])
         return directory.finish()
 
 
 def safe_path(folder: Path, file: str) -> Path:
-    """The path for a file below `folder`; makes the folders above it. Another machine has chosen
-    the name, so it is checked."""
+    """Returns the path of `file` below `folder`, and makes the folders above it. Another machine
+    has chosen the name, so one that could leave `folder` raises `RemoteError`."""
     if "\0" in file or {"", ".", ".."} & {*file.split("/")}:
         raise RemoteError(f"{file!r}: not the name of a file in a run directory")
     path = folder / file
@@ -153,7 +154,7 @@ def safe_path(folder: Path, file: str) -> Path:
     return path
 
 
-def _rename_sources(manifest: Path, sources: dict[str, str]) -> None:
+def _restore_source_paths(manifest: Path, sources: dict[str, str]) -> None:
     if not sources:
         return
     document = json.loads(manifest.read_text())

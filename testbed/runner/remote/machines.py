@@ -56,8 +56,8 @@ def parse(name: str, address: str) -> Machine:
 
 
 def known() -> dict[str, Machine]:
-    """All machines, by name."""
-    path = _file()
+    """Returns the machines that the user has added, by name."""
+    path = _get_file_path()
     if not path.exists():
         return {}
     try:
@@ -78,24 +78,24 @@ def find(name: str) -> Machine:
 
 def keep(machine: Machine) -> None:
     """Adds a machine, or replaces the one of that name."""
-    _write({**known(), machine.name: machine})
+    _write_machines({**known(), machine.name: machine})
 
 
 def remove(name: str) -> None:
     machines = known()
     del machines[find(name).name]
-    _write(machines)
+    _write_machines(machines)
 
 
-def _write(machines: dict[str, Machine]) -> None:
+def _write_machines(machines: dict[str, Machine]) -> None:
     tables = {name: asdict(machine) for name, machine in sorted(machines.items())}
     for table in tables.values():
         del table["name"]
-    path = _file()
+    path = _get_file_path()
     with atomic_files.catch_write_errors(path.parent):
         atomic_files.make(path.parent)
     atomic_files.write_atomically(path, json.dumps(tables, indent=2) + "\n")
 
 
-def _file() -> Path:
+def _get_file_path() -> Path:
     return Path(click.get_app_dir("gossip-testbed")) / FILE

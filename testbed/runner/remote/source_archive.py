@@ -17,10 +17,11 @@ SUFFIXES = (".py", ".toml", ".csv", ".txt", ".html", ".css", ".js")
 
 
 def pack() -> bytes:
-    """An archive from which `sh setup.sh` makes a testbed that works."""
+    """Returns an archive of the testbed's code, which `sh setup.sh` turns into a working
+    installation."""
     out = io.BytesIO()
     with tarfile.open(fileobj=out, mode="w:gz", compresslevel=6) as archive:
-        for name, data in _files():
+        for name, data in _read_files():
             add(archive, name, data)
     return out.getvalue()
 
@@ -36,7 +37,7 @@ def add(
     archive.addfile(entry, io.BytesIO(data))
 
 
-def _files() -> Iterator[tuple[str, bytes]]:
+def _read_files() -> Iterator[tuple[str, bytes]]:
     record = f"testbed/{commit.RECORD}"
     for path in provenance.sources(*SUFFIXES):
         name = provenance.place(path)

@@ -55,19 +55,21 @@ class Refused(Exception):
 
 def look() -> None:
     """Answers with the hash of the code, the jobs, and the interrupted jobs, oldest first."""
-    jobs = [_job(name) for name in _jobs()]
-    interrupted = [_about(os.path.join(_INTERRUPTED, name)) for name in _jobs(_INTERRUPTED)]
-    answer({"code": _text(STAMP), "jobs": jobs, "interrupted": interrupted})
+    jobs = [_describe_job(name) for name in _list_jobs()]
+    interrupted = [
+        _read_about_file(os.path.join(_INTERRUPTED, name)) for name in _list_jobs(_INTERRUPTED)
+    ]
+    answer({"code": _read_text_or_empty(STAMP), "jobs": jobs, "interrupted": interrupted})
 
 
 def install() -> None:
     """Replaces the code by the archive on standard input. The new code is used after `finish`."""
     _check_idle()
-    _check_room("install")
+    _check_disk_space("install")
     new = os.path.join(HOME, ".partial-code")
     shutil.rmtree(new, ignore_errors=True)
     os.makedirs(new)
-    _unpack(new)
+    _unpack_stdin(new)
     os.makedirs(CODE, exist_ok=True)
     if os.path.exists(STAMP):
         os.remove(STAMP)
@@ -88,7 +90,7 @@ def worker_setup(code: str) -> None:
 
 
 def finish(code: str) -> None:
-    """Notes that the code with this hash is set up."""
+    """Completes the set-up by recording `code`, the hash of the installed code."""
     with open(STAMP + ".new", "w") as stamp:
         stamp.write(code)
     os.replace(STAMP + ".new", STAMP)
@@ -103,23 +105,23 @@ def start(name: str, code: str, again: str = "") -> None:
     """
     signal.signal(signal.SIGHUP, signal.SIG_IGN)  # from here on, the connection may break
     folder = os.path.join(JOBS, name)
-    if not os.path.isdir(folder) or (again and not _alive(name)):
+    if not os.path.isdir(folder) or (again and not _is_job_alive(name)):
         _check_code(code)
         _check_idle()
-        _check_room("start")
+        _check_disk_space("start")
         if not again:
             new = os.path.join(JOBS, ".partial-" + name)
             os.makedirs(new, exist_ok=True)
-            _unpack(new)
+            _unpack_stdin(new)
             os.rename(new, folder)
         elif not os.path.isdir(folder):
             os.rename(os.path.join(_INTERRUPTED, name), folder)
-        if "run" not in _job(name):
-            _launch(folder)
+        if "run" not in _describe_job(name):
+            _launch_job(folder)
     answer({})
 
 
-def _launch(folder: str) -> None:
+def _launch_job(folder: str) -> None:
     lock = os.open(folder, os.O_RDONLY)
     fcntl.flock(lock, fcntl.LOCK_EX)
     with suppress(FileNotFoundError):
@@ -142,11 +144,13 @@ def _launch(folder: str) -> None:
 def follow(name: str, offset: str) -> None:
     """Sends the log of a job from a position on, until the job ends."""
     answer({})
-    with open(os.path.join(_folder(name), "log"), "rb") as log:
+    with open(os.path.join(_find_job_folder(name), "log"), "rb") as log:
         log.seek(int(offset))
         beat = time.monotonic()
         while True:
-            alive = _alive(name)  # before the log is read, so that its last line is not missed
+            alive = _is_job_alive(
+                name
+            )  # before the log is read, so that its last line is not missed
             output = log.read(65536).replace(BEAT, b" ")
             if output or time.monotonic() - beat > BEAT_S:
                 send(output or BEAT)
@@ -160,7 +164,7 @@ def follow(name: str, offset: str) -> None:
 def results(name: str) -> None:
     """Sends the files of a finished run: their names and sizes, their contents, and a hash of the
     contents."""
-    job = _job(name)
+    job = _describe_job(name)
     if "run" not in job:
         raise Refused("this job has no run to fetch")
     run = job["run"]
@@ -182,9 +186,9 @@ def end(name: str, keep: str = "") -> None:
     folder, aside = os.path.join(JOBS, name), os.path.join(_INTERRUPTED, name)
     if os.path.isdir(folder):
         deadline = time.monotonic() + END_S
-        if _alive(name):
-            os.kill(int(_text(os.path.join(folder, "pid"))), signal.SIGINT)
-        while _alive(name):
+        if _is_job_alive(name):
+            os.kill(int(_read_text_or_empty(os.path.join(folder, "pid"))), signal.SIGINT)
+        while _is_job_alive(name):
             if time.monotonic() > deadline:
                 raise Refused(f"{name} does not end; kill its process on that machine")
             time.sleep(0.1)
@@ -198,32 +202,32 @@ def end(name: str, keep: str = "") -> None:
 
 
 def _has_results(folder: str) -> bool:
-    """Whether a job has a run directory, whole or unfinished."""
+    """Returns whether a job has a run directory, whole or unfinished."""
     return bool(glob.glob(os.path.join(glob.escape(folder), "results", "*", "*", "*")))
 
 
-def _unpack(folder: str) -> None:
+def _unpack_stdin(folder: str) -> None:
     with tarfile.open(fileobj=sys.stdin.buffer, mode="r|gz") as archive:
         if hasattr(tarfile, "data_filter"):
             archive.extraction_filter = tarfile.data_filter
         archive.extractall(folder)
 
 
-def _jobs(folder: str = JOBS) -> list[str]:
+def _list_jobs(folder: str = JOBS) -> list[str]:
     names = os.listdir(folder) if os.path.isdir(folder) else []
     return sorted(name for name in names if not name.startswith("."))
 
 
-def _about(folder: str) -> dict[str, Any]:
-    about = json.loads(_text(os.path.join(folder, "about.json")) or "{}")
+def _read_about_file(folder: str) -> dict[str, Any]:
+    about = json.loads(_read_text_or_empty(os.path.join(folder, "about.json")) or "{}")
     return {"id": os.path.basename(folder), **about}
 
 
-def _job(name: str) -> dict[str, Any]:
-    folder = _folder(name)
-    alive = _alive(name)
-    job = {"alive": alive, **_about(folder)}
-    ended = _text(os.path.join(folder, "ended.json"))
+def _describe_job(name: str) -> dict[str, Any]:
+    folder = _find_job_folder(name)
+    alive = _is_job_alive(name)
+    job = {"alive": alive, **_read_about_file(folder)}
+    ended = _read_text_or_empty(os.path.join(folder, "ended.json"))
     if ended:
         job.update(json.loads(ended))
     elif not alive:
@@ -231,14 +235,14 @@ def _job(name: str) -> dict[str, Any]:
     return job
 
 
-def _folder(name: str) -> str:
+def _find_job_folder(name: str) -> str:
     folder = os.path.join(JOBS, name)
     if not os.path.isdir(folder):
         raise Refused("no such job " + name)
     return folder
 
 
-def _alive(name: str) -> bool:
+def _is_job_alive(name: str) -> bool:
     try:
         lock = os.open(os.path.join(JOBS, name), os.O_RDONLY)
     except FileNotFoundError:  # it has been ended and removed
@@ -253,20 +257,20 @@ def _alive(name: str) -> bool:
 
 
 def _check_code(code: str) -> None:
-    stamp = _text(STAMP)
+    stamp = _read_text_or_empty(STAMP)
     if stamp != code:
         what = "has another version of the testbed" if stamp else "is not set up"
         raise Refused(what + "; testbed remote setup {machine}")
 
 
 def _check_idle() -> None:
-    for name in _jobs():
-        if _alive(name):
+    for name in _list_jobs():
+        if _is_job_alive(name):
             wait = "wait for it: testbed remote fetch {machine}"
-            raise Refused(f"busy with {_job(name)['experiment']}; {wait}")
+            raise Refused(f"busy with {_describe_job(name)['experiment']}; {wait}")
 
 
-def _check_room(request: str) -> None:
+def _check_disk_space(request: str) -> None:
     os.makedirs(HOME, exist_ok=True)
     free_mb = shutil.disk_usage(HOME).free // 2**20
     if free_mb < FREE_MB[request]:
@@ -274,7 +278,7 @@ def _check_room(request: str) -> None:
         raise Refused(f"{HOME}: {needed}; make room there")
 
 
-def _text(path: str) -> str:
+def _read_text_or_empty(path: str) -> str:
     try:
         with open(path) as file:
             return file.read()

@@ -29,16 +29,17 @@ def execute(connection: Connection, command: str | None) -> int:
     """
     terminal = sys.stdin.isatty() and sys.stdout.isatty()
     if connection.master:
-        status = _by_ssh(connection.master, command, terminal)
+        status = _execute_by_ssh(connection.master, command, terminal)
     else:
-        status = _by_channel(connection, command, terminal)
+        status = _execute_by_channel(connection, command, terminal)
     if status < 0:
         raise LostError(f"{connection.machine.name}: the connection was lost; try again")
     return status
 
 
-def _by_ssh(master: Master, command: str | None, terminal: bool) -> int:
-    """Lets ssh connect the command with the user's terminal, or with the files in its place."""
+def _execute_by_ssh(master: Master, command: str | None, terminal: bool) -> int:
+    """Runs a command through OpenSSH's ssh, which uses the standard streams directly. Returns its
+    exit status."""
     quiet = not terminal and command is not None
     done = subprocess.run(
         master.command(command, terminal),
@@ -49,25 +50,25 @@ def _by_ssh(master: Master, command: str | None, terminal: bool) -> int:
     return master.status(done.returncode)
 
 
-def _by_channel(connection: Connection, command: str | None, terminal: bool) -> int:
+def _execute_by_channel(connection: Connection, command: str | None, terminal: bool) -> int:
     size = shutil.get_terminal_size()
     channel = connection.channel(command, terminal=(size.columns, size.lines) if terminal else None)
     channel.settimeout(None)
     if not terminal and command is None:
         channel.set_combine_stderr(True)
-        _connect(channel, sys.stdin.fileno(), sys.stdout.fileno())
+        _relay_input_and_output(channel, sys.stdin.fileno(), sys.stdout.fileno())
     elif not terminal:
         channel.shutdown_write()
         channel.set_combine_stderr(True)
         while block := channel.recv(_BLOCK):
-            _write(sys.stderr.fileno(), block)
+            _write_all(sys.stderr.fileno(), block)
     else:
-        with _raw(sys.stdin.fileno()), _resizing(channel):
-            _connect(channel, sys.stdin.fileno(), sys.stdout.fileno())
+        with _use_raw_mode(sys.stdin.fileno()), _forward_resizes(channel):
+            _relay_input_and_output(channel, sys.stdin.fileno(), sys.stdout.fileno())
     return int(channel.recv_exit_status())
 
 
-def _connect(channel: Any, typed: int, shown: int) -> None:
+def _relay_input_and_output(channel: Any, typed: int, shown: int) -> None:
     """Passes keys to the command and shows its output, until the command ends."""
     sources = [channel, typed]
     while True:
@@ -76,7 +77,7 @@ def _connect(channel: Any, typed: int, shown: int) -> None:
             block = channel.recv(_BLOCK)
             if not block:
                 return
-            _write(shown, block)
+            _write_all(shown, block)
         if typed in ready:
             keys = os.read(typed, _BLOCK)
             if keys:
@@ -86,14 +87,15 @@ def _connect(channel: Any, typed: int, shown: int) -> None:
                 sources.remove(typed)
 
 
-def _write(descriptor: int, data: bytes) -> None:
+def _write_all(descriptor: int, data: bytes) -> None:
     while data:
         data = data[os.write(descriptor, data) :]
 
 
 @contextmanager
-def _raw(terminal: int) -> Iterator[None]:
-    """Passes each key on at once, Ctrl-C too."""
+def _use_raw_mode(terminal: int) -> Iterator[None]:
+    """Puts a terminal into raw mode for the body, so that each key is passed on at once, Ctrl-C
+    too."""
     before = termios.tcgetattr(terminal)
     try:
         tty.setraw(terminal, termios.TCSADRAIN)  # keeps the keys that were typed before
@@ -103,12 +105,12 @@ def _raw(terminal: int) -> Iterator[None]:
 
 
 @contextmanager
-def _resizing(channel: Any) -> Iterator[None]:
-    def resize(*_: object) -> None:
+def _forward_resizes(channel: Any) -> Iterator[None]:
+    def send_size(*_: object) -> None:
         size = shutil.get_terminal_size()
         channel.resize_pty(size.columns, size.lines)
 
-    before = signal.signal(signal.SIGWINCH, resize)
+    before = signal.signal(signal.SIGWINCH, send_size)
     try:
         yield
     finally:

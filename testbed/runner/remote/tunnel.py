@@ -30,7 +30,7 @@ def forward_local(connection: Connection, port: int) -> int:
         return here
     listener = socket.create_server((HERE, 0))
 
-    def serve() -> None:
+    def accept_connections() -> None:
         while True:
             near, origin = listener.accept()
             try:
@@ -40,36 +40,36 @@ def forward_local(connection: Connection, port: int) -> int:
                 if not connection.transport.is_active():
                     return listener.close()
             else:
-                _join(near, far)
+                _start_relay(near, far)
 
-    threading.Thread(target=serve, daemon=True).start()
+    threading.Thread(target=accept_connections, daemon=True).start()
     return int(listener.getsockname()[1])
 
 
 def forward_remote(connection: Connection, port: int) -> int:
     """Opens a port on the remote machine that leads to `port` on this one. Returns its number."""
 
-    def serve(far: Any, _origin: object, _server: object) -> None:
+    def accept_connection(far: Any, _origin: object, _server: object) -> None:
         try:
             near = socket.create_connection((HERE, port))
         except OSError:
             far.close()
         else:
-            _join(near, far)
+            _start_relay(near, far)
 
     try:
         if connection.master:
             return int(connection.master.forward("-R", f"{HERE}:0:{HERE}:{port}"))
-        return int(connection.transport.request_port_forward(HERE, 0, serve))
+        return int(connection.transport.request_port_forward(HERE, 0, accept_connection))
     except (OSError, paramiko.SSHException) as error:
         problem = "its sshd forwards no ports; set AllowTcpForwarding yes in /etc/ssh/sshd_config"
         raise RemoteError(f"{connection.machine.name}: {problem}") from error
 
 
-def _join(near: socket.socket, far: Any) -> None:
+def _start_relay(near: socket.socket, far: Any) -> None:
     """Copies bytes both ways in a thread, until one end closes."""
 
-    def copy() -> None:
+    def copy_both_ways() -> None:
         with suppress(OSError, EOFError), near, far:
             while True:
                 ready, _, _ = select.select([near, far], [], [])
@@ -80,4 +80,4 @@ def _join(near: socket.socket, far: Any) -> None:
                             return
                         sink.sendall(block)
 
-    threading.Thread(target=copy, daemon=True).start()
+    threading.Thread(target=copy_both_ways, daemon=True).start()

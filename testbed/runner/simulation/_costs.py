@@ -37,7 +37,7 @@ PART_EVENTS = 500_000
 
 
 def plan_saturated_runs(cell: Cell) -> tuple[int, int]:
-    """The number of runs, and the rounds of each."""
+    """Returns the number of runs of a saturated cell, and the rounds of each."""
     return _saturation.plan_runs(cell, concurrency(cell, cell.run.planned_round_s))
 
 
@@ -48,7 +48,7 @@ def count_runs(cell: Cell) -> int:
 
 
 def expected_events(cell: Cell) -> float:
-    """A rough number of events of a cell: each round, and the send and the receipt of each
+    """Estimates the number of events in a cell: each round, and the send and the receipt of each
     datagram."""
     a_round = cell.nodes * (1 + 2 * int(cell.options.get("fan_out", 1)))
     if cell.run.kind == "saturated":
@@ -63,8 +63,8 @@ def expected_events(cell: Cell) -> float:
     return a_round * cell.run.repeats * min(TYPICAL_ROUNDS, cell.run.horizon_rounds)
 
 
-def _queued_per_node(cell: Cell) -> int:
-    """Roughly how many trains or packets a node queues for one multicast."""
+def _estimate_queued_per_node(cell: Cell) -> int:
+    """Estimates how many packets, or trains of packets, a node queues for one multicast."""
     packets = _large_messages.packets(_large_messages.wire_bytes(cell.run.payload_bytes))
     if cell.run.transport == "tcp":
         return _COPIES * packets + min(cell.nodes, 2 * TYPICAL_ROUNDS) * _CONNECTION_STEPS
@@ -75,17 +75,19 @@ def _queued_per_node(cell: Cell) -> int:
 
 
 def expected_s(cell: Cell) -> float:
-    """Roughly how long a cell takes, for the progress bar."""
+    """Estimates how many seconds a cell takes to simulate, for the progress bar."""
     multicasts = count_runs(cell) * cell.run.messages
     steps_each = 10 if cell.run.transport == "tcp" else 3  # a segment has an ACK, too
-    steps = steps_each * multicasts * cell.nodes * _queued_per_node(cell)
+    steps = steps_each * multicasts * cell.nodes * _estimate_queued_per_node(cell)
     return (expected_events(cell) + steps) * EVENT_S
 
 
 def fitting_processes(cells: Sequence[Cell]) -> int:
-    """How many processes fit into half of the free memory. The other half is for protocols that
-    need more than push, and for finished parts that wait for earlier ones."""
-    nodes = max(cell.nodes * (HOST_BYTES + _STEP_BYTES * _queued_per_node(cell)) for cell in cells)
+    """Returns how many processes fit into half of the free memory. The other half is for protocols
+    that need more than push, and for finished parts that wait for earlier ones."""
+    nodes = max(
+        cell.nodes * (HOST_BYTES + _STEP_BYTES * _estimate_queued_per_node(cell)) for cell in cells
+    )
     events = PART_EVENTS + max(expected_events(cell) / count_runs(cell) for cell in cells)
     return free_bytes() // 2 // int(nodes + events * EVENT_BYTES)
 
@@ -97,5 +99,5 @@ def check_size(cells: Sequence[Cell], *, thin: bool = False) -> None:
     if thin:
         events = max(PART_EVENTS, *(expected_events(cell) / count_runs(cell) for cell in cells))
     nodes = max(cell.nodes for cell in cells)
-    queued_bytes = _STEP_BYTES * max(map(_queued_per_node, cells))
+    queued_bytes = _STEP_BYTES * max(map(_estimate_queued_per_node, cells))
     check_memory(nodes, HOST_BYTES + queued_bytes + int(events * EVENT_BYTES / nodes))

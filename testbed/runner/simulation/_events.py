@@ -103,44 +103,45 @@ class EventSimulation(Workloads):
         cells = self.experiment.cells
         processes = min(self._processes, fitting_processes(cells)) if self._processes > 1 else 1
         self._chunk_s = _CHUNK_S if processes > 1 else PART_S
-        work = OrderedWork[PlannedBatch, _Part](self._chunks())
+        work = OrderedWork[PlannedBatch, _Part](self._plan_chunks())
         if sum(map(expected_s, cells)) < _SMALL_S:
             began_s, done_s = time.process_time(), 0.0
-            for part in work.here(self._simulate):
-                self._save(part)
+            for part in work.run_here(self._simulate_chunk):
+                self._save_part(part)
                 done_s += part.expected_s
                 if (used_s := time.process_time() - began_s) > _SMALL_S:  # a slow protocol
                     self._chunk_s *= done_s / used_s
                     break
         if processes > 1:
             self.progress.note(f"simulating on {processes} processors")
-            with closing(work.forked(self._simulate_forked, processes)) as parts:
+            with closing(work.run_forked(self._simulate_forked, processes)) as parts:
                 for part in parts:
                     self.progress.note(part.title)
-                    self._save(part)
+                    self._save_part(part)
                     self.progress.advance(part.expected_s)
-        for place, part in enumerate(work.here(self._simulate)):
-            self._save(part)
+        for place, part in enumerate(work.run_here(self._simulate_chunk)):
+            self._save_part(part)
             if processes > 1 and not place:
                 self.progress.say(
                     "One process simulates the rest: a protocol keeps state outside its objects "
                     "or gives warnings, or the machine has ended a process."
                 )
 
-    def _save(self, part: _Part) -> None:
+    def _save_part(self, part: _Part) -> None:
         """Adds a part to the checkpoints, with the text that its protocols have printed."""
         self._log.write(part.printed)
         printed, self._log.text = self._log.text, ""
         self.checkpoints.add(part.tables, **part.facts, printed=[printed])
 
-    def _chunks(self) -> Iterator[list[PlannedBatch]]:
-        """The batches that are not done yet, in chunks of one cell and of about `_chunk_s`."""
+    def _plan_chunks(self) -> Iterator[list[PlannedBatch]]:
+        """Yields the batches that are not done yet, in chunks of one cell and of about
+        `_chunk_s`."""
         for cell in self.experiment.cells:
             known = len(self._networks)
-            boot, _ = self._network(cell)
+            boot, _ = self._get_network(cell)
             total = count_runs(cell)
             run_s, left, chunk = expected_s(cell) / total, total, []
-            for runs in self._batches(boot, cell):
+            for runs in self._plan_batches(boot, cell):
                 number = runs[0][0].order.run - 1
                 new_network, batch_s = boot == known and left == total, run_s * len(runs)
                 left -= len(runs)
@@ -152,9 +153,11 @@ class EventSimulation(Workloads):
                     yield chunk
                     chunk = []
 
-    def _batches(self, boot: int, cell: Cell) -> Iterator[list[tuple[Replicate, Batch | None]]]:
-        """The runs of a cell by batch. Streams and saturated runs share a batch if they share
-        their faults."""
+    def _plan_batches(
+        self, boot: int, cell: Cell
+    ) -> Iterator[list[tuple[Replicate, Batch | None]]]:
+        """Yields the runs of a cell, batch by batch. Streams and saturated runs share a batch if
+        they share their faults."""
         known, round_s = (self.seed, self._runs, boot, cell), cell.run.planned_round_s
         if cell.run.kind == "saturated":
             batch = of_saturation(cell, [*replicates(*known, count_runs(cell), round_s)])
@@ -165,16 +168,16 @@ class EventSimulation(Workloads):
         else:
             fitting = int(BATCH_EVENTS * cell.run.repeats / max(1, expected_events(cell)))
             size = max(1, min(cell.run.repeats // loads.MEASUREMENTS, fitting))
-            planned = self._planned(boot, cell)
+            planned = self._plan_runs(boot, cell)
             while together := list(islice(planned, size)):
                 yield together
 
-    def _simulate(self, chunk: Sequence[PlannedBatch]) -> tuple[int, _Part]:
+    def _simulate_chunk(self, chunk: Sequence[PlannedBatch]) -> tuple[int, _Part]:
         """Simulates batches until a checkpoint is due. Returns their number and their results."""
         cell, began_s = chunk[0].cell, time.monotonic()
         title = f"{cell.protocol}, {cell.nodes} nodes, loss {cell.loss_ratio}"
         self.progress.note(title)
-        boot, network = self._network(cell)
+        boot, network = self._get_network(cell)
         if chunk[0].new_network:
             classes = {f"{a}->{b}": loss for (a, b), loss in network.graph.loss_classes().items()}
             self.add_network(boot, network.graph, composed_loss=classes)
@@ -185,40 +188,42 @@ class EventSimulation(Workloads):
             done.append(batch)
             if time.monotonic() - began_s > PART_S or sum(map(len, self._records)) > PART_EVENTS:
                 break
-        tables = self._thin_tables(network) if self.thin else self._tables()
+        tables = self._make_thin_tables(network) if self.thin else self._make_tables()
         finished = [cell] if done[-1].ends_cell else []
         facts = self._take_metadata(self.replicates[-1].order.run, finished)
         self._records, self._at = [], []
         return len(done), _Part(tables, facts, title, sum(batch.expected_s for batch in done))
 
     def _simulate_forked(self, chunk: Sequence[PlannedBatch]) -> tuple[int, _Part]:
-        """The same in a forked process, which inherits no timer, and cannot show progress."""
+        """Simulates a chunk of batches in a forked process, which inherits no timer and cannot show
+        progress. Raises `NoAnswer` if a user's protocol may keep state outside its objects."""
         self.progress = Progress()
         gc.freeze()
         gc.set_threshold(_FORKED_GARBAGE)
         source = chunk[0].cell.protocol_source
         if not source.endswith(".py"):
-            return self._simulate(chunk)
+            return self._simulate_chunk(chunk)
         registry.load(source)
         before = _shared_state.snapshot(catalog.files(source))
         if before is None:
             raise NoAnswer
         with captured_output.capture_output() as log, call_time_limit({source}):
-            done, part = self._simulate(chunk)
+            done, part = self._simulate_chunk(chunk)
         if _shared_state.snapshot(catalog.files(source)) != before:
             raise NoAnswer
         return done, replace(part, printed=log.text)
 
-    def _network(self, cell: Cell) -> tuple[int, Network]:
-        """The network of a cell and its number; cells with equal ones share it."""
+    def _get_network(self, cell: Cell) -> tuple[int, Network]:
+        """Returns the number of a cell's network, and the network. Cells with equal networks share
+        one."""
         key = repr((cell.topology, cell.nodes, cell.loss_ratio, sorted(cell.parameters.items())))
         if key not in self._networks:
             self._networks[key] = len(self._networks), Network(cell.graph())
         return self._networks[key]
 
-    def _thin_tables(self, network: Network) -> dict[str, pd.DataFrame]:
-        """The tables of the latest runs, with their metrics in place of their events."""
-        last, tables = self.replicates[-1], self._tables()
+    def _make_thin_tables(self, network: Network) -> dict[str, pd.DataFrame]:
+        """Returns the tables of the latest runs, with their metrics in place of their events."""
+        last, tables = self.replicates[-1], self._make_tables()
         hosts = collector.host_rows(network.graph).assign(boot=last.boot)
         known = {"experiment": {"cells": [asdict(last.cell)]}, "timelines": self.timelines}
         known |= _manifest.describe_message_types(self.experiment)
@@ -226,15 +231,15 @@ class EventSimulation(Workloads):
         del tables["events"], tables["deliveries"]
         return tables | {"runs": metrics.per_run(whole)}
 
-    def _planned(self, boot: int, cell: Cell) -> Iterator[tuple[Replicate, Batch | None]]:
-        """The runs of a cell, each with the runs that share its faults, if it has any."""
+    def _plan_runs(self, boot: int, cell: Cell) -> Iterator[tuple[Replicate, Batch | None]]:
+        """Yields the runs of a cell, each with the runs that share its faults, if it has any."""
         known, round_s = (self.seed, self._runs, boot, cell), cell.run.planned_round_s
         if cell.faults:
             drawn = batches(*known, round_s, simulated=True)
             return ((run, batch) for batch in drawn for run in batch.replicates)
         return ((run, None) for run in replicates(*known, cell.run.repeats, round_s))
 
-    def _tables(self) -> dict[str, pd.DataFrame]:
+    def _make_tables(self) -> dict[str, pd.DataFrame]:
         start_ns = pd.Series({each.order.run: each.start_ns for each in self.replicates})
         records = collector.end_to_end(self._records)
         events = collector.frame(records, np.concatenate(self._at), start_ns)

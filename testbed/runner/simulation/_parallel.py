@@ -38,20 +38,22 @@ class OrderedWork(Generic[Item, Result]):
         self._later = chunks
         self._next: list[_Chunk[Item, Result]] = []
 
-    def here(self, work: Callable[[Sequence[Item]], tuple[int, Result]]) -> Iterator[Result]:
-        """Works in this process. `work` returns how many items it has done, and their result."""
-        while self._take(1):
-            self._settle(0, *work(self._next[0].items))
-            yield from self._finished()
+    def run_here(self, work: Callable[[Sequence[Item]], tuple[int, Result]]) -> Iterator[Result]:
+        """Yields the result of each remaining chunk, computed in this process. `work` returns how
+        many items it has done, and their result."""
+        while self._peek_chunks(1):
+            self._store_result(0, *work(self._next[0].items))
+            yield from self._pop_finished_results()
 
-    def forked(
+    def run_forked(
         self, work: Callable[[Sequence[Item]], tuple[int, Result]], processes: int
     ) -> Generator[Result]:
-        """Works in other processes. Stops if one of them fails or cannot start, and leaves the rest
-        to `here`. Close the generator to end the processes."""
+        """Yields the results of the chunks in order, computed in forked processes. Stops if one
+        fails or cannot start, and leaves the rest to `run_here`. Close the generator to end the
+        processes."""
         try:
             with suppress(NoAnswer):
-                while window := self._take(AHEAD * processes):
+                while window := self._peek_chunks(AHEAD * processes):
                     waiting = [each for each in window if not each.child and each.result is None]
                     free = processes - sum(bool(each.child) for each in self._next)
                     for chunk in waiting[:free]:
@@ -60,38 +62,40 @@ class OrderedWork(Generic[Item, Result]):
                         except OSError:
                             return
                     if self._next[0].result is None:
-                        self._receive()
+                        self._receive_result()
                     else:
-                        yield from self._finished()
+                        yield from self._pop_finished_results()
         finally:
             for chunk in self._next:
                 if chunk.child:
                     chunk.child.end()
                 chunk.child = chunk.result = None
 
-    def _take(self, count: int) -> list[_Chunk[Item, Result]]:
-        """The first chunks."""
+    def _peek_chunks(self, count: int) -> list[_Chunk[Item, Result]]:
+        """Returns up to `count` chunks from the front of the queue, without removing them."""
         self._next += map(_Chunk, islice(self._later, max(0, count - len(self._next))))
         return self._next[:count]
 
-    def _receive(self) -> None:
-        """Waits for one answer."""
+    def _receive_result(self) -> None:
+        """Waits until a forked process answers, and stores its result."""
         ready = wait([each.child.fileno() for each in self._next if each.child])
         for place, chunk in enumerate(self._next):
             if chunk.child and chunk.child.fileno() in ready:
                 answer = chunk.child.answer()
                 chunk.child.end()
-                self._settle(place, *answer)
+                self._store_result(place, *answer)
                 return
 
-    def _settle(self, place: int, done: int, result: Result) -> None:
+    def _store_result(self, place: int, done: int, result: Result) -> None:
+        """Stores the result of a chunk's first `done` items, and divides its other items into
+        chunks of that length."""
         items = self._next[place].items
         self._next[place : place + 1] = [
             _Chunk(items[:done], result=result),
             *(_Chunk(items[first : first + done]) for first in range(done, len(items), done)),
         ]
 
-    def _finished(self) -> Iterator[Result]:
+    def _pop_finished_results(self) -> Iterator[Result]:
         while self._next and (result := self._next[0].result) is not None:
             del self._next[0]
             yield result

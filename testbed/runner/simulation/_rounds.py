@@ -76,14 +76,14 @@ def simulate(
         for cell in experiment.cells:
             progress.note(f"{cell.protocol}, {cell.nodes} nodes, loss {cell.loss_ratio}")
             if cell.index not in finished:
-                runs = _runs(cell, engine, derive_seed(seed, "run", cell.index), numbers)
+                runs = _simulate_runs(cell, engine, derive_seed(seed, "run", cell.index), numbers)
                 parts.add({"runs": runs}, run=int(runs["run"].iloc[-1]), cells=[cell.index])
             progress.advance(expected_s(cell))
         return _saving.write_run_directory(parts, folder, experiment)
 
 
 def expected_s(cell: Cell) -> float:
-    """Roughly how long a cell takes, for the progress bar."""
+    """Estimates how many seconds a cell takes to simulate, for the progress bar."""
     return cell.run.repeats * cell.nodes * math.log(cell.nodes) * NODE_ROUND_S
 
 
@@ -108,7 +108,7 @@ def _check_model(cell: Cell, engine: str) -> None:
     exchange, ends = (cell.options.get(name) for name in ("exchange", "termination"))
     wrong = (
         (source not in known, f"protocol {source}", f"choose {', '.join(known)}"),
-        (cell.timing != "sync", f"timing = {cell.timing}", _write("timing", "sync")),
+        (cell.timing != "sync", f"timing = {cell.timing}", _suggest_setting("timing", "sync")),
         (cell.run.payload_bytes > MOST_PAYLOAD, "large messages", "leave payload_bytes out"),
         (bool(cell.faults), "faults", "leave them out"),
         (
@@ -119,10 +119,14 @@ def _check_model(cell: Cell, engine: str) -> None:
         (
             retention not in ("forever", *silent),
             f"retention {retention} of {cell.protocol}",
-            _write("retention", "forever"),
+            _suggest_setting("retention", "forever"),
         ),
-        (exchange == "three_way", "exchange three_way", _write("exchange", "two_way")),
-        (ends == "median_counter", "termination median_counter", _write("termination", "none")),
+        (exchange == "three_way", "exchange three_way", _suggest_setting("exchange", "two_way")),
+        (
+            ends == "median_counter",
+            "termination median_counter",
+            _suggest_setting("termination", "none"),
+        ),
         (
             own and cell.topology != TWO_SUBNETS,
             f"topology {cell.topology}",
@@ -132,7 +136,7 @@ def _check_model(cell: Cell, engine: str) -> None:
         (
             own and not cell.options["replacement"],
             "topology_aware without replacement",
-            _write("replacement", True),
+            _suggest_setting("replacement", True),
         ),
     )
     for is_wrong, what, remedy in wrong:
@@ -143,18 +147,20 @@ def _check_model(cell: Cell, engine: str) -> None:
             )
 
 
-def _write(key: str, value: str | bool) -> str:
+def _suggest_setting(key: str, value: str | bool) -> str:
     return f"write {setting(key, value)}"
 
 
-def _runs(cell: Cell, engine: str, seed: int, numbers: count[int]) -> pd.DataFrame:
-    """The runs of a cell with their metrics. Metrics that the engine does not measure are
-    missing."""
-    draw: Callable[[Cell, int], Measured] = _uniform if cell.protocol in UNIFORM else _nested
+def _simulate_runs(cell: Cell, engine: str, seed: int, numbers: count[int]) -> pd.DataFrame:
+    """Simulates a cell, and returns its table of runs with their metrics. Metrics that the engine
+    does not measure are missing."""
+    draw: Callable[[Cell, int], Measured] = (
+        _simulate_uniform if cell.protocol in UNIFORM else _simulate_nested
+    )
     if engine == "counts":
-        draw = _counts
+        draw = _simulate_counts
     elif cell.protocol == "rumor":
-        draw = _rumor
+        draw = _simulate_rumor
     repeats = cell.run.repeats
     frame = pd.DataFrame(
         {
@@ -181,7 +187,7 @@ def _runs(cell: Cell, engine: str, seed: int, numbers: count[int]) -> pd.DataFra
     return frame.assign(**measured, **dict.fromkeys(missing, np.nan))
 
 
-def _mixing(cell: Cell) -> EpidemicParameters:
+def _make_epidemic_parameters(cell: Cell) -> EpidemicParameters:
     options: Mapping[str, Any] = cell.options
     kept = {"forever": None, "infect_and_die": 1}
     retention = options.get("retention", "forever")
@@ -198,26 +204,31 @@ def _mixing(cell: Cell) -> EpidemicParameters:
     )
 
 
-def _uniform(cell: Cell, seed: int) -> Measured:
+def _simulate_uniform(cell: Cell, seed: int) -> Measured:
     with ThreadPoolExecutor(machine.processors()) as cores:
-        return _curves(cell, uniform.spread(_mixing(cell), cell.run.repeats, seed, each=cores.map))
+        return _measure_curves(
+            cell,
+            uniform.spread(_make_epidemic_parameters(cell), cell.run.repeats, seed, each=cores.map),
+        )
 
 
-def _counts(cell: Cell, seed: int) -> Measured:
-    return _curves(cell, counts.spread(_mixing(cell), cell.run.repeats, seed))
+def _simulate_counts(cell: Cell, seed: int) -> Measured:
+    return _measure_curves(
+        cell, counts.spread(_make_epidemic_parameters(cell), cell.run.repeats, seed)
+    )
 
 
-def _nested(cell: Cell, seed: int) -> Measured:
+def _simulate_nested(cell: Cell, seed: int) -> Measured:
     setting = NestedParameters(
         levels=nested.two_subnets(cell.nodes),
         fan_out=int(cell.options["fan_out"]),
         loss_ratio=cell.loss_ratio,
         max_rounds=cell.run.longest_rounds,
     )
-    return _curves(cell, nested.spread(setting, cell.run.repeats, seed)[0])
+    return _measure_curves(cell, nested.spread(setting, cell.run.repeats, seed)[0])
 
 
-def _curves(cell: Cell, outcome: InfectionCurves) -> Measured:
+def _measure_curves(cell: Cell, outcome: InfectionCurves) -> Measured:
     sends_at_horizon = np.diff(outcome.sends)[:, cell.run.longest_rounds - 1 :].any(axis=1)
     return {
         "pending": np.where(sends_at_horizon, "events", "nothing"),
@@ -227,7 +238,7 @@ def _curves(cell: Cell, outcome: InfectionCurves) -> Measured:
     }
 
 
-def _rumor(cell: Cell, seed: int) -> Measured:
+def _simulate_rumor(cell: Cell, seed: int) -> Measured:
     options = cell.options
     outcome = rumor.spread(
         RumorParameters(

@@ -25,9 +25,9 @@ import numpy as np
 
 
 def snapshot(files: Collection[str]) -> bytes | None:
-    """The state of the global random generators, and the data in the modules of these files: their
-    variables, class attributes, default arguments and closures. None if some state cannot be seen,
-    as that of a generator, an open file or a filled cache."""
+    """Returns a pickle of the global random generators and of the data in the modules of these
+    files: variables, class attributes, default arguments and closures. Returns None if some state
+    cannot be seen, such as that of a generator, an open file or a filled cache."""
     names, paths = {Path(file).name for file in files}, {Path(file).resolve() for file in files}
     modules = []
     for module in [*sys.modules.values()]:
@@ -64,12 +64,12 @@ class _StatePickler(pickle.Pickler):
         home = getattr(value, "__name__" if isinstance(value, ModuleType) else "__module__", "")
         if home in self._modules and id(value) not in self._seen:
             self._seen.add(id(value))
-            self.waiting += _data(value)
+            self.waiting += _list_stored_values(value)
         return id(value)
 
 
-def _data(code: Any) -> list[object]:
-    """The values in a module, class or function, without Python's own bookkeeping."""
+def _list_stored_values(code: Any) -> list[object]:
+    """Returns the values in a module, class or function, without Python's own bookkeeping."""
     if hasattr(code, "cache_info") and code.cache_info().currsize:
         raise pickle.PicklingError
     data = [

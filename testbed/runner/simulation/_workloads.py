@@ -80,10 +80,10 @@ class Workloads(RunTableBuffer):
         self._clock = "skip" if skips and not _skipping.obstacle(cell) else "real"
 
     def _run_batch(self, network: Network, batch: PlannedBatch) -> None:
-        by_kind = {"saturated": self._saturate, "stream": self._stream}
-        by_kind.get(batch.cell.run.kind, self._disseminate)(network, batch)
+        by_kind = {"saturated": self._run_saturated, "stream": self._run_streams}
+        by_kind.get(batch.cell.run.kind, self._run_disseminations)(network, batch)
 
-    def _start(self, network: Network, replicate: Replicate) -> Simulation:
+    def _start_simulation(self, network: Network, replicate: Replicate) -> Simulation:
         order = replicate.order
         arguments = order._arguments(_PARAMETERS)
         arguments["sources"] = order.sources if order.messages else []
@@ -91,7 +91,9 @@ class Workloads(RunTableBuffer):
         plugin = registry.load(order.protocol)
         return Simulation(network, plugin, record=Recorder(order.run), **arguments)
 
-    def _end(self, replicate: Replicate, simulation: Simulation, quiet: bool = False) -> None:
+    def _finish_run(
+        self, replicate: Replicate, simulation: Simulation, quiet: bool = False
+    ) -> None:
         simulation.stop()
         replicate.stop_ns = simulation.now_ns
         replicate.reasons += simulation.failures
@@ -103,54 +105,60 @@ class Workloads(RunTableBuffer):
         self._at.append(hosts)
         self.replicates.append(replicate)
 
-    def _disseminate(self, network: Network, planned: PlannedBatch) -> None:
-        """Runs single multicasts."""
+    def _run_disseminations(self, network: Network, planned: PlannedBatch) -> None:
+        """Simulates a batch of runs that each have a single multicast."""
         for replicate, faults in planned.runs:
-            traffic = self._spread(network, replicate, faults).paths.traffic
-            self._add_totals(network, replicate, Traffic(), traffic)
+            traffic = self._simulate_multicast(network, replicate, faults).paths.traffic
+            self._record_traffic(network, replicate, Traffic(), traffic)
             self.progress.advance(planned.expected_s / len(planned.runs))
 
-    def _add_totals(
+    def _record_traffic(
         self, network: Network, run: Replicate, warm_up: Traffic, traffic: Traffic
     ) -> None:
-        samples = _at_core([0, max(1, run.stop_ns - run.start_ns)], [warm_up, traffic])
+        samples = _accumulate_core_counts(
+            [0, max(1, run.stop_ns - run.start_ns)], [warm_up, traffic]
+        )
         self.add_batch([run], samples, run.window_ns)
         self.add_load([run], _sum_by_place(traffic, network.graph, run.cell))
 
-    def _spread(self, network: Network, replicate: Replicate, faults: Batch | None) -> Simulation:
+    def _simulate_multicast(
+        self, network: Network, replicate: Replicate, faults: Batch | None
+    ) -> Simulation:
         """Simulates one multicast to its end."""
         cell, round_s = replicate.cell, replicate.order.round_s
         horizon = Horizon(cell, round_s)
         linger_ns = int(cell.run.linger_rounds * round_s * 1e9)
-        simulation = self._start(network, replicate)
+        simulation = self._start_simulation(network, replicate)
         if faults is None:
             simulation.advance(horizon.next_ns, until_all=True)
             while simulation.missing and horizon.check(
-                simulation.infected, None, _is_at_work(simulation, replicate)
+                simulation.infected, None, _is_still_active(simulation, replicate)
             ):
                 simulation.advance(horizon.next_ns, until_all=True)
             if complete := simulation.infected == cell.nodes:
                 simulation.advance(min(horizon.end_ns, simulation.now_ns + linger_ns))
-            quiet = _run_out(simulation, replicate, horizon, complete)
+            quiet = _advance_until_quiet(simulation, replicate, horizon, complete)
         else:
             if replicate is faults.replicates[0]:
                 self.timelines.append(faults.facts())
-            player = _injector(simulation, faults, replicate)
+            player = _make_fault_injector(simulation, faults, replicate)
             complete = player.play(horizon.next_ns)
             while not complete and horizon.check(
-                simulation.infected, player.state, _is_at_work(simulation, replicate)
+                simulation.infected, player.state, _is_still_active(simulation, replicate)
             ):
                 complete = player.play_on(horizon.next_ns)
             if complete and linger_ns:
                 simulation.advance(min(horizon.end_ns, simulation.now_ns + linger_ns))
-            quiet = _run_out(simulation, replicate, horizon, complete, player.holds_messages)
+            quiet = _advance_until_quiet(
+                simulation, replicate, horizon, complete, player.holds_messages
+            )
             replicate.faulty = player.faulty
         replicate.pending = simulation.pending()
-        self._end(replicate, simulation, quiet)
+        self._finish_run(replicate, simulation, quiet)
         simulation.drain(self._counted_s)
         return simulation
 
-    def _stream(self, network: Network, planned: PlannedBatch) -> None:
+    def _run_streams(self, network: Network, planned: PlannedBatch) -> None:
         cell, together = planned.cell, planned.shared
         runs, round_s = together.replicates, cell.run.planned_round_s
         linger_ns = int(cell.run.linger_rounds * round_s * 1e9)
@@ -159,28 +167,31 @@ class Workloads(RunTableBuffer):
             self.timelines.append(together.facts())
         for replicate in runs:
             before, after = Traffic(), Traffic()
-            simulation = self._start(network, replicate)
+            simulation = self._start_simulation(network, replicate)
             replicate.start_ns = start_ns
-            player = _injector(simulation, together, replicate)
+            player = _make_fault_injector(simulation, together, replicate)
             player.begin()
             if start_ns:  # messages sent while the protocol warms up do not count
                 simulation.advance(start_ns - 1)
                 before.take(simulation.paths.traffic)
             horizon = Horizon(cell, round_s)
-            until_ns = _follow(simulation, replicate, horizon, player)
+            until_ns = _advance_stream(simulation, replicate, horizon, player)
             simulation.advance(min(until_ns, simulation.now_ns + linger_ns))
             complete = not simulation.unsettled
-            quiet = _run_out(simulation, replicate, horizon, complete, player.holds_messages)
+            quiet = _advance_until_quiet(
+                simulation, replicate, horizon, complete, player.holds_messages
+            )
             replicate.faulty = frozenset(player.state.failed)
             replicate.pending = simulation.pending()
             simulation.drain(self._counted_s)
             after.take(simulation.paths.traffic)
-            self._end(replicate, simulation, quiet)
-            self._add_totals(network, replicate, before, after)
+            self._finish_run(replicate, simulation, quiet)
+            self._record_traffic(network, replicate, before, after)
             self.progress.advance(planned.expected_s / len(runs))
 
-    def _saturate(self, network: Network, planned: PlannedBatch) -> None:
-        """Samples the core's counts at the end of the warm-up and of each period after it."""
+    def _run_saturated(self, network: Network, planned: PlannedBatch) -> None:
+        """Simulates a batch of saturated runs. The core's counts are sampled at the end of the
+        warm-up and at the chosen periods after it."""
         cell, batch = planned.cell, planned.shared
         runs, round_s = batch.replicates, cell.run.planned_round_s
         _, periods = plan_saturated_runs(cell)
@@ -190,16 +201,16 @@ class Workloads(RunTableBuffer):
         if cell.faults:
             self.timelines.append(batch.facts())
         for replicate in runs:
-            simulation = self._start(network, replicate)
+            simulation = self._start_simulation(network, replicate)
             if cell.faults:
-                _injector(simulation, batch, replicate).begin()
+                _make_fault_injector(simulation, batch, replicate).begin()
             traffics = [Traffic() for _ in times_ns]
             for traffic, time_ns in zip(traffics, times_ns, strict=True):
                 simulation.advance(time_ns)
                 traffic.take(simulation.paths.traffic)
-            self._end(replicate, simulation)
+            self._finish_run(replicate, simulation)
             self.progress.advance(planned.expected_s / len(runs))
-            self.add_batch([replicate], _at_core(times_ns, traffics))
+            self.add_batch([replicate], _accumulate_core_counts(times_ns, traffics))
             for first, last in pairwise(map(at_core.index, everywhere)):
                 for traffic in traffics[first + 1 : last]:
                     traffics[last].take(traffic)
@@ -226,11 +237,11 @@ class Tally:
                 self.bytes[way] += crossing.bytes[kind] + IP_AND_UDP_BYTES * number
 
     def counts(self, core: str = "") -> list[Count]:
-        """`core` is ignored, because each count has its router."""
+        """Returns the counts so far. `core` is ignored, because each count has its router."""
         return [Count(*way, n, self.bytes[way]) for way, n in sorted(self.packets.items())]
 
 
-def _follow(
+def _advance_stream(
     simulation: Simulation, replicate: Replicate, horizon: Horizon, player: SimulatedFaultInjector
 ) -> int:
     """Simulates a stream until it is complete or stopped. Returns the time of its horizon."""
@@ -238,31 +249,35 @@ def _follow(
         simulation.advance(replicate.start_ns + horizon.next_ns, until_settled=True)
         done = len(simulation.nodes) - simulation.unsettled
         if not simulation.unsettled or not horizon.check(
-            done, player.state, _is_at_work(simulation, replicate)
+            done, player.state, _is_still_active(simulation, replicate)
         ):
             return replicate.start_ns + horizon.end_ns
 
 
-def _is_at_work(simulation: Simulation, run: Replicate) -> bool:
-    """Whether TCP still transfers, or a protocol that stops by itself has not stopped yet."""
+def _is_still_active(simulation: Simulation, run: Replicate) -> bool:
+    """Returns whether TCP still transfers, or a protocol that stops by itself has not stopped
+    yet."""
     if run.order.until_quiet and not simulation.advance_until_quiet(simulation.now_ns):
         return True
     return simulation.transferring()
 
 
-def _run_out(
+def _advance_until_quiet(
     simulation: Simulation,
     run: Replicate,
     horizon: Horizon,
     complete: bool,
     waits: Callable[[], bool] = bool,
 ) -> bool:
-    """Continues a complete run until its protocol stops by itself. Returns whether it has."""
+    """Continues a complete run until its protocol stops sending by itself, if the run waits for
+    that. Returns whether the protocol has stopped."""
     until_ns = run.start_ns + horizon.longest_ns if complete else simulation.now_ns
     return run.order.until_quiet and simulation.advance_until_quiet(until_ns, waits)
 
 
-def _injector(simulation: Simulation, batch: Batch, run: Replicate) -> SimulatedFaultInjector:
+def _make_fault_injector(
+    simulation: Simulation, batch: Batch, run: Replicate
+) -> SimulatedFaultInjector:
     return SimulatedFaultInjector(
         simulation,
         run.cell.faults,
@@ -274,8 +289,11 @@ def _injector(simulation: Simulation, batch: Batch, run: Replicate) -> Simulated
     )
 
 
-def _at_core(times_ns: Sequence[int], traffics: Sequence[Traffic]) -> list[tuple[int, list[Count]]]:
-    """The core's counts at some times, from the traffic since the time before."""
+def _accumulate_core_counts(
+    times_ns: Sequence[int], traffics: Sequence[Traffic]
+) -> list[tuple[int, list[Count]]]:
+    """Returns the core's cumulative counts at each of `times_ns`. `traffics` has the traffic of the
+    interval before each time."""
     tally, samples = Tally(), []
     for time_ns, traffic in zip(times_ns, traffics, strict=True):
         tally.add_traffic(traffic)

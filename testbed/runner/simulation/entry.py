@@ -53,13 +53,13 @@ def simulate(
     check_size(experiment.cells, thin=thin)
     plan = _manifest.plan_manifest(experiment, seed, "simulated", EVENT, thin=thin)
     with _saving.begin_run(experiment, plan, folder, resume=resume) as parts:
-        _watched(
+        _run_with_watchdog(
             EventSimulation(experiment, seed, progress, thin=thin, parts=parts, processes=processes)
         )
         return _saving.write_run_directory(parts, folder, experiment)
 
 
-def _watched(simulation: EventSimulation) -> None:
+def _run_with_watchdog(simulation: EventSimulation) -> None:
     """Runs a simulation. Keeps what protocols print, and ends one that never returns."""
     files = {cell.protocol_source for cell in simulation.experiment.cells}
     own = {file for file in files if file.endswith(".py")}
@@ -77,7 +77,8 @@ def _watched(simulation: EventSimulation) -> None:
 
 
 def without_programs(experiment: Experiment) -> Experiment:
-    """Leaves programs out, with a warning. Raises `UsageError` if there are no protocols."""
+    """Returns the experiment without its external programs, and warns of them. Raises `UsageError`
+    if no protocol is left."""
     names = {cell.protocol for cell in experiment.cells if programs.find(cell.protocol_source)}
     if not names:
         return experiment

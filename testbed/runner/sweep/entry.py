@@ -96,7 +96,7 @@ class Sweep:
         return [*self._answer.laws]
 
     def document(self) -> dict[str, Any]:
-        """The document that --json prints."""
+        """Returns the document that --json prints."""
         return {
             "schema": 1,
             "headline": self.headline,
@@ -131,7 +131,8 @@ def prepare(
     metrics: Sequence[str] = (),
     expect: Sequence[str] = (),
 ) -> Plan:
-    """Loads all trials, so that errors are found before the first one starts. Raises `UsageError`.
+    """Returns the plan of a sweep. All trials are loaded, so that errors are found before the first
+    one starts. Raises `UsageError`.
 
     `over` are axes in the form of `testbed.runner.sweep.space`. With `number`, this many random
     points are drawn.
@@ -171,8 +172,9 @@ def prepare(
 
 
 def _nest_lists(point: space.Point, tables: experiment_file.Document) -> space.Point:
-    """Returns a point whose lists stay single values as settings. A flat list would give several
-    cells for a topology's parameter that takes a list, but usually one number."""
+    """Returns the point with some lists wrapped in another list, so that each stays one value as a
+    setting. A flat list would give several cells for a topology's parameter that takes a list, but
+    usually one number."""
     nested = dict(point)
     for key, value in point.items():
         if isinstance(value, list) and tables.kind(key) is tuple:
@@ -206,11 +208,11 @@ def run(
         workers = crew.slots
     with plans.opened(plan, folder, resume=resume) as place:
         run_directory.remove_abandoned(place)
-        whole = _kept(plan, place)
-        running = _Running(plan, place, progress, workers, crew)
+        whole = _keep_finished_trials(plan, place)
+        running = _TrialRunner(plan, place, progress, workers, crew)
         try:
-            running.do([trial for trial in plan.trials if trial.index not in whole])
-            plot = _new_plot() if plots else None
+            running.run_trials([trial for trial in plan.trials if trial.index not in whole])
+            plot = _make_sweep_plot() if plots else None
             rows = _join_trials(plan, place, plot)
             answer = headline.of(rows, swept=[*plan.trials[0].point])
             run_directory.keep_headline(place, answer)
@@ -238,12 +240,12 @@ def run(
             networks=network_line.of_cells(
                 cell for trial in plan.trials for cell in trial.experiment.manifest()["cells"]
             )
-            + _health_notes(plan, place)
+            + _list_health_notes(plan, place)
             + [*describe_copies(schema_checks.document(place / plans.FILE))],
         )
 
 
-def _health_notes(plan: Plan, place: Path) -> list[str]:
+def _list_health_notes(plan: Plan, place: Path) -> list[str]:
     cells = (cell for trial in plan.trials for cell in trial.experiment.cells)
     skipping = [_skipping.skips(cell) and plan.evidence == "emulated" for cell in cells]
     runs = run_directory.complete_runs(place) if plan.evidence == "emulated" else ()
@@ -251,14 +253,14 @@ def _health_notes(plan: Plan, place: Path) -> list[str]:
     return [*_clock_lines.of_cells(skipping, health), *text_tables.program_warnings(health)]
 
 
-def _new_plot() -> SweepPlot:
+def _make_sweep_plot() -> SweepPlot:
     fast_imports.import_matplotlib()
     from testbed.reports.sweep_plot import SweepPlot
 
     return SweepPlot()
 
 
-class _Running:
+class _TrialRunner:
     """Decides how many trials run together, and estimates the time left."""
 
     def __init__(
@@ -277,41 +279,43 @@ class _Running:
         self.notes: list[str] = []
         self._measured_s = self._expected_s = self._left_s = 0.0
 
-    def do(self, trials: Sequence[Trial]) -> None:
+    def run_trials(self, trials: Sequence[Trial]) -> None:
         waiting = deque(trials)
-        self._left_s = sum(map(self._expected, trials))
+        self._left_s = sum(map(self._estimate_trial_s, trials))
         self.progress.expect(self._left_s)
-        with self._pool() as busy:
+        with self._make_pool() as busy:
             for answer in busy.work_off(waiting, lambda: self.workers):
                 if answer.crowd > 1 and answer.value["late"]:
-                    self._again(answer)
+                    self._discard_late_trial(answer)
                     waiting.append(answer.task)
                 else:
-                    self._count(answer, len(waiting) + len(busy))
+                    self._report_progress(answer, len(waiting) + len(busy))
 
-    def _pool(self) -> Pool[Trial]:
+    def _make_pool(self) -> Pool[Trial]:
         if self.cluster is None:
-            return Workers(self._work)
-        return Cluster(self.cluster, self._job, self._examined, self.place)
+            return Workers(self._run_trial)
+        return Cluster(self.cluster, self._make_job, self._examine_trial, self.place)
 
-    def _job(self, trial: Trial) -> Job:
+    def _make_job(self, trial: Trial) -> Job:
         simulated = self.plan.evidence == SIMULATED
         return Job(allow_encoding(trial.experiment), trial.seed, tuple(sys.argv), simulated)
 
-    def _work(self, trial: Trial) -> dict[str, Any]:
+    def _run_trial(self, trial: Trial) -> dict[str, Any]:
         """Runs one trial in the worker's process."""
         carry_out = _simulate_trial if self.plan.evidence == SIMULATED else _emulate_trial
-        return self._examined(trial, carry_out(trial, self.place))
+        return self._examine_trial(trial, carry_out(trial, self.place))
 
-    def _examined(self, _: Trial, path: Path) -> dict[str, Any]:
-        """The directory of a trial, and whether it was late."""
+    def _examine_trial(self, _: Trial, path: Path) -> dict[str, Any]:
+        """Returns a trial's directory and whether it was late. For hosts, it adds the largest share
+        of void runs in a cell."""
         if self.plan.evidence == SIMULATED:  # simulated trials are never late
             return {"path": path, "late": False}
-        late, runs = _spoilt(path)
+        late, runs = _read_lateness(path)
         share = float(runs.groupby("cell")["voided"].mean().max())
         return {"path": path, "late": late, "share": share}
 
-    def _again(self, answer: Answer[Trial]) -> None:
+    def _discard_late_trial(self, answer: Answer[Trial]) -> None:
+        """Deletes a late trial's directory, and reduces the number of workers."""
         run_directory.discard(answer.value["path"])
         self.workers = max(1, min(self.workers, answer.crowd - 1))
         note = (
@@ -322,8 +326,8 @@ class _Running:
         self.notes.append(note)
         print(f"sweep: {note}", file=sys.stderr)
 
-    def _count(self, answer: Answer[Trial], left: int) -> None:
-        expected_s = self._expected(answer.task)
+    def _report_progress(self, answer: Answer[Trial], left: int) -> None:
+        expected_s = self._estimate_trial_s(answer.task)
         self._measured_s += answer.seconds
         self._expected_s += expected_s
         self._left_s -= expected_s
@@ -335,28 +339,28 @@ class _Running:
         self.progress.advance(expected_s)
         self.progress.note(f"{left} trials to go, about {left_s:.0f} s")
 
-    def _expected(self, trial: Trial) -> float:
-        """Roughly how long a trial takes, in seconds. Measured times correct the scale."""
+    def _estimate_trial_s(self, trial: Trial) -> float:
+        """Returns roughly how long a trial takes, in seconds. Measured times correct the scale."""
         of = emulation if self.plan.evidence == EMULATED else simulation
         expected_s: Callable[[Cell], float] = of.expected_s
         return 0.1 + sum(map(expected_s, trial.experiment.cells))
 
 
-def _kept(plan: Plan, place: Path) -> dict[int, Path]:
-    """The finished trials, by index, without late ones.
+def _keep_finished_trials(plan: Plan, place: Path) -> dict[int, Path]:
+    """Returns the directories of the finished trials by index, after deleting late ones.
 
     The command may have been killed just before it deleted a late trial. It is not known how many
     trials ran beside it, so all late ones are deleted, unless the sweep was finished.
     """
     whole = plans.done(plan, place)
     if plan.evidence == EMULATED and not (place / TABLE).exists():
-        for index in [index for index, path in whole.items() if _spoilt(path)[0]]:
+        for index in [index for index, path in whole.items() if _read_lateness(path)[0]]:
             run_directory.discard(whole.pop(index))
     return whole
 
 
-def _spoilt(path: Path) -> tuple[bool, pd.DataFrame]:
-    """Whether a trial was too late to be judged, and its table of runs."""
+def _read_lateness(path: Path) -> tuple[bool, pd.DataFrame]:
+    """Returns whether a trial was too late to be judged, and its table of runs."""
     runs = schema_checks.table(path / "runs.parquet", "runs")
     return health.void_only_for_lateness(schema_checks.document(path / "health.json"), runs), runs
 
@@ -412,12 +416,15 @@ def _join_trials(plan: Plan, place: Path, plot: SweepPlot | None) -> list[Row]:
             "run_dir": str(whole[trial.index].relative_to(place)),
         }
         rows += [_row.add_point({**cell, **of_trial}, trial.point) for cell in cells]
-    _write(place, pd.DataFrame([_flat(_row.flatten(row)) for row in rows]))
+    _write_trial_table(
+        place, pd.DataFrame([_spread_into_columns(_row.flatten(row)) for row in rows])
+    )
     return rows
 
 
-def _flat(row: dict[str, Any]) -> dict[str, Any]:
-    """A metric becomes four columns. A list or a table of options becomes text."""
+def _spread_into_columns(row: dict[str, Any]) -> dict[str, Any]:
+    """Returns a row with four columns for each metric, and with lists and tables of options as JSON
+    text."""
     flat: dict[str, Any] = {}
     for name, value in row.items():
         if isinstance(value, dict) and set(value) >= {"mean", "sd", "low", "high"}:
@@ -427,7 +434,7 @@ def _flat(row: dict[str, Any]) -> dict[str, Any]:
     return flat
 
 
-def _write(place: Path, table: pd.DataFrame) -> None:
+def _write_trial_table(place: Path, table: pd.DataFrame) -> None:
     writers: dict[str, Callable[[Path], Any]] = {
         TABLE: lambda path: table.to_parquet(path, index=False),
         "trials.csv": lambda path: spreadsheet.write(table, path),

@@ -73,8 +73,9 @@ class Plan:
     """Whether the points were drawn at random."""
 
     def digest(self) -> str:
-        """The digest of the request. It does not depend on the code, but on the variables that a
-        script has set in a protocol's modules."""
+        """Returns a hash of what the sweep asks for: its seed, evidence, points and experiments. It
+        also depends on the variables that a script has set in a protocol's modules, but not on the
+        code."""
         question = [
             [trial.seed, canonical(trial.point), trial.experiment.manifest()]
             for trial in self.trials
@@ -88,12 +89,14 @@ class Plan:
         return results_folder / FOLDER / f"{self.name}-{self.digest()}"
 
     def machine(self) -> dict[str, Any]:
-        """Facts of the machine on which trials on hosts depend; empty for simulated ones."""
+        """Returns the facts of the machine that trials on hosts depend on; none for simulated
+        trials."""
         if self.evidence == SIMULATED:
             return {}
         return dask_worker.machine() if self.elsewhere is None else dict(self.elsewhere)
 
     def document(self) -> dict[str, Any]:
+        """Returns the contents of `sweep.json`."""
         described = provenance.describe()
         return {
             "format": run_directory.FORMAT,
@@ -115,7 +118,7 @@ class Plan:
 
 
 def make(loaded: Sequence[tuple[Point, Experiment]], *, seed: int, evidence: str) -> Plan:
-    """A plan of points with their experiments.
+    """Returns a plan with one trial for each point and its experiment.
 
     The order is random, so that a slow change of the machine does not look like an effect of a
     parameter.
@@ -175,11 +178,11 @@ def opened(plan: Plan, results_folder: Path, *, resume: bool = False) -> Iterato
             document = schema_checks.document(folder / FILE)
             _check_origin(document, plan, folder)  # another command may have been faster
             if (metrics := [*plan.trials[0].experiment.metrics]) != document.get("metrics", []):
-                _write(folder, {**document, "metrics": metrics})  # the latest command chooses
+                _write_plan(folder, {**document, "metrics": metrics})  # the latest command chooses
         else:
             experiments = (trial.experiment for trial in plan.trials)
             repetition = keep_for_command("sweep", experiments, plan.seed, folder)
-            _write(folder, plan.document() | repetition)
+            _write_plan(folder, plan.document() | repetition)
         yield folder
     finally:
         os.close(lock)
@@ -218,12 +221,12 @@ def _check_origin(document: Mapping[str, Any], plan: Plan, folder: Path) -> None
     _check_machine(document, plan.machine(), folder)
 
 
-def _write(folder: Path, document: Mapping[str, Any]) -> None:
+def _write_plan(folder: Path, document: Mapping[str, Any]) -> None:
     atomic_files.write_atomically(folder / FILE, json.dumps(document, indent=2, default=str) + "\n")
 
 
 def check(document: Mapping[str, Any], code: str, place: Path) -> None:
-    """Raises `UsageError` if other code, or another format, has written it."""
+    """Raises `UsageError` if `document` was written by other code or in another format."""
     if document.get("format") != run_directory.FORMAT:
         raise UsageError(
             f"{place}: format {repr(document.get('format'))[:20]}, this version writes "
@@ -271,7 +274,7 @@ def _check_machine(document: Mapping[str, Any], machine: Mapping[str, Any], plac
 
 
 def done(plan: Plan, folder: Path) -> dict[int, Path]:
-    """The run directories of the finished trials, by the trial's index, one for each."""
+    """Returns the run directories of the finished trials, by the trial's index, one for each."""
     by_seed = {trial.seed: trial for trial in plan.trials}
     folders: dict[int, Path] = {}
     for manifest in run_directory.complete_runs(folder):

@@ -51,24 +51,25 @@ class Axis:
     whole: bool = False
 
     def size(self) -> int:
-        """The number of values in a grid."""
+        """Returns the number of values that this axis has in a grid."""
         return len(self.values) or self.steps or 1
 
     def grid(self) -> list[Any]:
-        """The values in a grid. Raises `UsageError` for a range without a number of points."""
+        """Returns the values that this axis has in a grid. Raises `UsageError` for a range without
+        a number of points."""
         if self.values:
             return list(self.values)
         if not self.steps:
             random = _spelling.either("--random N", "random=...")
             raise UsageError(
-                f"{_axis_name(self.key)}: give the number of points in the range, such as "
+                f"{_format_axis_name(self.key)}: give the number of points in the range, such as "
                 f"{self.low:g}..{self.high:g}/5, or add {random}"
             )
         space = np.geomspace if self.log else np.linspace
-        return list(dict.fromkeys(map(self._number, space(self.low, self.high, self.steps))))
+        return list(dict.fromkeys(map(self._round_value, space(self.low, self.high, self.steps))))
 
     def at(self, share: float) -> Any:
-        """The value at a position in [0, 1) along the axis."""
+        """Returns the value at a position in [0, 1) along the axis."""
         if self.values:
             return self.values[int(share * len(self.values))]
         low, high = (self.low - 0.5, self.high + 0.5) if self.whole else (self.low, self.high)
@@ -77,34 +78,34 @@ class Axis:
             value = low * (high / low) ** share
         else:
             value = low + (high - low) * share
-        return self._number(min(max(value, self.low), self.high))
+        return self._round_value(min(max(value, self.low), self.high))
 
-    def _number(self, value: float) -> float | int:
+    def _round_value(self, value: float) -> float | int:
         return round(value) if self.whole else float(f"{value:.{DIGITS}g}")
 
 
 def axes(texts: Sequence[str], tables: Document) -> list[Axis]:
-    """Reads `--over` options. `tables` has the known keys and their types."""
+    """Parses `--over` options into axes. `tables` has the known keys and their types."""
     given: dict[str, str] = {}
     for text in texts:
         key, equals, values = (part.strip() for part in text.partition("="))
         if not (key and equals and values):
-            raise UsageError(f"{_spelling.option('over', text)}: write {_example()}")
+            raise UsageError(f"{_spelling.option('over', text)}: write {_format_example()}")
         if key in given:
-            raise UsageError(f"{_axis_name(key)}: named twice; give all its values at once")
+            raise UsageError(f"{_format_axis_name(key)}: named twice; give all its values at once")
         given[key] = values
     for kind in ("protocol", "topology"):  # these keys decide which others exist
         for key in (kind, f"grid.{kind}"):
             if key in given:
-                tables.grid[kind] = list(_listed(given[key]))
-    return [_axis(key, values, tables) for key, values in given.items()]
+                tables.grid[kind] = list(_parse_value_list(given[key]))
+    return [_parse_axis(key, values, tables) for key, values in given.items()]
 
 
-def _axis(key: str, text: str, tables: Document) -> Axis:
+def _parse_axis(key: str, text: str, tables: Document) -> Axis:
     kind = tables.kind(key)
     match = _RANGE.fullmatch(text)
     if match is None:
-        return Axis(key, tuple(tables.read_percentages(key, [*_listed(text)])))
+        return Axis(key, tuple(tables.read_percentages(key, [*_parse_value_list(text)])))
     log, low, high, steps = match.groups()
     axis = Axis(key, (), float(low), float(high), bool(log), int(steps or 0), kind is int)
     wrong = None
@@ -121,15 +122,15 @@ def _axis(key: str, text: str, tables: Document) -> Axis:
     return axis
 
 
-def _axis_name(key: str) -> str:
+def _format_axis_name(key: str) -> str:
     return _spelling.either(f"--over {key}", f'over["{key}"]')
 
 
-def _example() -> str:
+def _format_example() -> str:
     return _spelling.either("--over KEY=1,2,4 or KEY=0..0.5/6", 'over={"fan_out": [1, 2, 4]}')
 
 
-def _listed(text: str) -> tuple[Any, ...]:
+def _parse_value_list(text: str) -> tuple[Any, ...]:
     values = tuple(experiment_file.as_list(experiment_file.from_text(text)))
     if not values:
         raise UsageError(f"{_spelling.entry('over', '...', text)}: name at least one value")
@@ -137,12 +138,12 @@ def _listed(text: str) -> tuple[Any, ...]:
 
 
 def points(axes: Sequence[Axis], number: int | None, seed: int) -> list[Point]:
-    """The points without repetitions: the whole grid, or a `number` of random ones.
+    """Returns a sweep's distinct points: the whole grid, or a `number` of random ones.
 
     Raises `UsageError` if there are none, or more than `MOST`.
     """
     if not axes:
-        raise UsageError(f"sweep: no setting to vary; add one, {_example()}")
+        raise UsageError(f"sweep: no setting to vary; add one, {_format_example()}")
     keys = [axis.key for axis in axes]
     rows: Iterable[Iterable[Any]]
     size = math.prod(axis.size() for axis in axes) if number is None else number
@@ -151,12 +152,12 @@ def points(axes: Sequence[Axis], number: int | None, seed: int) -> list[Point]:
     if number is None:
         rows = itertools.product(*(axis.grid() for axis in axes))
     else:
-        rows = _drawn(axes, number, seed)
+        rows = _draw_random_points(axes, number, seed)
     candidates = [dict(zip(keys, row, strict=True)) for row in rows]
     return list({canonical(point): point for point in candidates}.values())
 
 
-def _drawn(axes: Sequence[Axis], number: int, seed: int) -> Iterable[list[Any]]:
+def _draw_random_points(axes: Sequence[Axis], number: int, seed: int) -> Iterable[list[Any]]:
     shares = scipy.stats.qmc.LatinHypercube(len(axes), seed=np.random.default_rng(seed)).random(
         number
     )
@@ -165,15 +166,15 @@ def _drawn(axes: Sequence[Axis], number: int, seed: int) -> Iterable[list[Any]]:
 
 
 def canonical(point: Point) -> str:
-    """A point as text. Equal points have the same text."""
+    """Returns a point as JSON text. Equal points have the same text."""
     return json.dumps(point, sort_keys=True)
 
 
 def settings(point: Point) -> list[str]:
-    """A point as `--set` texts."""
+    """Returns a point as `KEY=VALUE` texts for `--set`."""
     # The JSON of a number, a truth value, a text or a list is also valid TOML.
-    return [f"{key}={_toml(value)}" for key, value in point.items()]
+    return [f"{key}={_format_toml_value(value)}" for key, value in point.items()]
 
 
-def _toml(value: Any) -> str:
+def _format_toml_value(value: Any) -> str:
     return json.dumps(value) if not isinstance(value, str) or "," in value else value

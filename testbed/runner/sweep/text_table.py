@@ -12,7 +12,7 @@ MOST = _effects_table.MAX_CELLS
 
 
 def show(sweep: Sweep, keys: list[str], *, details: bool = False) -> None:
-    """Prints the answer, and the path of the whole table."""
+    """Prints a sweep's verdicts, table and remarks, and the paths of its plots and results."""
     console = Terminal()
     _law_verdicts.show(console, sweep._answer)
     _effects_table.show(console, sweep._answer, details=details)

@@ -37,20 +37,21 @@ def is_chosen_by(setting: str) -> bool:
 
 
 def may_skip(name: str, variant: str) -> bool:
-    """Whether an experiment skips if the user has not chosen a clock."""
+    """Returns whether an experiment skips if the user has not chosen a clock."""
     return variant == "quick" or (variant == "default" and name in COUNTING)
 
 
 def obstacle(experiments: Iterable[Experiment]) -> str:
-    """Why some experiments keep real time; empty if they can skip. Claims compare cells with each
-    other, so all of these get the same clock."""
+    """Returns why these experiments must keep real time; "" if they can skip idle time. Claims
+    compare cells with each other, so all of them get the same clock."""
     cells = (cell for each in experiments for cell in each.cells)
-    checks = _skipping.obstacle, _depends_on_pace
+    checks = _skipping.obstacle, _describe_pace_dependence
     return next(filter(None, (check(cell) for cell in cells for check in checks)), "")
 
 
-def _depends_on_pace(cell: Cell) -> str:
-    """What makes a result depend on `concurrent = "auto"`, which differs between the clocks."""
+def _describe_pace_dependence(cell: Cell) -> str:
+    """Names the result of a cell that depends on `concurrent = "auto"`, which differs between the
+    clocks. Returns "" if there is none."""
     run = cell.run
     single = replace(cell, run=replace(run, kind="dissemination"))
     if run.kind == "saturated" and runs_until_quiet(single):
@@ -59,7 +60,7 @@ def _depends_on_pace(cell: Cell) -> str:
 
 
 def is_comparable(loaded: Experiment) -> bool:
-    """Whether hosts and simulator must have the same records in all cells."""
+    """Returns whether hosts and simulator must have the same records in all cells."""
     return all(_skipping.skips(cell) and not _skipping.obstacle(cell) for cell in loaded.cells)
 
 
@@ -68,12 +69,12 @@ def skipping(loaded: Experiment) -> Experiment:
 
 
 def in_real_time(experiments: Sequence[Experiment]) -> Experiment | None:
-    """A small copy of one skipping cell of each protocol and kind; None if there is none. Streams
-    are left out, because they would take minutes."""
+    """Returns an experiment in real time with a small copy of one skipping cell of each protocol
+    and kind; None if there is none. Streams are left out, because they would take minutes."""
     cells = [cell for each in experiments for cell in each.cells if _skipping.skips(cell)]
     cells = [cell for cell in cells if cell.run.kind != "stream"]
     chosen: dict[tuple[str, str], Cell] = {}
-    for cell in sorted(cells, key=_preference):
+    for cell in sorted(cells, key=_rank_for_real_time):
         chosen.setdefault((cell.protocol, cell.run.kind), cell)
     copies: dict[int, Cell] = {}
     for cell in chosen.values():
@@ -96,44 +97,50 @@ def in_real_time(experiments: Sequence[Experiment]) -> Experiment | None:
     return Experiment(_real_time.EXPERIMENT, description, (), (), variant, (*copies.values(),))
 
 
-def _preference(cell: Cell) -> tuple[bool, bool, float]:
-    """Disseminations come first, so that they keep their index and with it their seeds. Without
-    loss and faults, the seed decides a whole run."""
+def _rank_for_real_time(cell: Cell) -> tuple[bool, bool, float]:
+    """Returns the sort key by which cells are chosen for the check in real time. Disseminations
+    come first, so that they keep their index and with it their seeds. Without loss and faults, the
+    seed decides a whole run."""
     disturbed = bool(cell.loss_ratio or cell.faults)
     return cell.run.kind == "saturated", disturbed, abs(math.log(cell.nodes / NODES))
 
 
 def judged(tables: Iterable[RunTables]) -> list[RunTables]:
-    """The runs that claims judge."""
+    """Returns the tables that claims judge: all except those of the check in real time."""
     return [each for each in tables if not _real_time.is_copy(each)]
 
 
 def counts_for_health(tables: RunTables) -> bool:
-    """A machine that is too busy for real time spoils only the comparison, and `notes` says so."""
+    """Returns whether these tables count for the validation's health. A check in real time that is
+    void only for lateness does not: it spoils only the comparison of the clocks."""
     is_copy = _real_time.is_copy(tables)
     return not (is_copy and health.void_only_for_lateness(tables.health, tables.runs))
 
 
 def blocked(findings: Iterable[Finding], tables: Sequence[RunTables]) -> list[Finding]:
-    """The findings of a look. Those on hosts get no verdict if the clocks disagree in its runs."""
-    why = _disagreement(tables)
-    return [replace(f, blocks=(why, *f.blocks)) if why and _on_hosts(f) else f for f in findings]
+    """Returns the findings, with those from hosts blocked from a verdict if the two clocks disagree
+    in `tables`."""
+    why = _describe_disagreement(tables)
+    return [
+        replace(f, blocks=(why, *f.blocks)) if why and _is_from_hosts(f) else f for f in findings
+    ]
 
 
 def reopened(verdicts: Iterable[Verdict], tables: Sequence[RunTables]) -> list[Verdict]:
-    """The same at the end, because an early look has not seen all comparisons."""
-    why = _disagreement(tables)
+    """Returns the verdicts, with those from hosts made inconclusive if the two clocks disagree. An
+    interim analysis has not seen all comparisons of the clocks."""
+    why = _describe_disagreement(tables)
     return [
-        replace(row, verdict=INCONCLUSIVE, reasons=(why,)) if why and _on_hosts(row) else row
+        replace(row, verdict=INCONCLUSIVE, reasons=(why,)) if why and _is_from_hosts(row) else row
         for row in verdicts
     ]
 
 
-def _on_hosts(row: Finding | Verdict) -> bool:
+def _is_from_hosts(row: Finding | Verdict) -> bool:
     return row.evidence == "emulated" and row.runs > 0 and not row.assumption
 
 
-def _disagreement(tables: Sequence[RunTables]) -> str:
+def _describe_disagreement(tables: Sequence[RunTables]) -> str:
     for each in _real_time.compare(tables):
         if each.disagrees:
             return (
@@ -143,8 +150,8 @@ def _disagreement(tables: Sequence[RunTables]) -> str:
     return ""
 
 
-def _name_skipping(tables: Sequence[RunTables]) -> list[str]:
-    """The line for a validation that has skipped without a check in real time."""
+def _describe_unchecked_skipping(tables: Sequence[RunTables]) -> list[str]:
+    """Returns the line for a validation that has skipped without a check in real time."""
     clock = _host_clock.name_for_runs(each for each in tables if not is_twins_skip(each))
     if clock == "skip":
         return ["Hosts skipped their idle time (clock = skip), so times are computed."]
@@ -153,7 +160,7 @@ def _name_skipping(tables: Sequence[RunTables]) -> list[str]:
 
 
 def notes(tables: Sequence[RunTables], obstacle: str) -> list[str]:
-    """The lines on the clock, for the screen and the page."""
+    """Returns the lines that describe the validation's clock, for the screen and the HTML page."""
     left_out = _clock_lines.limits_left_out(each.health for each in tables)
     return [*_describe_clock(tables, obstacle), *left_out]
 
@@ -161,7 +168,7 @@ def notes(tables: Sequence[RunTables], obstacle: str) -> list[str]:
 def _describe_clock(tables: Sequence[RunTables], obstacle: str) -> list[str]:
     if not (comparisons := _real_time.compare(tables)):
         line = f"Hosts did not skip their idle time, because {obstacle} needs real time."
-        return [line] if obstacle else _name_skipping(tables)
+        return [line] if obstacle else _describe_unchecked_skipping(tables)
     result = "Real time agrees"
     if any(each.disagrees for each in comparisons):
         result = "Real time disagrees"

@@ -30,26 +30,29 @@ class EarlyVerdicts:
     _printed: dict[str, list[str]] = field(default_factory=dict)
 
     def update(self, family: Family, decided: Sequence[str], progress: Progress) -> None:
-        """Prints what a look has changed. `decided` are the sentences that the look returned."""
+        """Prints the verdicts that an interim analysis has reached or changed. `decided` are the
+        sentences that `Family.look` returned."""
         for claim in sorted({row.claim for row in family.rows.values()}):
-            now, sentence = status(claim, family.rows.values()), family.sentence(claim)
+            now, sentence = status(claim, family.rows.values()), family.describe_claim(claim)
             printed = self._printed.get(claim)
             if not printed and sentence in decided:
                 names_clock = self.clock == "skip" and not self._printed
                 progress.say(f"{sentence} (idle time skipped)" if names_clock else sentence)
                 self._printed[claim] = [now]
             elif printed and printed[-1] != now:
-                progress.say(_correction(printed[-1], now))
+                progress.say(_format_correction(printed[-1], now))
                 printed.append(now)
 
-    def notes(self, final: Sequence[Verdict]) -> Iterator[str]:
-        """For the last screen: a sentence for each printed verdict that is not the final one."""
+    def list_corrections(self, final: Sequence[Verdict]) -> Iterator[str]:
+        """Yields a sentence for each printed verdict that differs from the `final` one."""
         for claim, printed in self._printed.items():
             now = status(claim, final)
-            yield from (_correction(each, now) for each in dict.fromkeys(printed) if each != now)
+            yield from (
+                _format_correction(each, now) for each in dict.fromkeys(printed) if each != now
+            )
 
 
-def _correction(before: str, now: str) -> str:
+def _format_correction(before: str, now: str) -> str:
     return f'Further runs changed the early verdict "{before}": {now}.'
 
 
@@ -60,7 +63,7 @@ def load_libraries() -> None:
 
 
 def draw_plot(family: Family, tables: RunTables, run_dir: Path, progress: Progress) -> None:
-    """Draws the first plot of these verdicts into their run directory, and prints its path."""
+    """Draws the first plot of a family's verdicts into `run_dir`, and prints its path."""
     name = next((row.plot for row in family.rows.values() if row.plot and row.runs), None)
     if name is None:
         return

@@ -42,8 +42,8 @@ Gossip sends about ln N. A flood of 4,096 hosts would take several minutes a run
 
 
 def sizes_to_add(sizes: Sequence[int], variant: str) -> list[int]:
-    """For a quick validation, one size of at least `QUICK_NODES`, in which a term N/200 shows. For
-    the others, as many as can rule out N^(1/4)."""
+    """Returns the larger group sizes to simulate. A quick validation gets one of at least
+    `QUICK_NODES`, in which a term N/200 shows. The others get as many as can rule out N^(1/4)."""
     if len(sizes) < LEAST_SIZES or max(sizes) < LEAST_SPAN * min(sizes):
         return []
     if variant == "quick":
@@ -62,24 +62,25 @@ def extend(
     *,
     on_hosts: bool,
 ) -> Experiment | None:
-    """The larger sizes of these protocols, or None. If they cannot be run, a warning says why.
+    """Returns an experiment with larger groups for these protocols, or None. If they cannot be run,
+    a warning says why.
 
     `load` returns `usual` with further settings. Runs on hosts and simulated runs are never one
     series, so after runs `on_hosts` the usual sizes are simulated, too.
     """
 
-    def chosen(loaded: Experiment) -> Experiment:
+    def select_protocols(loaded: Experiment) -> Experiment:
         return replace(loaded, cells=tuple(c for c in loaded.cells if c.protocol in protocols))
 
-    usual = chosen(usual)
+    usual = select_protocols(usual)
     sizes = sizes_to_add(sorted({cell.nodes for cell in usual.cells}), usual.variant)
     if not sizes or any(cell.run.kind != "dissemination" for cell in usual.cells):
         return None
     try:
         with warnings.catch_warnings(action="ignore"):  # those of `usual` were given already
-            larger = chosen(load([f"nodes={sizes}", f"repeats={REPEATS}"]))
-            larger = replace(larger, cells=tuple(_with_repeats(c, usual) for c in larger.cells))
-            cells = [*(chosen(load([])).cells if on_hosts else ()), *larger.cells]
+            larger = select_protocols(load([f"nodes={sizes}", f"repeats={REPEATS}"]))
+            larger = replace(larger, cells=tuple(_scale_repeats(c, usual) for c in larger.cells))
+            cells = [*(select_protocols(load([])).cells if on_hosts else ()), *larger.cells]
             _check_can_run(usual, larger, sizes)
     except TestbedError as error:
         remark = f"warning: no groups of {sizes[0]:,} hosts or more are simulated: {error}"
@@ -98,19 +99,20 @@ def describe(usual: Experiment, larger: Experiment) -> str:
     """Returns a sentence that names the sizes which `larger` adds, and their numbers of runs."""
     runs: Counter[int] = Counter()
     for cell in larger.cells:
-        if cell.nodes > max(map(_size, usual.cells)):
+        if cell.nodes > max(map(_get_nodes, usual.cells)):
             runs[cell.nodes] += cell.run.repeats
     added = join_words([f"{runs[nodes]:,} runs with {nodes:,} hosts" for nodes in sorted(runs)])
     return f"To tell log N from faster laws, {added} are simulated, too."
 
 
-def _with_repeats(cell: Cell, usual: Experiment) -> Cell:
-    """Gives a larger group as much work as the largest usual one. The fit of log N depends most on
-    the largest size, so more `repeats` could not decide it if that size kept its few runs.
+def _scale_repeats(cell: Cell, usual: Experiment) -> Cell:
+    """Returns a larger cell with enough repeats for as much work as the largest usual cell. The fit
+    of log N depends most on the largest size, so more `repeats` could not decide it if that size
+    kept its few runs.
 
     Another protocol than the lecture's gets enough runs to show that it reaches every host.
     """
-    largest = max((each for each in usual.cells if each.protocol == cell.protocol), key=_size)
+    largest = max((each for each in usual.cells if each.protocol == cell.protocol), key=_get_nodes)
     least = REPEATS if cell.protocol_source in LAWS else RUNS_TO_SHOW_REACH
     repeats = max(least, largest.run.repeats * largest.nodes // cell.nodes)
     return replace(cell, run=replace(cell.run, repeats=repeats))
@@ -121,18 +123,18 @@ def _check_can_run(usual: Experiment, larger: Experiment, sizes: Sequence[int]) 
     if sorted({cell.nodes for cell in larger.cells}) != sizes:
         raise UsageError("the network's own parameters set its size")
     check_size(larger.cells, thin=True)
-    for cell in {cell.protocol: cell for cell in sorted(usual.cells, key=_size)}.values():
+    for cell in {cell.protocol: cell for cell in sorted(usual.cells, key=_get_nodes)}.values():
         limit = max(FLOOD_MESSAGES, FLOOD_SHARE * cell.nodes)
-        if cell.protocol_source not in LAWS and _messages_per_host(usual, cell) > limit:
+        if cell.protocol_source not in LAWS and _measure_messages_per_host(usual, cell) > limit:
             raise UsageError(f"{cell.protocol} sends too many messages for that")
 
 
-def _size(cell: Cell) -> int:
+def _get_nodes(cell: Cell) -> int:
     return cell.nodes
 
 
-def _messages_per_host(usual: Experiment, cell: Cell) -> float:
-    """From one simulated run of the cell."""
+def _measure_messages_per_host(usual: Experiment, cell: Cell) -> float:
+    """Returns the messages that a host sends, measured in one simulated run of the cell."""
     once = replace(cell, index=0, run=replace(cell.run, repeats=1))
     trial = replace(usual, claims=(), cells=(once,))
     with TemporaryDirectory() as folder:

@@ -28,30 +28,30 @@ class IdleWork:
         return self
 
     def __exit__(self, *_: object) -> None:
-        self._end()
+        self._end_processes()
         self._folder.cleanup()
 
     def begin(self, tasks: Mapping[str, Callable[[], Any]]) -> None:
         """Starts a process that does these tasks one after the other. Their results must be
         picklable."""
-        self._processes.append(ChildProcess(lambda: self._work(tasks), idle=True))
+        self._processes.append(ChildProcess(lambda: self._run_tasks(tasks), idle=True))
 
-    def answers(self) -> dict[str, Any]:
+    def stop_and_collect(self) -> dict[str, Any]:
         """Ends the work. Returns the results of the finished tasks by their names."""
-        self._end()
+        self._end_processes()
         return self.finished()
 
     def finished(self) -> dict[str, Any]:
-        """The results of the tasks that are finished so far. The work goes on."""
+        """Returns the results of the tasks that are finished so far. The work goes on."""
         files = Path(self._folder.name).glob("*.whole")
         return {file.name.removesuffix(".whole"): pickle.loads(file.read_bytes()) for file in files}
 
-    def _end(self) -> None:
+    def _end_processes(self) -> None:
         for process in self._processes:
             process.end()
         self._processes.clear()
 
-    def _work(self, tasks: Mapping[str, Callable[[], Any]]) -> None:
+    def _run_tasks(self, tasks: Mapping[str, Callable[[], Any]]) -> None:
         for name, task in tasks.items():
             with suppress(Exception, KeyboardInterrupt):
                 partial = Path(self._folder.name, f"{name}.partial")

@@ -74,22 +74,27 @@ class Family:
         left = [name for name in tasks if name in larger or name not in self.sampled]
         with background.in_background(lambda: {name: tasks[name]() for name in left}) as sampled:
             # In this process, because other claims and the plots need much of it again.
-            findings = _on_runs(self.claims, tables, plan)
+            findings = _judge_on_runs(self.claims, tables, plan)
             self.sampled |= sampled()
         return self.decide(findings, plan, level)
 
     def decide(self, of_runs: Sequence[Finding], plan: Plan, level: float) -> list[str]:
-        """A look at these findings and those in `sampled`."""
+        """Updates the verdicts at the error rate `level`, from the findings `of_runs` and those in
+        `sampled`. Returns a sentence for each claim that this has decided."""
         answers = [self.sampled[name] for name in self.claims if name in self.sampled]
         all_findings = [*of_runs, *(finding for findings, _ in answers for finding in findings)]
         self.samples += [row for _, rows in answers for row in rows if row not in self.samples]
-        undecided = self._undecided() if self.rows else {finding.claim for finding in all_findings}
+        undecided = (
+            self._find_undecided_claims()
+            if self.rows
+            else {finding.claim for finding in all_findings}
+        )
         verdicts = claim_registry.decide_claims(all_findings, {self.name: level}, plan.families)
-        latest = dict(zip(_keys(verdicts), verdicts, strict=True))
+        latest = dict(zip(_make_row_keys(verdicts), verdicts, strict=True))
         self.level, self.rerun, self.resample = level, set(), set()
-        self.rows = latest | self._final(latest)
+        self.rows = latest | self._select_final_rows(latest)
         blocked = {finding.claim for finding in all_findings if finding.blocks}
-        failed = _with_failed_check(self.rows.values())
+        failed = _find_claims_with_failed_check(self.rows.values())
         for place, (finding, key) in enumerate(zip(all_findings, latest, strict=True)):
             row = self.rows[key]
             hopeless = row.claim in failed or (row.check and row.claim in blocked)
@@ -101,15 +106,21 @@ class Family:
                 self.rerun.update(claim_registry.load(row.claim).CLAIM.experiments_of(row.part))
             elif place >= len(of_runs) and not finding.blocks:
                 self.resample.add(row.claim)
-        return [self.sentence(claim) for claim in sorted(undecided - self._undecided())]
+        return [
+            self.describe_claim(claim)
+            for claim in sorted(undecided - self._find_undecided_claims())
+        ]
 
-    def _final(self, latest: Mapping[str, Verdict]) -> dict[str, Verdict]:
-        """The rows of earlier looks that the `latest` ones do not replace.
+    def _select_final_rows(self, latest: Mapping[str, Verdict]) -> dict[str, Verdict]:
+        """Returns the verdicts of earlier analyses that the `latest` ones do not replace.
 
         A verdict is final, but a check counts at whichever look it fails. Its claim keeps the rows
         of that look, and all earlier refutations.
         """
-        before, now = _with_failed_check(self.rows.values()), _with_failed_check(latest.values())
+        before, now = (
+            _find_claims_with_failed_check(self.rows.values()),
+            _find_claims_with_failed_check(latest.values()),
+        )
         return {
             key: row
             for key, row in self.rows.items()
@@ -118,12 +129,12 @@ class Family:
             or (row.verdict != INCONCLUSIVE and row.claim not in now)
         }
 
-    def _undecided(self) -> set[str]:
+    def _find_undecided_claims(self) -> set[str]:
         return {
             row.claim for row in self.rows.values() if row.verdict == INCONCLUSIVE and not row.check
         }
 
-    def sentence(self, claim: str) -> str:
+    def describe_claim(self, claim: str) -> str:
         rows = [row for row in self.rows.values() if row.claim == claim]
         text = "; ".join(map(_claim_lines.sentence, _registry.standings(rows)))
         if lost := [row.achieved_loss_ratio for row in rows if row.achieved_loss_ratio is not None]:
@@ -132,13 +143,13 @@ class Family:
 
 
 def status(claim: str, verdicts: Iterable[Verdict]) -> str:
-    """Such as "C1 holds"."""
+    """Returns a claim's standing as a short text, such as "C1 holds"."""
     rows = [row for row in verdicts if row.claim == claim]
     return "; ".join(map(_standing.subject, _registry.standings(rows)))
 
 
-def _keys(rows: Iterable[Verdict]) -> Iterator[str]:
-    """A name for each row, which is the same at every look."""
+def _make_row_keys(rows: Iterable[Verdict]) -> Iterator[str]:
+    """Yields a key for each verdict, which is the same in every interim analysis."""
     alike: Counter[str] = Counter()  # rows may differ only in a topology's parameters
     for row in rows:
         # A later look may add a size whose first runs were void.
@@ -148,15 +159,15 @@ def _keys(rows: Iterable[Verdict]) -> Iterator[str]:
         yield f"{name} {alike[name]}"
 
 
-def _with_failed_check(rows: Iterable[Verdict]) -> set[str]:
+def _find_claims_with_failed_check(rows: Iterable[Verdict]) -> set[str]:
     return {row.claim for row in rows if row.check and row.p_refute <= ALPHA}
 
 
-def _on_runs(claims: Sequence[str], tables: Sequence[RunTables], plan: Plan) -> list[Finding]:
+def _judge_on_runs(claims: Sequence[str], tables: Sequence[RunTables], plan: Plan) -> list[Finding]:
     findings = [
         finding
         for name in claims
-        for finding in _without_experiments(name, plan)
+        for finding in _report_unrun_claim(name, plan)
         or claim_registry.on_runs(
             name, _clocks.judged(tables), plan.stand_in, left_out=plan.left_out, checks=plan.checks
         )
@@ -164,8 +175,9 @@ def _on_runs(claims: Sequence[str], tables: Sequence[RunTables], plan: Plan) -> 
     return _clocks.blocked(findings, tables)
 
 
-def _without_experiments(name: str, plan: Plan) -> list[Finding]:
-    """The finding on a claim of which no experiment ran, if an error is the cause."""
+def _report_unrun_claim(name: str, plan: Plan) -> list[Finding]:
+    """Returns the finding for a claim whose experiments were all left out, if an error is the
+    cause; otherwise nothing."""
     claim: Claim = claim_registry.load(name).CLAIM
     errors = [plan.errors[each] for each in claim.experiments if each in plan.errors]
     if errors and {*claim.experiments} <= {*plan.left_out}:
@@ -176,14 +188,14 @@ def _without_experiments(name: str, plan: Plan) -> list[Finding]:
 def samples(
     plan: Plan, seed: int, claims: Sequence[str], times: int = 1
 ) -> dict[str, Callable[[], Sampled]]:
-    """A task for each of these claims that draws samples from the engines, with `times` the usual
-    number of runs.
+    """Returns a task for each of these claims that draws samples from the engines, with `times` the
+    usual number of runs.
 
     The seeds of the samples depend only on their conditions, so it does not matter which process
     draws them, or when.
     """
 
-    def draw(name: str) -> Sampled:
+    def draw_samples(name: str) -> Sampled:
         if plan.unmodelled:
             because = f"its model does not know the setting {plan.unmodelled}"
             (skipped,) = claim_registry.load(name).CLAIM.skipped(because=because)
@@ -192,12 +204,14 @@ def samples(
         return claim_registry.on_samples(name, engines, plan.stand_in), engines.drawn
 
     return {
-        name: partial(draw, name) for name in claims if hasattr(claim_registry.load(name), "model")
+        name: partial(draw_samples, name)
+        for name in claims
+        if hasattr(claim_registry.load(name), "model")
     }
 
 
 def sample_s(plan: Plan) -> float:
-    """Roughly how long a task of `samples` takes."""
+    """Estimates how many seconds it takes to draw one claim's samples from the engines."""
     return claim_registry.MODEL_S * FACTOR[plan.variant]
 
 
@@ -213,7 +227,8 @@ def conclude(
     seed: int = 1,
     queue: WorkQueue | None = None,
 ) -> tuple[list[Verdict], list[dict[str, Any]], dict[str, Path]]:
-    """The verdicts on all claims in their order, the samples behind them, and the plots.
+    """Judges the remaining claims and draws the plots. Returns the verdicts on all claims in their
+    order, the samples behind them, and the plots' paths.
 
     `runs` has the tables of each step by its name, and `done` the answers of `tasks` so far.
     Each other task gets its own process, unless the `queue` has it. Two more processes judge the
@@ -230,7 +245,7 @@ def conclude(
 
     shown = dict(runs)
 
-    def draw() -> dict[str, Path]:
+    def draw_plots() -> dict[str, Path]:
         with atomic_files.catch_write_errors(folder):
             tables = [*shown.values()]
             return plots.draw(tables, folder, of=claim_registry.experiments(tables))
@@ -240,8 +255,8 @@ def conclude(
     progress.expect(sample_s(plan) * (len(left) + 2))
     progress.note("judging and drawing plots")
     both: dict[str, Callable[[], Any]] = {
-        ON_RUNS: partial(_on_runs, rest, planned, plan),
-        PLOTS: draw,
+        ON_RUNS: partial(_judge_on_runs, rest, planned, plan),
+        PLOTS: draw_plots,
     }
     answers = run_parallel({**left, **both}, lambda *_: progress.advance(sample_s(plan)))
     answers = {**done, **answers, **queue.results(tasks)}
@@ -253,7 +268,7 @@ def conclude(
         family.decide(findings, plan, plan.levels(name)[0])
         shown |= look_again(family)
         families.append(family)
-    drawn = answers[PLOTS] if len(shown) == len(runs) else draw()
+    drawn = answers[PLOTS] if len(shown) == len(runs) else draw_plots()
     samples = {row["seed"]: row for family in families for row in family.samples}
     verdicts = [row for family in families for row in family.rows.values()]
     order = [claim_registry.load(name).CLAIM.id for name in names]

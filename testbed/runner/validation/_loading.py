@@ -48,10 +48,10 @@ class ExperimentLoader:
         self.claims, self.variant = claims, variant
         self.settings, self.stand_ins = settings, stand_ins
         self._has_hosts = hosts
-        self._keys = [*map(_key, settings)]
+        self._keys = [*map(_get_setting_key, settings)]
         self._registered = [*dict.fromkeys(name for claim in claims for name in claim.experiments)]
         self.unmodelled = next((key for key in self._keys if key not in _EFFORT), "")
-        self.errors = self._refuse_fixed_experiments()
+        self.errors = self._explain_fixed_experiments()
         """Why experiments cannot run, by their names. Loading may add more."""
         names = [name for name in self._registered if name not in self.errors]
         self.documents = {name: experiment_file.read(name, variant) for name in names}
@@ -137,7 +137,7 @@ class ExperimentLoader:
         loaded = _missing_sizes.complete(partial(self.load, name), shipped, self.claims, self._keys)
         return _missing_sizes.pool_runs(loaded, document, self.claims, self._keys, self.stand_ins)
 
-    def _refuse_fixed_experiments(self) -> dict[str, str]:
+    def _explain_fixed_experiments(self) -> dict[str, str]:
         """Returns the reason against each experiment that cannot take the user's changes."""
         if not (self.unmodelled or self.stand_ins):
             return {}
@@ -172,8 +172,9 @@ class ExperimentLoader:
 def _choose_variants(
     wanted: Sequence[Claim], read: Mapping[str, Document], variant: str, judges_all: bool
 ) -> dict[str, str]:
-    """For each experiment, the variant that decides whether and where it runs. With `judges_all`,
-    a claim that would have no runs gets those of the default, or else all of its experiments."""
+    """Returns, for each experiment, the variant that decides whether and where it runs. With
+    `judges_all`, a claim that would have no runs gets those of the default, or else all of its
+    experiments."""
     chosen = dict.fromkeys(read, variant)
     for longer in ("default", _ANY) if judges_all else ():
         known = {n for n, each in read.items() if chosen[n] in (*each.variants, *each.simulated)}
@@ -182,12 +183,13 @@ def _choose_variants(
     return chosen
 
 
-def _key(setting: str) -> str:
-    """`repeats` for `run.repeats=10`."""
+def _get_setting_key(setting: str) -> str:
+    """Returns the key of a setting without its table: `repeats` for `run.repeats=10`."""
     return setting.partition("=")[0].strip().removeprefix("run.").removeprefix("grid.")
 
 
 def _allow_shared_faults(cell: Cell) -> Cell:
-    """The shipped push has uniform targets, so its times do not depend on which hosts die."""
+    """Lets the runs of a cell share their faults if it has the shipped push without an overlay. Its
+    targets are uniform, so its times do not depend on which hosts die."""
     is_harmless = cell.protocol_source == "push" and not cell.overlay
     return replace(cell, may_share_faults=True) if cell.faults and is_harmless else cell

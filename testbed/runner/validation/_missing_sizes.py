@@ -30,7 +30,8 @@ def complete(
     claims: Sequence[Claim],
     chosen: Collection[str],
 ) -> Experiment:
-    """Loads an experiment. `load` takes further settings, and `chosen` are the keys of the user's.
+    """Loads an experiment with enough sizes to judge growth, if possible. `load` takes further
+    settings, and `chosen` are the keys of the user's settings.
 
     If the network has no room for the smallest of the `shipped` sizes, others are added. If the
     user chose too few, a notice says which sizes would do.
@@ -46,13 +47,13 @@ def complete(
         with suppress(UsageError):  # the network has sizes of its own
             with warnings.catch_warnings(action="ignore"):  # the first load has given them
                 larger = load([f"nodes={','.join(map(str, enough))}"])
-            added = _joined([size for size in enough if size not in sizes])
-            _say(f"{loaded.name} also runs with {added} hosts, because growth needs {needs}")
+            added = _format_sizes([size for size in enough if size not in sizes])
+            _warn(f"{loaded.name} also runs with {added} hosts, because growth needs {needs}")
             return larger
     remedy = f"; give {spelled_sizes(enough)}" if "nodes" in chosen else ""
-    _say(
-        f"{loaded.name} has only {_joined(sizes)} hosts, so it cannot judge the growth in {names}: "
-        f"that needs {needs}{remedy}"
+    _warn(
+        f"{loaded.name} has only {_format_sizes(sizes)} hosts, so it cannot judge the growth "
+        f"in {names}: that needs {needs}{remedy}"
     )
     return loaded
 
@@ -64,8 +65,9 @@ def pool_runs(
     chosen: Collection[str],
     stand_ins: Mapping[str, str],
 ) -> Experiment:
-    """If the user chose a single size, gives it the work that `shipped` spreads over its series.
-    The margins of the constants need that much, so one size's own share would leave them open."""
+    """If the user chose a single size, gives it all the runs that the `shipped` experiment spreads
+    over its sizes. The margins of the constants need that many, so one size's own share would leave
+    them undecided."""
     is_single = "nodes" in chosen and len({cell.nodes for cell in loaded.cells}) == 1
     if not (is_single and any(_judges_growth(claim, loaded.name) for claim in claims)):
         return loaded
@@ -88,7 +90,8 @@ def pool_runs(
 
 
 def _pool_repeats(tables: Document) -> None:
-    """Like `_defaults.pool_rounds`, but no size gets more repeats than the smallest has."""
+    """Gives each size as many repeats as take the work of the whole series, but no more than the
+    series' largest number of repeats."""
     repeats = tables.run.get("repeats")
     for series in repeats.values() if isinstance(repeats, dict) else ():
         if isinstance(series, BySize):
@@ -102,9 +105,9 @@ def _judges_growth(claim: Claim, experiment: str) -> bool:
     return any(experiment in claim.experiments_of(name) for name in parts)
 
 
-def _joined(sizes: Sequence[int]) -> str:
+def _format_sizes(sizes: Sequence[int]) -> str:
     return ", ".join(map(str, sizes))
 
 
-def _say(message: str) -> None:
+def _warn(message: str) -> None:
     warnings.warn(message, Notice, stacklevel=3)

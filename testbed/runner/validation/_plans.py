@@ -65,11 +65,13 @@ class Step:
 
     @property
     def extends(self) -> bool:
-        """Whether it has the larger sizes of `latency`. They get the same looks."""
+        """Whether this step has the larger sizes of `latency`. They get the same interim
+        analyses."""
         return self.experiment.name == _larger_sizes.EXPERIMENT
 
     @property
     def skips(self) -> bool:
+        """Whether hosts skip their idle time in some cell of this step."""
         return not self.simulated and any(map(_skipping.skips, self.experiment.cells))
 
     @property
@@ -112,8 +114,8 @@ class Plan:
 
     @property
     def clock(self) -> str:
-        """That of the runs on hosts: "real", "skip" or "real and skip". The checks in real time and
-        of the records do not count."""
+        """The clock of the runs on hosts: "real", "skip" or "real and skip". The checks in real
+        time and of the records do not count."""
         checks = _real_time.EXPERIMENT, TWINS_SKIP
         hosts = (s for s in self.steps if not s.simulated and s.experiment.name not in checks)
         return " and ".join(sorted({"skip" if s.skips else "real" for s in hosts})) or "real"
@@ -125,7 +127,7 @@ class Plan:
         return self.variant == DIVIDED
 
     def levels(self, family: str) -> list[float]:
-        """The error rate of each look at a family."""
+        """Returns the error rate of each interim analysis of a family of claims."""
         looks = self.looks.get(family, ONCE if self.divided else TWICE)
         return spending(looks, ALPHA, POWER if self.divided else EARLY)
 
@@ -151,8 +153,8 @@ class Plan:
         return [name for name in self.claims if claim_registry.load(name).CLAIM.family == family]
 
     def with_baselines(self, experiments: Collection[str]) -> set[str]:
-        """The baseline of an experiment that skips idle time is also the check in real time.
-        `latency` comes with its larger sizes."""
+        """Returns these experiments with those that they need: their baselines, the check in real
+        time for those that skip idle time, and the larger sizes of `latency`."""
         steps = [step for step in self.steps if step.experiment.name in experiments]
         checks = {_real_time.EXPERIMENT for step in steps if step.skips}
         if _larger_sizes.CONTINUES in experiments:
@@ -160,7 +162,8 @@ class Plan:
         return {*experiments, *checks, *(step.baseline for step in steps if step.baseline)}
 
     def steps_of(self, experiments: Collection[str], look: int) -> list[Step]:
-        """The steps that one look adds to these experiments and to their baselines."""
+        """Returns the steps that the interim analysis number `look` adds to these experiments and
+        to their baselines."""
         experiments = self.with_baselines(experiments)
         if look:
             experiments -= {_real_time.EXPERIMENT}
@@ -179,7 +182,8 @@ def make(
     hosts: bool = True,
     named: bool = False,
 ) -> Plan:
-    """Loads every experiment that the claims register and the variant runs. Raises `UsageError`.
+    """Returns the plan of a validation, with every experiment loaded that the claims register and
+    the variant runs. Raises `UsageError`.
 
     Without `hosts`, the experiments are simulated, and those that can't be are left out.
     A `named` claim that the variant has no experiment for runs as in a longer validation. Such an
@@ -194,11 +198,11 @@ def make(
         )
     loader.check_replaced_protocols()
     forget_files()  # once for all experiments
-    looks = _looks(wanted, variant)
+    looks = _choose_looks(wanted, variant)
     steps, obstacle = _choose_clocks(loader, _plan_on_hosts(loader, looks))
     steps += _plan_simulated_twins(loader, steps)
     steps += [Step(loaded, simulated=True) for loaded in loader.load_simulated()]
-    _check_used(stand_ins, steps, wanted)
+    _check_stand_ins_are_used(stand_ins, steps, wanted)
     steps += _plan_larger_sizes(loader, steps, on_hosts=hosts)
     return Plan(
         claims=tuple(claims),
@@ -221,18 +225,20 @@ def _plan_on_hosts(loader: ExperimentLoader, looks: Mapping[str, Sequence[float]
     for name, loaded in loader.load_for_hosts():
         family = next(claim.family for claim in loader.claims if name in claim.experiments)
         shares = looks.get(family, ONCE) if loader.variant == DIVIDED else ONCE
-        parts = [Step(_part(loaded, shares, look), look) for look in range(len(shares))]
+        parts = [
+            Step(_select_runs_of_look(loaded, shares, look), look) for look in range(len(shares))
+        ]
         steps += [step for step in parts if step.experiment.cells]
     as_shipped = all(map(_clocks.is_chosen_by, loader.settings)) and not loader.has_program
     if loader.variant == "quick" and as_shipped:  # others differ in fan-outs and rounds
-        steps = [_without_repeated_cells(step, loader.claims, loader.on_hosts) for step in steps]
+        steps = [_drop_baseline_cells(step, loader.claims, loader.on_hosts) for step in steps]
     _skipping.check(cell for step in steps for cell in step.experiment.cells)
     return steps
 
 
 def _choose_clocks(loader: ExperimentLoader, steps: list[Step]) -> tuple[list[Step], str]:
-    """Lets the steps skip idle time where they may, and adds the check in real time. Also returns
-    `Plan.needs_real_time`."""
+    """Lets the steps skip idle time where they may, and adds the check in real time. Returns the
+    steps, and the reason if they must keep real time."""
     obstacle = ""
     has_chosen = any(map(_clocks.is_chosen_by, loader.settings))
     free = [
@@ -260,7 +266,9 @@ def _plan_simulated_twins(loader: ExperimentLoader, steps: Sequence[Step]) -> li
     """Returns the simulations that claims need beside these steps on hosts."""
     times = {name: k for claim in loader.claims for name, k in claim.simulated.items()}
     return [
-        Step(_repeated(step.experiment, times[step.experiment.name]), simulated=True, thin=True)
+        Step(
+            _multiply_runs(step.experiment, times[step.experiment.name]), simulated=True, thin=True
+        )
         for step in steps
         if step.experiment.name in times and not loader.has_program
     ]
@@ -285,8 +293,9 @@ def _plan_larger_sizes(
     return [Step(larger, simulated=True, thin=True)] if larger else []
 
 
-def _without_repeated_cells(step: Step, wanted: Sequence[Claim], run: Collection[str]) -> Step:
-    """Leaves out the undisturbed cells of a step, if the baseline of its claims is `run` anyway."""
+def _drop_baseline_cells(step: Step, wanted: Sequence[Claim], run: Collection[str]) -> Step:
+    """Returns the step without its cells that have neither loss nor faults, if the baseline
+    experiment of its claims is `run` anyway."""
     users = (claim for claim in wanted if step.experiment.name in claim.experiments)
     baseline = next((claim.baseline for claim in users if claim.baseline in run), "")
     if not baseline:
@@ -295,7 +304,7 @@ def _without_repeated_cells(step: Step, wanted: Sequence[Claim], run: Collection
     return replace(step, experiment=replace(step.experiment, cells=cells), baseline=baseline)
 
 
-def _check_used(
+def _check_stand_ins_are_used(
     stand_ins: Mapping[str, str], steps: Sequence[Step], wanted: Sequence[Claim]
 ) -> None:
     """Raises `UsageError` for a replacement that is in no run, or whose runs no claim judges."""
@@ -319,9 +328,9 @@ def _check_used(
             )
 
 
-def _looks(wanted: Sequence[Claim], variant: str) -> dict[str, tuple[float, ...]]:
-    """The looks at each family that has several, unless another claim needs all runs of divided
-    experiments."""
+def _choose_looks(wanted: Sequence[Claim], variant: str) -> dict[str, tuple[float, ...]]:
+    """Returns the share of the runs at each interim analysis, for each family that has several. If
+    runs are divided, a family that shares experiments with another family is left out."""
     by_family = {claim.family: claim.looks for claim in wanted if claim.looks != ONCE}
     if variant != DIVIDED:
         return dict.fromkeys(by_family, TWICE)
@@ -332,13 +341,14 @@ def _looks(wanted: Sequence[Claim], variant: str) -> dict[str, tuple[float, ...]
     return by_family
 
 
-def _part(loaded: Experiment, looks: Sequence[float], place: int) -> Experiment:
-    """The runs of an experiment that a look adds. The first look has enough runs of each size to be
-    judged, so a later one may have none of the largest sizes."""
+def _select_runs_of_look(loaded: Experiment, looks: Sequence[float], place: int) -> Experiment:
+    """Returns the experiment with only the runs that the interim analysis number `place` adds. The
+    first analysis has enough runs of each size to be judged, so a later one may have none of the
+    largest sizes."""
     if len(looks) == 1:
         return loaded
 
-    def until(total: int, look: int) -> int:
+    def count_runs_until(total: int, look: int) -> int:
         return max(round(total * looks[look]), min(total, LEAST_RUNS)) if look >= 0 else 0
 
     cells = []
@@ -348,7 +358,9 @@ def _part(loaded: Experiment, looks: Sequence[float], place: int) -> Experiment:
             runs = run.repeats and max(1, portion(run.repeats, looks, place))
             rounds = max(portion(run.rounds, looks, place), _saturation.min_run_rounds(cell))
             run = replace(run, repeats=runs, rounds=rounds)
-        elif repeats := until(run.repeats, place) - until(run.repeats, place - 1):
+        elif repeats := count_runs_until(run.repeats, place) - count_runs_until(
+            run.repeats, place - 1
+        ):
             run = replace(run, repeats=repeats)
         else:
             continue
@@ -356,8 +368,8 @@ def _part(loaded: Experiment, looks: Sequence[float], place: int) -> Experiment:
     return replace(loaded, cells=tuple(cells))
 
 
-def _repeated(loaded: Experiment, times: int) -> Experiment:
-    """The same experiment with its number of runs multiplied by `times`."""
+def _multiply_runs(loaded: Experiment, times: int) -> Experiment:
+    """Returns the experiment with its repeats and rounds multiplied by `times`."""
     cells = [
         replace(
             cell,

@@ -57,7 +57,7 @@ class ResumeLog:
         if spoilt is not None:
             self.spoilt[name] = spoilt
             line["spoilt"] = str(spoilt.resolve())
-        _append(self._path, self._file, line)
+        _append_line(self._path, self._file, line)
 
     def finish(self) -> None:
         """Deletes the file after the last experiment."""
@@ -73,20 +73,20 @@ class ResumeLog:
 
 
 def begin(folder: Path, request: Mapping[str, Any], seed: int) -> ResumeLog:
-    """The ledger of a new validation. It replaces the ledger of an earlier one with the same
-    request.
+    """Starts the resume log of a new validation. It replaces the log of an earlier one with the
+    same request.
 
     Raises `UsageError` if the same validation, with the same seed, is running in that folder.
     """
     place = folder / NAME
     digest = hashlib.sha256(json.dumps(request, sort_keys=True).encode()).hexdigest()[:8]
     path = place / f"unfinished-{seed}-{digest}.jsonl"
-    with _alone(place):
+    with _lock_folder(place):
         for other in place.glob(PATTERN):
             file = _try_lock(other)
             if file is not None:
                 with file:
-                    if _is_left_by(request, other, file):
+                    if _has_same_request(request, other, file):
                         other.unlink()
             elif other == path:
                 option = _spelling.option("seed")
@@ -100,14 +100,14 @@ def begin(folder: Path, request: Mapping[str, Any], seed: int) -> ResumeLog:
         partial = path.with_name(f"{PARTIAL}{path.name}")
         new = FileIO(partial, "w")
         fcntl.flock(new, fcntl.LOCK_EX)
-        _append(path, new, {"seed": seed, **request})
+        _append_line(path, new, {"seed": seed, **request})
         atomic_files.durable_rename(partial, path)
         atomic_files.chown_to_sudo_user(path)
     return ResumeLog(seed, path, new)
 
 
 def find_newest_seed(folder: Path) -> int | None:
-    """The seed of the newest ledger of any request; None if there is none."""
+    """Returns the seed of the newest resume log of any request; None if there is none."""
     try:
         newest = max((folder / NAME).glob(PATTERN), key=os.path.getmtime)
         return int(newest.name.split("-")[1])
@@ -116,9 +116,9 @@ def find_newest_seed(folder: Path) -> int | None:
 
 
 def resume(folder: Path, request: Mapping[str, Any], seed: int | None) -> ResumeLog:
-    """The newest ledger of the same request. Raises `UsageError` if there is none."""
+    """Reopens the newest resume log of the same request. Raises `UsageError` if there is none."""
     place = folder / NAME
-    with _alone(place), ExitStack() as files:
+    with _lock_folder(place), ExitStack() as files:
         taken = [(path, file) for path in place.glob(PATTERN) if (file := _try_lock(path))]
         for _, file in taken:
             files.enter_context(file)
@@ -126,15 +126,15 @@ def resume(folder: Path, request: Mapping[str, Any], seed: int | None) -> Resume
         others, damaged = [], []
         for path, file in taken:
             try:
-                header, lines, end = _read(path, file)
+                header, lines, end = _read_log(path, file)
             except RunError as error:
                 damaged.append(error)
                 continue
-            if not _differences(header, request) and seed in (None, header["seed"]):
+            if not _list_request_differences(header, request) and seed in (None, header["seed"]):
                 file.truncate(end)  # a torn line would spoil the next one
                 # The file now belongs to the ledger, with its lock.
                 kept = FileIO(os.dup(file.fileno()), "a")
-                return _ledger(path, kept, header, lines)
+                return _restore_log(path, kept, header, lines)
             others.append((path, header))
     if damaged:
         raise damaged[0]
@@ -142,7 +142,7 @@ def resume(folder: Path, request: Mapping[str, Any], seed: int | None) -> Resume
     if not others:
         raise UsageError(f"{resume}: nothing is unfinished in {folder}; start without {resume}")
     path, header = others[0]
-    other = ", ".join(_differences(header, request)) or f"seed {header['seed']}"
+    other = ", ".join(_list_request_differences(header, request)) or f"seed {header['seed']}"
     raise UsageError(
         f"{resume}: {path} was started with another {other}; use the same, or start without "
         f"{resume}"
@@ -152,7 +152,8 @@ def resume(folder: Path, request: Mapping[str, Any], seed: int | None) -> Resume
 def request_of(
     claims: Sequence[str], variant: str, settings: Sequence[str], stand_ins: Mapping[str, str]
 ) -> dict[str, Any]:
-    """Everything that must be equal for runs to be judged together."""
+    """Returns a validation's request: the arguments and versions that must be equal for its runs to
+    be judged together."""
     files = [Path(name) for name in stand_ins.values() if Path(name).is_file()]
     return {
         "claims": list(claims),
@@ -166,7 +167,7 @@ def request_of(
     }
 
 
-def _differences(header: Mapping[str, Any], request: Mapping[str, Any]) -> list[str]:
+def _list_request_differences(header: Mapping[str, Any], request: Mapping[str, Any]) -> list[str]:
     options = {
         "variant": _spelling.either("--quick or --full", "variant"),
         "settings": _spelling.either("--set", "settings"),
@@ -176,8 +177,9 @@ def _differences(header: Mapping[str, Any], request: Mapping[str, Any]) -> list[
 
 
 @contextmanager
-def _alone(place: Path) -> Iterator[None]:
-    """Lets only one validation at a time look for ledgers. Raises `ResultsError`."""
+def _lock_folder(place: Path) -> Iterator[None]:
+    """Locks the folder, so that only one validation at a time looks for resume logs. Raises
+    `ResultsError`."""
     with atomic_files.catch_write_errors(place):
         atomic_files.make(place)
         lock = os.open(place, os.O_RDONLY | os.O_DIRECTORY)
@@ -189,8 +191,8 @@ def _alone(place: Path) -> Iterator[None]:
 
 
 def _try_lock(path: Path) -> FileIO | None:
-    """Opens and locks a ledger. Returns None if a running validation holds it, or if it has just
-    been deleted."""
+    """Opens and locks a resume log. Returns None if a running validation holds it, or if it has
+    just been deleted."""
     try:
         file = FileIO(path, "r+")
     except FileNotFoundError:
@@ -205,15 +207,16 @@ def _try_lock(path: Path) -> FileIO | None:
     return None
 
 
-def _is_left_by(request: Mapping[str, Any], path: Path, file: FileIO) -> bool:
+def _has_same_request(request: Mapping[str, Any], path: Path, file: FileIO) -> bool:
     try:
-        return not _differences(_read(path, file)[0], request)
+        return not _list_request_differences(_read_log(path, file)[0], request)
     except RunError:
         return False  # it has no valid request; --resume reports it
 
 
-def _read(path: Path, file: FileIO) -> tuple[dict[str, Any], list[dict[str, str]], int]:
-    """The header, a line for each finished experiment, and the position after the last whole line.
+def _read_log(path: Path, file: FileIO) -> tuple[dict[str, Any], list[dict[str, str]], int]:
+    """Reads a resume log. Returns its header, a line for each finished experiment, and the position
+    after the last whole line.
 
     Raises a `RunError` that names the first damaged line.
     """
@@ -239,11 +242,11 @@ def _read(path: Path, file: FileIO) -> tuple[dict[str, Any], list[dict[str, str]
     return lines[0], lines[1:], data.rfind(b"\n") + 1
 
 
-def _ledger(
+def _restore_log(
     path: Path, file: FileIO, header: Mapping[str, Any], lines: Sequence[Mapping[str, str]]
 ) -> ResumeLog:
-    """The ledger of a validation that continues. Experiments whose run directory is gone are run
-    again."""
+    """Returns the `ResumeLog` of a validation that continues. Experiments whose run directory is
+    gone are left out, so they run again."""
     ledger = ResumeLog(int(header["seed"]), path, file, resumed=True)
     for line in lines:
         name = line["experiment"]
@@ -259,7 +262,7 @@ def _ledger(
     return ledger
 
 
-def _append(path: Path, file: FileIO, line: Mapping[str, Any]) -> None:
+def _append_line(path: Path, file: FileIO, line: Mapping[str, Any]) -> None:
     data = (json.dumps(line) + "\n").encode()
     with atomic_files.catch_write_errors(path):
         while data:

@@ -102,7 +102,7 @@ def validate(
         if is_random and ledger.seed != likely_seed:
             plan = replace(make_plan(ledger.seed), request=plan.request)
         try:
-            outcome = _validate(plan, ledger, folder, progress, crew)
+            outcome = _execute_plan(plan, ledger, folder, progress, crew)
         except ResultsError as error:
             if not ledger.whole:
                 raise
@@ -115,7 +115,7 @@ def validate(
     return outcome
 
 
-def _validate(
+def _execute_plan(
     plan: Plan, ledger: ResumeLog, folder: Path, progress: Progress, cluster: ClusterWorkers | None
 ) -> Outcome:
     work = PlanExecutor(plan, ledger, folder, progress, cluster)
@@ -127,12 +127,12 @@ def _validate(
     early = [name for family in plan.looks for name in plan.claims_of(family)]
     first = _judging.samples(plan, ledger.seed, early)
     rest = _judging.samples(plan, ledger.seed, [name for name in plan.claims if name not in early])
-    with work._working() as queue, IdleWork() as ahead:
-        if plan.clock == "skip" and any(map(work._shares, hosts)):
+    with work._open_queue() as queue, IdleWork() as ahead:
+        if plan.clock == "skip" and any(map(work._can_share_processors, hosts)):
             # Real time comes first, because it would have to wait for the end of the queue.
             ahead.begin({"caches on disk": _early_verdicts.load_libraries, **first})
-            work.carry_out([step for step in hosts if not work._shares(step)])
-            done = ahead.answers()
+            work.carry_out([step for step in hosts if not work._can_share_processors(step)])
+            done = ahead.stop_and_collect()
             work._queue_all({name: t for name, t in (first | rest).items() if name not in done})
         elif hosts:
             # The larger sizes are simulated with their look, which needs them before the end.
@@ -140,37 +140,38 @@ def _validate(
             ahead.begin({**first, **rest, **work.simulations(later)})
         if cluster is not None:  # one family alone would leave workers idle
             work.carry_out(hosts)
-        known = work._look_at_first_claim(ahead.finished)
+        known = work._judge_first_claim_early(ahead.finished)
         families = [work.look_at(name, lambda: ahead.finished() | known) for name in plan.looks]
         work.carry_out(hosts)
-        done = ahead.answers()
+        done = ahead.stop_and_collect()
         work.simulate(done)
-        return _conclude(work, families, rest, done, queue)
+        return _conclude_validation(work, families, rest, done, queue)
 
 
-def _conclude(
+def _conclude_validation(
     work: PlanExecutor,
     families: Sequence[Family],
     samples: Mapping[str, Callable[[], Sampled]],
     done: Mapping[str, Any],
     queue: WorkQueue,
 ) -> Outcome:
-    """Judges the other families, and writes the directory of the validation."""
+    """Judges the families of claims that are not in `families`, and writes the directory of the
+    validation."""
     plan, ledger, folder, progress = work.plan, work.ledger, work.folder, work.progress
     alphas = {family.name: family.level for family in families}
 
     def look_again(family: Family) -> dict[str, RunTables]:
         work.look_again(family)
         alphas[family.name] = family.level
-        return work._all_tables()
+        return work._load_all_tables()
 
-    runs = work._all_tables()
+    runs = work._load_all_tables()
     with run_directory.new_run(folder, NAME, ledger.seed) as directory:
         plots = directory.partial / "plots"
         verdicts, drawn_samples, drawn = _judging.conclude(
             plan, runs, families, samples, done, plots, progress, look_again, ledger.seed, queue
         )
-        runs = work._all_tables()
+        runs = work._load_all_tables()
         tables = [*runs.values()]
         verdicts = _clocks.reopened(verdicts, tables)
         clock_notes = _clocks.notes(tables, plan.needs_real_time)
@@ -211,10 +212,10 @@ def _conclude(
         plots={name: final / "plots" / path.name for name, path in drawn.items()},
         tables=claim_registry.tables(verdicts),
         notes=(
-            *work._early.notes(verdicts),
+            *work._early.list_corrections(verdicts),
             *user_protocols.compared(_clocks.judged(tables), _settings.name_arms),
             *clock_notes,
-            *_notes(plan, ledger),
+            *_list_notes(plan, ledger),
             *describe_copies(repetition),
         ),
     )
@@ -254,8 +255,9 @@ class PlanExecutor:
         return WorkQueue(self.progress)
 
     @contextmanager
-    def _working(self) -> Iterator[WorkQueue]:
-        """Ends the queue after the body. Even after an error, the ledger has all finished steps."""
+    def _open_queue(self) -> Iterator[WorkQueue]:
+        """Yields the work queue, and ends it after the body. Even after an error, the resume log
+        gets all finished steps."""
         try:
             with self._queue:
                 yield self._queue
@@ -265,24 +267,29 @@ class PlanExecutor:
                     self.ledger.whole[name] = result.run_dir
 
     def carry_out(self, steps: Sequence[Step]) -> None:
-        if new := [s for s in self.left(steps) if self._shares(s) and s.name not in self._queue]:
-            self._queue.begin({step.name: partial(self._in_worker, step) for step in new})
-        self._collect(steps)
+        """Runs those of the steps that are not finished, and waits for them."""
+        if new := [
+            s
+            for s in self.left(steps)
+            if self._can_share_processors(s) and s.name not in self._queue
+        ]:
+            self._queue.begin({step.name: partial(self._run_step_in_worker, step) for step in new})
+        self._collect_queued_steps(steps)
         self.simulate({}, steps)
         left = self.left(steps)
         if self.crew is not None:
-            self._hand_out(left, self.crew)
+            self._run_on_cluster(left, self.crew)
             return
         if left:
             self._queue.wait_until_idle()  # its work would make hosts late
         light = [step for step in left if step.light]
-        late = self._side_by_side(light) if light[1:] else {}
+        late = self._run_side_by_side(light) if light[1:] else {}
         for step in self.left(left):
-            self._make(step, late.get(step.name))
+            self._emulate_step(step, late.get(step.name))
 
-    def _shares(self, step: Step) -> bool:
-        """Whether a step on hosts runs beside other work. A busy processor cannot change the result
-        of a clock that skips."""
+    def _can_share_processors(self, step: Step) -> bool:
+        """Returns whether a step on hosts runs beside other work. A busy processor cannot change
+        the result of a clock that skips."""
         return (
             self.crew is None
             and self._workers > 1
@@ -294,12 +301,15 @@ class PlanExecutor:
         )
 
     def _queue_all(self, samples: Mapping[str, Callable[[], Sampled]]) -> None:
-        """Queues the first look's steps and these samples, in the order of their verdicts. Most
-        samples come last: they keep the workers busy while this process judges and draws."""
+        """Queues the steps of the first interim analysis and these samples, in the order of their
+        verdicts. Most samples come last: they keep the workers busy while this process judges and
+        draws."""
         plan = self.plan
         steps = self.left([step for step in plan.steps if not step.look])
-        tasks: dict[str, Task] = {step.name: partial(self._in_worker, step) for step in steps}
-        tasks |= {name: partial(self._sample, draw) for name, draw in samples.items()}
+        tasks: dict[str, Task] = {
+            step.name: partial(self._run_step_in_worker, step) for step in steps
+        }
+        tasks |= {name: partial(self._draw_samples, draw) for name, draw in samples.items()}
         order = []
         for claim in (claim for family in plan.looks for claim in plan.claims_of(family)):
             own = plan.steps_of(claim_registry.load(claim).CLAIM.experiments, 0)
@@ -308,20 +318,22 @@ class PlanExecutor:
         self.progress.expect(_judging.sample_s(plan) * len(samples))
         self._queue.begin({name: tasks[name] for name in [*order, *tasks] if name in tasks})
 
-    def _in_worker(self, step: Step, progress: Progress) -> _Finished:
-        """The worker notes a finished step itself, because the command may be killed before it
-        asks for that step."""
-        path = (self._simulate if step.simulated else self._in_lab)(step, progress)
+    def _run_step_in_worker(self, step: Step, progress: Progress) -> _Finished:
+        """Runs a step and adds it to the resume log. The worker adds it itself, because the command
+        may be killed before it asks for that step."""
+        path = (self._simulate_step if step.simulated else self._emulate_step_in_lab)(
+            step, progress
+        )
         self.ledger.add(step.name, path)
         return _Finished(path)
 
-    def _sample(self, draw: Callable[[], Sampled], progress: Progress) -> Sampled:
+    def _draw_samples(self, draw: Callable[[], Sampled], progress: Progress) -> Sampled:
         progress.note("sampling its model")
         sampled = draw()
         progress.advance(_judging.sample_s(self.plan))
         return sampled
 
-    def _collect(self, steps: Sequence[Step]) -> None:
+    def _collect_queued_steps(self, steps: Sequence[Step]) -> None:
         """Waits for the steps that are in the queue."""
         for step in self.left([step for step in steps if step.name in self._queue]):
             for tables in self._read.values():
@@ -330,23 +342,23 @@ class PlanExecutor:
             self.ledger.whole[step.name] = finished.run_dir
             self.tables([step.name])
 
-    def _in_lab(self, step: Step, progress: Progress) -> Path:
+    def _emulate_step_in_lab(self, step: Step, progress: Progress) -> Path:
         return emulation.emulate_in_lab(
             step.experiment,
-            seed=self._seed(step),
+            seed=self._derive_seed(step),
             folder=self.folder,
             progress=progress,
             resume=self.ledger.resumed,
         )
 
-    def _side_by_side(self, steps: Sequence[Step]) -> dict[str, Path]:
+    def _run_side_by_side(self, steps: Sequence[Step]) -> dict[str, Path]:
         """Runs several steps at once, each in its own lab. Returns the run directories that are
         void for lateness, by step. These steps are not finished, and have to run alone."""
         named = {step.name: step for step in sorted(steps, key=lambda step: -step.expected_s)}
         late = {}
         at_once = LIGHT_PER_CORE * machine.processors()
         self.progress.note(f"{len(steps)} small experiments side by side")
-        with Workers[str](lambda name: self._in_lab(named[name], Progress())) as pool:
+        with Workers[str](lambda name: self._emulate_step_in_lab(named[name], Progress())) as pool:
             for answer in pool.work_off(deque(named), lambda: at_once):
                 if _was_late(answer.value):
                     late[answer.task] = answer.value
@@ -355,36 +367,41 @@ class PlanExecutor:
                     self.progress.advance(named[answer.task].expected_s)
         return late
 
-    def _hand_out(self, steps: Sequence[Step], cluster: ClusterWorkers) -> None:
-        """Has all steps carried out by the workers of a cluster."""
+    def _run_on_cluster(self, steps: Sequence[Step], cluster: ClusterWorkers) -> None:
+        """Runs the steps on the workers of a cluster."""
 
-        def job(step: Step) -> Job:
-            return Job(step.experiment, self._seed(step), tuple(sys.argv))
+        def make_job(step: Step) -> Job:
+            return Job(step.experiment, self._derive_seed(step), tuple(sys.argv))
 
-        with Cluster[Step](cluster, job, lambda _, path: path, self.folder) as pool:
+        with Cluster[Step](cluster, make_job, lambda _, path: path, self.folder) as pool:
             for answer in pool.work_off(deque(steps), lambda: cluster.slots):
                 self.ledger.add(answer.task.name, answer.value)
                 self.progress.advance(answer.task.expected_s)
 
     def tables(self, names: Sequence[str]) -> dict[str, RunTables]:
-        """The tables of finished steps by their names. Each run directory is read only once."""
+        """Returns the tables of finished steps by their names. Each run directory is read only
+        once."""
         for name in names:
             if name not in self._read:
                 self._read[name] = run_directory.load(self.ledger.whole[name])
         return {name: self._read[name] for name in names}
 
-    def _all_tables(self) -> dict[str, RunTables]:
-        """Of all finished steps, in an order that does not depend on which of them ended first."""
+    def _load_all_tables(self) -> dict[str, RunTables]:
+        """Returns the tables of all finished steps, in an order that does not depend on which of
+        them ended first."""
         planned = [step.name for step in self.plan.steps if step.name in self.ledger.whole]
         return self.tables([*planned, *sorted(self.ledger.whole.keys() - planned)])
 
     def left(self, steps: Sequence[Step]) -> list[Step]:
-        """The steps that are not finished."""
+        """Returns the steps that are not finished."""
         return [step for step in steps if step.name not in self.ledger.whole]
 
-    def _look_at_first_claim(self, drawn: Callable[[], Mapping[str, Any]]) -> dict[str, Sampled]:
+    def _judge_first_claim_early(
+        self, drawn: Callable[[], Mapping[str, Any]]
+    ) -> dict[str, Sampled]:
         """Judges the first claim and draws its plot as soon as its own experiment is finished, if
-        more runs on hosts follow. Only the family's look counts. Returns the claim's samples."""
+        more runs on hosts follow. Only the later verdict with its whole family counts. Returns the
+        claim's samples."""
         plan = self.plan
         if not plan.looks:
             return {}
@@ -398,31 +415,32 @@ class PlanExecutor:
         if own[0] in self._queue:
             _early_verdicts.load_libraries()
         self.carry_out(steps)
-        alone.sampled = self._samples_of(alone, drawn)
-        if self._look(alone, steps, plan.levels(name)[0]):
+        alone.sampled = self._collect_samples(alone, drawn)
+        if self._judge_family(alone, steps, plan.levels(name)[0]):
             run_dir = self.ledger.whole[own[0]]
             _early_verdicts.draw_plot(alone, self._read[own[0]], run_dir, self.progress)
         return alone.sampled
 
-    def _samples_of(
+    def _collect_samples(
         self, family: Family, drawn: Callable[[], Mapping[str, Any]]
     ) -> dict[str, Sampled]:
         known = {claim: each for claim, each in drawn().items() if claim in family.claims}
         return known | self._queue.results(family.claims)
 
     def look_at(self, name: str, drawn: Callable[[], Mapping[str, Any]] = dict) -> Family:
-        """Runs the experiments of a family look by look, until it is decided. `drawn` returns the
-        samples that were drawn in the meantime, by claim."""
+        """Runs and judges the experiments of a family of claims in stages, until it is decided or
+        has no stage left. `drawn` returns the samples that were drawn in the meantime, by claim."""
         family = Family(name, self.plan.claims_of(name), self.ledger.seed)
         steps = self.plan.steps_of(family.experiments, 0)
         self.carry_out(steps)
-        family.sampled = self._samples_of(family, drawn)
-        self._look(family, steps, self.plan.levels(name)[0])
+        family.sampled = self._collect_samples(family, drawn)
+        self._judge_family(family, steps, self.plan.levels(name)[0])
         self.look_again(family)
         return family
 
     def look_again(self, family: Family) -> None:
-        """Takes the looks after the first one, while more runs or samples may decide a claim."""
+        """Adds runs and judges a family again, at each interim analysis after the first, while more
+        runs or samples may decide a claim."""
         own = self.plan.with_baselines(family.experiments)
         steps = [step for step in self.plan.steps if step.experiment.name in own and not step.look]
         for look, level in enumerate(self.plan.levels(family.name)[1:], 1):
@@ -433,10 +451,11 @@ class PlanExecutor:
             self.progress.expect(sum(step.expected_s for step in hosts))
             steps += more
             self.carry_out(steps)
-            self._look(family, steps, level)
+            self._judge_family(family, steps, level)
 
-    def _look(self, family: Family, steps: Sequence[Step], level: float) -> bool:
-        """Returns whether the look has decided a claim."""
+    def _judge_family(self, family: Family, steps: Sequence[Step], level: float) -> bool:
+        """Judges a family on the runs of these steps, and prints early verdicts. Returns whether a
+        claim was decided."""
         tables = self.tables([step.name for step in steps])
         self.progress.note("judging")
         decided = family.look([*tables.values()], self.plan, level)
@@ -444,29 +463,30 @@ class PlanExecutor:
         return bool(decided)
 
     def simulations(self, steps: Sequence[Step] | None = None) -> dict[str, Callable[[], Path]]:
-        """A task for each simulated step that is not finished; by default, of the whole plan."""
+        """Returns a task for each simulated step that is not finished; by default, of the whole
+        plan."""
         steps = self.plan.steps if steps is None else steps
         left = self.left([step for step in steps if step.simulated])
-        return {step.name: partial(self._simulate, step, Progress()) for step in left}
+        return {step.name: partial(self._simulate_step, step, Progress()) for step in left}
 
     def simulate(self, done: Mapping[str, Path], steps: Sequence[Step] | None = None) -> None:
-        """Simulates what is not `done` yet, on all processors. Hosts must not run at the same time:
-        they would be late."""
+        """Simulates, on all processors, the simulated steps that are not finished or in `done`.
+        Hosts must not run at the same time: they would be late."""
         steps = self.plan.steps if steps is None else steps
         steps = [step for step in steps if step.simulated]
-        self._collect(steps)
+        self._collect_queued_steps(steps)
         for step in self.left(steps):
             if step.name in done:
                 self.ledger.add(step.name, done[step.name])
         if left := sorted(self.left(steps), key=lambda step: -step.expected_s):
             self.progress.expect(sum(step.expected_s for step in left))
-            tasks = {step.name: partial(self._in_worker, step) for step in left}
+            tasks = {step.name: partial(self._run_step_in_worker, step) for step in left}
             self._queue.begin(tasks, machine.processors())
-            self._collect(left)
+            self._collect_queued_steps(left)
 
-    def _simulate(self, step: Step, progress: Progress) -> Path:
+    def _simulate_step(self, step: Step, progress: Progress) -> Path:
         # Only a comparison of records gets the seeds of the runs on hosts, and needs the events.
-        compares_records, seed = step.experiment.name == TWINS_SKIP, self._seed(step)
+        compares_records, seed = step.experiment.name == TWINS_SKIP, self._derive_seed(step)
         return simulation.simulate(
             step.experiment,
             seed=seed if compares_records else replicates.derive_seed(seed, "simulated"),
@@ -476,10 +496,10 @@ class PlanExecutor:
             resume=self.ledger.resumed,
         )
 
-    def _make(self, step: Step, late: Path | None = None) -> None:
+    def _emulate_step(self, step: Step, late: Path | None = None) -> None:
         path = emulation.emulate(
             step.experiment,
-            seed=self._seed(step),
+            seed=self._derive_seed(step),
             folder=self.folder,
             progress=self.progress,
             pace=self.pace,
@@ -488,7 +508,7 @@ class PlanExecutor:
         )
         self.ledger.add(step.name, path, late)
 
-    def _seed(self, step: Step) -> int:
+    def _derive_seed(self, step: Step) -> int:
         seed = self.ledger.seed
         return replicates.derive_seed(seed, "look", step.look) if step.look else seed
 
@@ -499,7 +519,7 @@ def _was_late(run_dir: Path) -> bool:
     return health.void_only_for_lateness(tables.health, tables.runs)
 
 
-def _notes(plan: Plan, ledger: ResumeLog) -> tuple[str, ...]:
+def _list_notes(plan: Plan, ledger: ResumeLog) -> tuple[str, ...]:
     notes = [
         f"{name} was run twice, because the machine was too busy at first: {path} is not judged"
         for name, path in ledger.spoilt.items()

@@ -112,7 +112,7 @@ def test_finished_runs_of_a_long_cell_are_not_simulated_again(
 ) -> None:
     monkeypatch.setattr("testbed.runner.simulation._events.PART_EVENTS", 0)  # each run is a part
     begun: list[int] = []
-    start = simulation.EventSimulation._start
+    start = simulation.EventSimulation._start_simulation
 
     def counted(self: Any, network: Any, replicate: Any) -> Any:
         begun.append(replicate.order.run)
@@ -120,7 +120,7 @@ def test_finished_runs_of_a_long_cell_are_not_simulated_again(
             raise KeyboardInterrupt
         return start(self, network, replicate)
 
-    monkeypatch.setattr(simulation.EventSimulation, "_start", counted)
+    monkeypatch.setattr(simulation.EventSimulation, "_start_simulation", counted)
     folder = tmp_path / "one"
     with pytest.raises(KeyboardInterrupt):
         simulation.run(loaded(), folder=folder, progress=Progress(), seed=5)

@@ -42,13 +42,13 @@ def simulated_here(monkeypatch):
     """Makes tiny experiments fork. Gives the runs that this process has simulated itself."""
     monkeypatch.setattr(_events, "_SMALL_S", 0)
     monkeypatch.setattr(_events, "PART_EVENTS", 300)
-    runs, end = [], _events.EventSimulation._end
+    runs, end = [], _events.EventSimulation._finish_run
 
     def noted(self, replicate, *rest):
         runs.append(replicate.order.run)
         end(self, replicate, *rest)
 
-    monkeypatch.setattr(_events.EventSimulation, "_end", noted)
+    monkeypatch.setattr(_events.EventSimulation, "_finish_run", noted)
     return runs
 
 
@@ -160,5 +160,5 @@ def test_the_work_of_a_killed_process_is_done_by_its_parent():
         return len(items[:2]), items[:2]
 
     work = OrderedWork(iter([range(7), range(7, 8), range(8, 20)]))
-    results = [*work.forked(first_two, 3), *work.here(first_two)]
+    results = [*work.run_forked(first_two, 3), *work.run_here(first_two)]
     assert [item for result in results for item in result] == [*range(20)]

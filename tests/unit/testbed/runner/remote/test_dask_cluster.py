@@ -19,7 +19,7 @@ def test_a_slash_after_the_address_of_the_scheduler_does_not_matter(
         asked.append(address)
         raise OSError
 
-    monkeypatch.setattr(dask_cluster, "_dask", lambda _: SimpleNamespace(Client=client))
+    monkeypatch.setattr(dask_cluster, "_import_dask", lambda _: SimpleNamespace(Client=client))
     with (
         pytest.raises(dask_cluster.ClusterError, match="no scheduler answers"),
         dask_cluster.connect_workers("tcp://127.0.0.1:8786/", None, simulated=True),
@@ -47,5 +47,5 @@ def test_a_result_that_went_with_its_worker_is_not_waited_for(tmp_path: Path) ->
     crew.renew = lambda: setattr(crew, "workers", next(left))
     pool = dask_cluster.Cluster(crew, lambda task: None, lambda task, path: path, tmp_path)
     job = Lost()
-    assert pool._received("a task", job, {"old"}) is None and job.cancelled
+    assert pool._receive_run("a task", job, {"old"}) is None and job.cancelled
     assert next(left, None) is None  # it waited as long as the worker was there

@@ -22,7 +22,7 @@ def after(failures: list[tuple[float, type[Exception]]], monkeypatch: pytest.Mon
         clock.now, error = failures.pop(0)
         raise error("lab1: gone")
 
-    return dispatch._Reconnector(Machine("lab1")).keep(request)
+    return dispatch._Reconnector(Machine("lab1")).retry(request)
 
 
 def test_each_lost_connection_has_its_own_five_minutes(monkeypatch) -> None:

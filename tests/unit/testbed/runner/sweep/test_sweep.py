@@ -239,7 +239,10 @@ def test_a_simulated_trial_is_never_late(tmp_path: Path, monkeypatch: pytest.Mon
 @pytest.mark.parametrize(
     ("step", "words"),
     [
-        ("_write", "full; finished trials are kept; the same command continues the sweep"),
+        (
+            "_write_trial_table",
+            "full; finished trials are kept; the same command continues the sweep",
+        ),
         ("_simulate_trial", "full, or elsewhere"),
     ],
 )
@@ -284,16 +287,16 @@ def test_the_time_left_is_of_all_that_is_not_done(tmp_path: Path) -> None:
             notes.append(text)
 
     plan = planned("fan_out=2", "linger_rounds=0,1,2,3")
-    running = sweep._Running(plan, tmp_path, Noted(), workers=2)
-    running._left_s = sum(map(running._expected, plan.trials))
-    running._count(Answer(plan.trials[0], {}, seconds=4.0, crowd=2), left=3)
+    running = sweep._TrialRunner(plan, tmp_path, Noted(), workers=2)
+    running._left_s = sum(map(running._estimate_trial_s, plan.trials))
+    running._report_progress(Answer(plan.trials[0], {}, seconds=4.0, crowd=2), left=3)
     assert notes == ["3 trials to go, about 6 s"], "three of 4 s, two at once"
 
 
 def test_a_simulated_trial_takes_as_long_as_it_has_nodes(tmp_path: Path) -> None:
     plan = planned("nodes=8,1024", settings=("protocol=push",))
-    running = sweep._Running(plan, tmp_path, Progress(), workers=1)
-    small, large = sorted(map(running._expected, plan.trials))
+    running = sweep._TrialRunner(plan, tmp_path, Progress(), workers=1)
+    small, large = sorted(map(running._estimate_trial_s, plan.trials))
     assert large > 10 * small
 
 

@@ -32,4 +32,4 @@ def test_only_a_change_is_printed_again(
         decided = family.decide([claim.finding("form", **p_values)], plan, 0.04)
         early.update(family, decided, Plain())
     assert capsys.readouterr().err.splitlines() == [HOLDS, *corrections]
-    assert [*early.notes([*family.rows.values()])] == corrections
+    assert [*early.list_corrections([*family.rows.values()])] == corrections

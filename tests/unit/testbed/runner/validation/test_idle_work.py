@@ -28,4 +28,8 @@ def test_finished_tasks_are_answered_and_others_are_left(tmp_path: Path) -> None
         ahead.begin({**tasks, "waits": wait, "never": lambda: 2})
         while not (tmp_path / "begun").exists():
             time.sleep(0.01)
-        assert ahead.answers() == ahead.answers() == {"C1.a": [1], "yields": (True, True)}
+        assert (
+            ahead.stop_and_collect()
+            == ahead.stop_and_collect()
+            == {"C1.a": [1], "yields": (True, True)}
+        )

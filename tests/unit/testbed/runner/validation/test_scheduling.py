@@ -141,7 +141,7 @@ def test_runs_that_can_be_late_wait_until_the_queue_is_idle(tmp_path: Path, host
     hosts.before["core_load"] = begun.set
     with _resumption.begin(tmp_path, {}, 1) as ledger:
         work = PlanExecutor(plan, ledger, tmp_path, Progress())
-        with work._working() as queue:
+        with work._open_queue() as queue:
             queue.begin({"met hosts": lambda _: begun.wait(1)})
             work.carry_out([step for step in plan.steps if step.name == "core_load"])
             assert queue.results(["met hosts"]) == {"met hosts": False}
