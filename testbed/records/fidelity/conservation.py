@@ -258,10 +258,7 @@ def _balance_network(
     graph: Graph, terms: KernelCounts, agents: Mapping[int, AgentCounts]
 ) -> Balance:
     hosts, routers = terms.hosts.values(), terms.routers.values()
-    losses = [host.lost.split(host.offered_other) for host in hosts]
-    losses.append((_count_certain_uplink_losses(hosts), _count_possible_uplink_losses(hosts)))
-    for router in routers:
-        losses += [port.lost.split(router.others) for port in router.ports.values()]
+    losses = _split_shaping_losses(terms)
     shaped = [loss for host in hosts for loss in (host.lost, host.lost_up)]
     shaped += [port.lost for router in routers for port in router.ports.values()]
     kills = sum(agent.kills for agent in agents.values())
@@ -288,23 +285,42 @@ def _balance_network(
         {
             "lost by shaping, of unknown kind": sum(doubtful for _, doubtful in losses),
             **_bound_queue_drops(shaped),
-            "dropped by devices": sum(host.dropped_up + host.dropped_down for host in hosts)
-            + sum(port.dropped for router in routers for port in router.ports.values()),
-            "refused by routers": sum(router.refused for router in routers),
-            "unread when killed": kills * terms.room,
-            "unrecorded when killed": kills,
-            "copies of multicasts that faults cut": sum(
-                _count_prevented_copies(
-                    subnet, terms.routers[subnet.router], len(graph.hosts_of(subnet.name))
-                )
-                for subnet in graph.subnets
-            ),
-            "copies for links that were down": sum(
-                sum(router.fanned.withheld.values()) for router in routers
-            ),
+            **_bound_other_losses(graph, terms, kills),
         },
         sum(each.doubtful for each in shaped),
     )
+
+
+def _split_shaping_losses(terms: KernelCounts) -> list[tuple[int, int]]:
+    """Returns pairs of the datagrams that shaping certainly lost, and that it may have lost: for
+    each link to a host, for all links from hosts together, and for each port between routers."""
+    hosts, routers = terms.hosts.values(), terms.routers.values()
+    losses = [host.lost.split(host.offered_other) for host in hosts]
+    losses.append((_count_certain_uplink_losses(hosts), _count_possible_uplink_losses(hosts)))
+    for router in routers:
+        losses += [port.lost.split(router.others) for port in router.ports.values()]
+    return losses
+
+
+def _bound_other_losses(graph: Graph, terms: KernelCounts, kills: int) -> dict[str, int]:
+    """Returns upper bounds, by cause, on the network's losses that shaping did not cause."""
+    hosts, routers = terms.hosts.values(), terms.routers.values()
+    return {
+        "dropped by devices": sum(host.dropped_up + host.dropped_down for host in hosts)
+        + sum(port.dropped for router in routers for port in router.ports.values()),
+        "refused by routers": sum(router.refused for router in routers),
+        "unread when killed": kills * terms.room,
+        "unrecorded when killed": kills,
+        "copies of multicasts that faults cut": sum(
+            _count_prevented_copies(
+                subnet, terms.routers[subnet.router], len(graph.hosts_of(subnet.name))
+            )
+            for subnet in graph.subnets
+        ),
+        "copies for links that were down": sum(
+            sum(router.fanned.withheld.values()) for router in routers
+        ),
+    }
 
 
 def _balance_multicast_copies(
