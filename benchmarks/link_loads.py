@@ -36,7 +36,7 @@ WORKLOADS = {
     "repeats=30",
 }
 COUNTING = (
-    "testbed.simulator.events.traffic._places",
+    "testbed.simulator.events.traffic._list_places",
     "testbed.simulator.events.traffic.Traffic.amounts",
     "testbed.runner._run_tables.RunTableBuffer.add_load",
 )

@@ -147,7 +147,7 @@ def simulated(regions: str, route: Route, size: int, connections: int) -> Times:
             times_s[-1].append(now - self.due_s)
             if pauses_s := route.pauses_s[len(times_s[-1]) :]:
                 self.due_s = now + pauses_s[0]
-                run._act(run.nodes[0], [SetTimer("send", self.due_s)])
+                run._perform_actions(run.nodes[0], [SetTimer("send", self.due_s)])
             return ()
 
     settings = [f"topology={regions}", "nodes=2", f"loss_ratio={route.loss_ratio}"]

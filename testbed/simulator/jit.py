@@ -17,11 +17,11 @@ BITS_64 = 2**64 - 1
 
 
 def compiled(function: Callable[..., Any]) -> Any:
-    """Compiles a function at its first call, and keeps the result on disk if a folder can be
-    written to."""
+    """Returns the function as Numba compiles it at its first call. The result is cached on disk if
+    a folder can be written to."""
     import numba
 
-    _teach_uniform()
+    _register_uniform_overload()
     try:
         return numba.njit(nogil=True, cache=True)(function)
     except RuntimeError:  # neither the folder of this file nor the user's cache can be written to
@@ -29,7 +29,8 @@ def compiled(function: Callable[..., Any]) -> Any:
 
 
 def uniform(key: Any, number: int) -> float:
-    """Number `number` of the stream `key`, 0..1 [splitmix64: Steele, Lea & Flood, OOPSLA 2014]."""
+    """Returns the uniform random number (0..1) at the index `number` of the stream `key`
+    [splitmix64: Steele, Lea & Flood, OOPSLA 2014]."""
     z = (int(key) + number * 0x9E3779B97F4A7C15) & BITS_64
     z = ((z ^ (z >> 30)) * 0xBF58476D1CE4E5B9) & BITS_64
     z = ((z ^ (z >> 27)) * 0x94D049BB133111EB) & BITS_64
@@ -37,22 +38,22 @@ def uniform(key: Any, number: int) -> float:
 
 
 def uniforms(keys: NDArray[np.uint64], count: int) -> NDArray[np.float64]:
-    """The first numbers of `uniform`, with a row for each key."""
-    return np.asarray(_uniform(keys[:, None], np.arange(count)))
+    """Returns the first `count` random numbers of `uniform`, with a row for each key."""
+    return np.asarray(_compute_uniform_uint64(keys[:, None], np.arange(count)))
 
 
 @cache
-def _teach_uniform() -> None:
-    """Tells Numba what to compile in the place of `uniform`: the same with integers of 64 bits."""
+def _register_uniform_overload() -> None:
+    """Tells Numba to compile `uniform` as its equivalent with integers of 64 bits."""
     from numba.extending import overload
 
-    def compiled_form(key: Any, number: Any) -> Any:
-        return _uniform
+    def choose_implementation(key: Any, number: Any) -> Any:
+        return _compute_uniform_uint64
 
-    overload(uniform)(compiled_form)
+    overload(uniform)(choose_implementation)
 
 
-def _uniform(key: Any, number: Any) -> Any:
+def _compute_uniform_uint64(key: Any, number: Any) -> Any:
     z = key + np.uint64(number) * np.uint64(0x9E3779B97F4A7C15)
     z = (z ^ (z >> np.uint64(30))) * np.uint64(0xBF58476D1CE4E5B9)
     z = (z ^ (z >> np.uint64(27))) * np.uint64(0x94D049BB133111EB)

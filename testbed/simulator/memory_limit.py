@@ -16,14 +16,14 @@ def check_memory(nodes: int, bytes_per_node: int, free: int | None = None) -> No
     if nodes * bytes_per_node > free:
         fits = free // bytes_per_node
         raise UsageError(
-            f"nodes = {nodes} needs {_gigabytes(nodes * bytes_per_node)} of memory, "
-            f"{_gigabytes(free)} are free: up to {_rounded(fits)} nodes fit; uniform targets at "
-            "any size are for testbed.simulator.rounds.counts"
+            f"nodes = {nodes} needs {_format_gigabytes(nodes * bytes_per_node)} of memory, "
+            f"{_format_gigabytes(free)} are free: up to {_round_down(fits)} nodes fit; "
+            "uniform targets at any size are for testbed.simulator.rounds.counts"
         )
 
 
 def free_bytes(root: Path = Path("/")) -> int:
-    """The free memory of the machine, or of the control group if that has less. On macOS,
+    """Returns the free memory of the machine, or of the control group if that has less. On macOS,
     which compresses and swaps as needed, there is no limit."""
     try:
         fields = (root / "proc/meminfo").read_text(encoding="ascii").split()
@@ -33,11 +33,11 @@ def free_bytes(root: Path = Path("/")) -> int:
     return min([free, *(left for _, left in _control_groups.memory_limits(root))])
 
 
-def _gigabytes(count: int) -> str:
+def _format_gigabytes(count: int) -> str:
     return f"{count / 1e9:.3g} GB"
 
 
-def _rounded(count: int) -> int:
+def _round_down(count: int) -> int:
     """Rounds down to two digits, because the free memory changes all the time."""
     scale = int(10 ** max(len(str(count)) - 2, 0))
     return count // scale * scale

@@ -45,7 +45,7 @@ class Cubic:
     _reno_window: float = 0.0
 
     def grow(self, now_ns: int, acked: int, min_rtt_ns: int) -> None:
-        """Handles the ACK of so many segments."""
+        """Grows the congestion window after an ACK of `acked` segments."""
         if self.window < self.threshold:
             self.window = min(self.window + acked, self.threshold)
             return
@@ -59,7 +59,8 @@ class Cubic:
         self.window += acked * min(max(growth, 0.0 if self._plateau else 0.05), 0.5)
 
     def on_loss(self) -> None:
-        """Lowers the threshold. The sender brings the window down to it."""
+        """Lowers the slow-start threshold after a loss. The sender then brings the window down to
+        it."""
         window = int(self.window)
         self._plateau = window * (1 + BETA) / 2 if window < self._plateau else window
         self._plateau_ns = None
@@ -69,7 +70,8 @@ class Cubic:
         self.window, self._plateau, self._plateau_ns = 1, 0.0, None
 
     def after_pause(self, pause_ns: int, timeout_ns: int) -> None:
-        """Halves the window for each timeout that fits into a pause. The curve waits meanwhile."""
+        """Halves the window for each timeout that fits into an idle period, and shifts the cubic
+        curve by that period."""
         if pause_ns > timeout_ns:
             self.decay(int(self.window) >> pause_ns // timeout_ns)
         if self._plateau_ns is not None:
@@ -93,7 +95,8 @@ class HyStart:
     _rtt_ns: float = inf
 
     def path_is_full(self, now_ns: int, rtt_ns: int, min_rtt_ns: int) -> bool:
-        """Whether a train of ACKs lasts half a round trip, or a queue has formed."""
+        """Records an ACK, and returns whether slow start should end: a train of ACKs lasts half a
+        round trip, or a queue has formed."""
         if now_ns - self.start_ns - self._train_ns <= HYSTART_GAP_NS:
             self._train_ns = now_ns - self.start_ns
         self._samples += 1

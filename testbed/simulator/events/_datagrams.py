@@ -34,7 +34,7 @@ class EventLoop(Protocol):
     nodes: list[SimulatedNode]
 
 
-def _wire_bytes(payload_bytes: int, encodes: bool, message: Message) -> int:
+def _count_wire_bytes(payload_bytes: int, encodes: bool, message: Message) -> int:
     return _large_messages.wire_bytes(_large_messages.body_bytes(message, payload_bytes, encodes))
 
 
@@ -57,7 +57,7 @@ class DatagramTransport:
         self.reaches: Callable[[NodeId, NodeId], bool] | None = None
         self.forwards: Forwards | None = None
         self.unplugged: set[NodeId] = set()
-        self.size_of = partial(_wire_bytes, payload_bytes, plugin.protocol.ENCODES)
+        self.size_of = partial(_count_wire_bytes, payload_bytes, plugin.protocol.ENCODES)
         """The bytes of all datagrams of a message."""
         if payload_bytes > _large_messages.MAX_SMALL:
             paths.queued, recorder.size_of = True, self.size_of
@@ -78,15 +78,15 @@ class DatagramTransport:
         return bool(self.flights or self.arrived or self.steps)
 
     def crash(self, me: NodeId) -> None:
-        """A node has crashed. Datagrams have no connection that would notice."""
+        """Handles the crash of a node. Does nothing, because datagrams have no connections."""
 
     def receivers_since(self, time_ns: int) -> Iterable[NodeId]:
-        """The nodes that lack the rest of a message with data, on a connection that has moved
-        since this time."""
+        """Returns the nodes that lack the rest of a message with data, on a connection that has
+        made progress since `time_ns`. Datagrams have no such connections."""
         return ()
 
     def stop(self) -> None:
-        """The run has ended."""
+        """Handles the end of the run. Does nothing for datagrams."""
 
     def drain(self, until_ns: float) -> None:
         """Moves the packets that are under way at the end of a run."""
@@ -94,13 +94,13 @@ class DatagramTransport:
             self.step()
 
     def send(self, node: SimulatedNode, to: NodeId, message: Message, now_ns: int) -> None:
-        """Sends to one node."""
+        """Sends a message from `node` to the single node `to`, and records the send."""
         if not 0 <= to < len(self._home):
             raise ProtocolError(
                 f"cannot send to node {to!r}: the nodes are 0 to {len(self._home) - 1}"
             )
         if message is not self._validated:
-            self._validate(node, message)
+            self._validate_message(node, message)
         me = node.me
         if self._tickets is not None:
             self._tickets.issue(me, node.life)
@@ -116,7 +116,7 @@ class DatagramTransport:
             paths = self.paths
             path = paths[node.row + paths.column[to]]
             if self.reaches is not None or self.forwards is not None:
-                path = self._under_faults(path, me, to)
+                path = self._cut_path_at_fault(path, me, to)
             if path.still:  # most datagrams: two calls less
                 key, traffic = (
                     (path.way, message.TYPE, HEADER_BYTES + len(message.body)),
@@ -134,8 +134,8 @@ class DatagramTransport:
                 return
         self.arrived.append((to, me, message))
 
-    def _under_faults(self, path: UnicastPath, me: NodeId, to: NodeId) -> UnicastPath:
-        """The path of one datagram, up to the router at which a fault drops it."""
+    def _cut_path_at_fault(self, path: UnicastPath, me: NodeId, to: NodeId) -> UnicastPath:
+        """Returns the path of one datagram, up to the router at which a fault drops it."""
         routers = path.way.stops[1:-1]
         if self.forwards is not None:
             for number, router in enumerate(routers, 1):
@@ -145,11 +145,12 @@ class DatagramTransport:
         return path if reached else path.cut_after(len(routers))
 
     def send_to_group(self, node: SimulatedNode, action: Send | Broadcast, now_ns: int) -> None:
-        """Sends to a group, or to the neighbours."""
+        """Sends a message to a multicast group or to the node's neighbours, and records the
+        send."""
         group, ttl = groups.resolve_destination(action, node.protocol)
         message, me = action.message, node.me
         if message is not self._validated:
-            self._validate(node, message)
+            self._validate_message(node, message)
         peer = groups.peer(group) if isinstance(action, Send) else groups.NEIGHBOURS
         if self._tickets is not None:
             self._tickets.issue(me, node.life)
@@ -172,7 +173,7 @@ class DatagramTransport:
             if self.reaches is not None and not self.reaches(me, to):
                 continue
             if delay_ns:
-                self._land(now_ns + delay_ns, to, me, message)
+                self._schedule_arrival(now_ns + delay_ns, to, me, message)
             else:
                 self.arrived.append((to, me, message))
 
@@ -185,15 +186,15 @@ class DatagramTransport:
             fields = EventFields(message.TYPE, bytes=size, reason=reason, value=ENETUNREACH)
             self._write((now_ns, me, DROP, peer, 0, fields))
 
-    def _land(self, time_ns: int, to: NodeId, sender: NodeId, message: Message) -> None:
+    def _schedule_arrival(self, time_ns: int, to: NodeId, sender: NodeId, message: Message) -> None:
         if time_ns > self._loop.now_ns:
             heappush(self.flights, (time_ns, next(self._serials), to, sender, message))
         else:
             self.arrived.append((to, sender, message))
 
-    def _validate(self, node: SimulatedNode, message: Message) -> None:
-        """Refuses the same messages as the UDP driver. A message is often sent several times in a
-        row, so the last one is remembered."""
+    def _validate_message(self, node: SimulatedNode, message: Message) -> None:
+        """Raises an error for the same messages that the UDP driver refuses. A message is often
+        sent several times in a row, so the last valid one is remembered."""
         if self._messages.get(message.TYPE) is not type(message):
             raise ProtocolError(f"{type(message).__name__} is not listed in MESSAGES")
         fits = 0 <= message.hop <= 0xFFFF and 0 <= message.round <= 0xFFFFFFFF

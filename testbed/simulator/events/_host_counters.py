@@ -26,25 +26,27 @@ class HostCounters:
         """For each packet that waits at a host: when it has left, its type and its size."""
 
     def send(self, now_ns: int, host: NodeId, kind: int, size: int, port: LinkModel | None) -> None:
-        """Without a `port`, the packet leaves at once."""
+        """Counts a packet that a host sends, once the rate of `port` has carried it. Without a rate
+        it counts at once."""
         if port and (rate_mbit := port.impairment.rate_mbit):
-            queue = self._waiting(now_ns, host)
+            queue = self._advance_queue(now_ns, host)
             free_ns = queue[-1][0] if queue else now_ns
             queue.append((free_ns + round((size + FRAME_BYTES) * 8e3 / rate_mbit), kind, size))
         elif now_ns >= self._start_ns:
-            self._add(host, _tcp_notes.SENT, kind in self._data, 1, size)
+            self._add_to_counts(host, _tcp_notes.SENT, kind in self._data, 1, size)
 
     def receive(self, now_ns: int, host: NodeId, kind: int, size: int) -> None:
         if now_ns >= self._start_ns:
-            self._add(host, _tcp_notes.RECEIVED, kind in self._data, 1, size)
+            self._add_to_counts(host, _tcp_notes.RECEIVED, kind in self._data, 1, size)
 
     def add_backlog(self, host: NodeId, packets: int, size: int) -> None:
-        self._add(host, _tcp_notes.BACKLOG, False, packets, size)
+        self._add_to_counts(host, _tcp_notes.BACKLOG, False, packets, size)
 
     def finish(self, now_ns: int) -> Counter[tuple[NodeId, str]]:
-        """The value of each note, by its host and name."""
+        """Counts the waiting packets as backlog, and returns the value of each TCP note by host and
+        name."""
         for host in self._queues:
-            if queue := self._waiting(now_ns, host):
+            if queue := self._advance_queue(now_ns, host):
                 self.add_backlog(host, len(queue), sum(size for _, _, size in queue))
         totals: Counter[tuple[NodeId, str]] = Counter()
         for (host, direction, data), amounts in self._counts.items():
@@ -54,7 +56,7 @@ class HostCounters:
                     totals[host, _tcp_notes.name(direction, unit, data=True)] += amount
         return totals
 
-    def _waiting(self, now_ns: int, host: NodeId) -> deque[tuple[int, int, int]]:
+    def _advance_queue(self, now_ns: int, host: NodeId) -> deque[tuple[int, int, int]]:
         """Counts the packets that have left a host by now, and returns the others."""
         queue = self._queues[host]
         while queue and queue[0][0] <= now_ns:
@@ -62,7 +64,9 @@ class HostCounters:
             self.send(left_ns, host, kind, size, None)
         return queue
 
-    def _add(self, host: NodeId, direction: str, data: bool, packets: int, size: int) -> None:
+    def _add_to_counts(
+        self, host: NodeId, direction: str, data: bool, packets: int, size: int
+    ) -> None:
         amounts = self._counts[host, direction, data]
         amounts[0] += packets
         amounts[1] += size

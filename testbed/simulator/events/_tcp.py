@@ -89,9 +89,9 @@ class TcpTransport(DatagramTransport):
         count_from_ns: int,
     ) -> None:
         super().__init__(loop, paths, plugin, payload_bytes, recorder)
-        paths.queued = True  # so that all datagrams pass `_land`
+        paths.queued = True  # so that all datagrams pass `_schedule_arrival`
         self.steps: list[tuple[int, int, Callable[..., object], tuple[Any, ...]]] = []
-        self.step = self._step
+        self.step = self._run_next_step
         self._body_bytes = partial(
             _large_messages.body_bytes, payload_bytes=payload_bytes, encodes=plugin.protocol.ENCODES
         )
@@ -113,16 +113,16 @@ class TcpTransport(DatagramTransport):
         if to == me or not 0 <= to < len(self._home):
             super().send(node, to, message, now_ns)
             return
-        self._validate(node, message)
+        self._validate_message(node, message)
         self._write((now_ns, me, SEND, to, 0, message))
-        stream = self._streams.get((me, to)) or self._open(me, to, now_ns)
+        stream = self._streams.get((me, to)) or self._open_stream(me, to, now_ns)
         stream.sender.write(now_ns, HEADER_BYTES + self._body_bytes(message), message.TYPE)
         stream.messages.append((stream.sender.written, message))
-        self._transmit(now_ns, stream)
+        self._transmit_segments(now_ns, stream)
 
     def crash(self, me: NodeId) -> None:
         for peer in self._peers.pop(me, ()):
-            self._reset(peer, me)
+            self._reset_connection(peer, me)
 
     def receivers_since(self, time_ns: int) -> Iterator[NodeId]:
         for stream in self._streams.values():
@@ -148,24 +148,24 @@ class TcpTransport(DatagramTransport):
         for (host, name), total in sorted(self._counters.finish(now_ns).items()):
             self._write((now_ns, host, NOTE, -1, 0, note(name, total)))
 
-    def _schedule(self, time_ns: int, call: Callable[..., object], *args: Any) -> None:
+    def _schedule_step(self, time_ns: int, call: Callable[..., object], *args: Any) -> None:
         heappush(self.steps, (time_ns, next(self._serials), call, args))
 
-    def _step(self) -> None:
+    def _run_next_step(self) -> None:
         time_ns, _, call, args = heappop(self.steps)
         call(time_ns, *args)
 
     # Connections
 
-    def _open(self, source: NodeId, target: NodeId, now_ns: int) -> Stream:
-        ports = (*self._ports(source, target), *self._ports(target, source))
+    def _open_stream(self, source: NodeId, target: NodeId, now_ns: int) -> Stream:
+        ports = (*self._list_path_ports(source, target), *self._list_path_ports(target, source))
         rtt_ns = round(sum(port.impairment.delay_ms for port in ports if port) * NS_A_MS)
         stream = self._streams[source, target] = Stream(source, target, Sender(now_ns, rtt_ns))
         self._peers[source].add(target)
         self._peers[target].add(source)
         return stream
 
-    def _reset(self, peer: NodeId, failed: NodeId) -> None:
+    def _reset_connection(self, peer: NodeId, failed: NodeId) -> None:
         """Closes a connection. The last segments of the `failed` node may still reach its peer."""
         if stream := self._streams.pop((failed, peer), None):
             stream.open = False
@@ -173,7 +173,7 @@ class TcpTransport(DatagramTransport):
             stream.open = False
             stream.messages.clear()
 
-    def _transmit(self, now_ns: int, stream: Stream) -> None:
+    def _transmit_segments(self, now_ns: int, stream: Stream) -> None:
         for segment in stream.sender.transmit(now_ns):
             self._send_segment(now_ns, stream, segment)
         self._set_timer(max(stream.sender.deadline_ns, now_ns), stream)
@@ -181,74 +181,78 @@ class TcpTransport(DatagramTransport):
     def _send_segment(self, now_ns: int, stream: Stream, segment: Segment) -> None:
         size = IP_AND_TCP_BYTES + segment.end - segment.start
         packet = Packet(stream.source, stream.target, segment.kind, size, stream, segment)
-        self._leave_host(now_ns, packet)
+        self._send_from_host(now_ns, packet)
 
-    def _acknowledge(self, now_ns: int, stream: Stream) -> None:
+    def _send_or_delay_ack(self, now_ns: int, stream: Stream) -> None:
         if stream.receiver.deadline_ns > now_ns:
             self._set_timer(stream.receiver.deadline_ns, stream)
             return
         ack = stream.receiver.ack()
         packet = Packet(stream.target, stream.source, ACK_TYPE, IP_AND_TCP_BYTES, stream, ack)
-        self._leave_host(now_ns, packet)
+        self._send_from_host(now_ns, packet)
 
     def _set_timer(self, due_ns: int, stream: Stream) -> None:
         if due_ns < stream.timer_ns:
             stream.timer_ns = due_ns
-            self._schedule(due_ns, self._on_timer, stream)
+            self._schedule_step(due_ns, self._on_timer, stream)
 
     def _on_timer(self, now_ns: int, stream: Stream) -> None:
         if now_ns != stream.timer_ns or not stream.open or self._stopped:
             return
         stream.timer_ns, sender = NEVER, stream.sender
-        self._acknowledge(now_ns, stream)
+        self._send_or_delay_ack(now_ns, stream)
         if sender.deadline_ns <= now_ns and (probe := sender.on_timer(now_ns)):
             self._send_segment(now_ns, stream, probe)
         if sender.timeouts > MAX_TIMEOUTS:
-            self._reset(stream.source, stream.target)
+            self._reset_connection(stream.source, stream.target)
         else:
-            self._transmit(now_ns, stream)
+            self._transmit_segments(now_ns, stream)
 
-    def _arrive(self, now_ns: int, packet: Packet) -> None:
+    def _handle_arrival(self, now_ns: int, packet: Packet) -> None:
         if packet.corrupt or self._stopped:
             return
         stream, content = packet.stream, packet.content
         if self._loop.nodes[packet.target].down:
-            self._reset(packet.source, packet.target)
+            self._reset_connection(packet.source, packet.target)
             return
         self._counters.receive(now_ns, packet.target, packet.kind, packet.size)
         if isinstance(content, Segment):
             stream.receiver.on_segment(now_ns, content)
             while stream.messages and stream.messages[0][0] <= stream.receiver.cumulative:
-                super()._land(now_ns, stream.target, stream.source, stream.messages.popleft()[1])
+                super()._schedule_arrival(
+                    now_ns, stream.target, stream.source, stream.messages.popleft()[1]
+                )
             if stream.open:
-                self._acknowledge(now_ns, stream)
+                self._send_or_delay_ack(now_ns, stream)
         elif stream.open and (segments := stream.receiver.news(content)):
             stream.sender.on_ack(now_ns, content, segments)
-            self._transmit(now_ns, stream)
+            self._transmit_segments(now_ns, stream)
 
     # The path of a packet
 
-    def _ports(self, source: NodeId, target: NodeId) -> Iterator[LinkModel | None]:
+    def _list_path_ports(self, source: NodeId, target: NodeId) -> Iterator[LinkModel | None]:
         yield from (self.paths.sender(source), self.paths.receiver(target))
         branches = self.paths.chain(source, target).branches
         while branches:
             yield branches[0].port
             branches = branches[0].branches
 
-    def _leave_host(self, now_ns: int, packet: Packet) -> None:
+    def _send_from_host(self, now_ns: int, packet: Packet) -> None:
         source = packet.source
         if source in self.unplugged:
             return
         port, path = self.paths.sender(source), self.paths.chain(source, packet.target)
         if port is None or port.plain:
-            self._cross(now_ns, packet, port, path)
-        elif not (copies := self._enqueue(now_ns, packet, port, path)):
+            self._cross_links(now_ns, packet, port, path)
+        elif not (copies := self._enqueue_packet(now_ns, packet, port, path)):
             port = None  # a lost packet counts, but takes no time on the link
         elif copies[0].release_ns == FULL:
             return
         self._counters.send(now_ns, source, packet.kind, packet.size, port)
 
-    def _cross(self, time_ns: int, packet: Packet, port: LinkModel | None, onward: Onward) -> None:
+    def _cross_links(
+        self, time_ns: int, packet: Packet, port: LinkModel | None, onward: Onward
+    ) -> None:
         """Moves a packet over a link, and on to the next queue or to its receiver."""
         while port is None or port.plain:
             if port:
@@ -256,7 +260,7 @@ class TcpTransport(DatagramTransport):
                     return
                 time_ns += delay_ns
             if onward is None:
-                self._schedule(time_ns, self._arrive, packet)
+                self._schedule_step(time_ns, self._handle_arrival, packet)
                 return
             if onward.branches:
                 onward = onward.branches[0]
@@ -268,19 +272,19 @@ class TcpTransport(DatagramTransport):
                 port, onward = self.paths.receiver(packet.target), None
             else:
                 return
-        self._schedule(time_ns, self._enqueue, packet, port, onward)
+        self._schedule_step(time_ns, self._enqueue_packet, packet, port, onward)
 
-    def _enqueue(
+    def _enqueue_packet(
         self, now_ns: int, packet: Packet, port: LinkModel, onward: Onward
     ) -> Sequence[Copy]:
-        copies = self._queues._offer(port, now_ns, packet.size)
+        copies = self._queues._offer_packet(port, now_ns, packet.size)
         for time_ns, corrupt in copies:
             if time_ns != FULL:
                 copy = replace(packet, corrupt=True) if corrupt else packet
                 if onward is None:
-                    self._schedule(time_ns, self._arrive, copy)
+                    self._schedule_step(time_ns, self._handle_arrival, copy)
                 else:
-                    self._schedule(time_ns, self._cross, copy, None, onward)
+                    self._schedule_step(time_ns, self._cross_links, copy, None, onward)
         return copies
 
     # Datagrams to groups
@@ -288,7 +292,7 @@ class TcpTransport(DatagramTransport):
     def send_to_group(self, node: SimulatedNode, action: Send | Broadcast, now_ns: int) -> None:
         super().send_to_group(node, action, now_ns)
         port = self.paths.sender(node.me)
-        for size in self._datagram_sizes(action.message):
+        for size in self._list_datagram_sizes(action.message):
             self._counters.send(now_ns, node.me, action.message.TYPE, size, port)
         self._datagrams_ns = now_ns
         self._move_datagrams(now_ns)
@@ -301,18 +305,18 @@ class TcpTransport(DatagramTransport):
             self._queues.step()
         if steps:
             self._datagrams_ns = steps[0][0]
-            self._schedule(self._datagrams_ns, self._move_datagrams)
+            self._schedule_step(self._datagrams_ns, self._move_datagrams)
 
-    def _land(self, time_ns: int, to: NodeId, sender: NodeId, message: Message) -> None:
-        self._schedule(time_ns, self._count_receipt, to, message)
-        super()._land(time_ns, to, sender, message)
+    def _schedule_arrival(self, time_ns: int, to: NodeId, sender: NodeId, message: Message) -> None:
+        self._schedule_step(time_ns, self._count_receipt, to, message)
+        super()._schedule_arrival(time_ns, to, sender, message)
 
     def _count_receipt(self, now_ns: int, to: NodeId, message: Message) -> None:
         node = self._loop.nodes[to]
         if node.listening and not node.down:
-            for size in self._datagram_sizes(message):
+            for size in self._list_datagram_sizes(message):
                 self._counters.receive(now_ns, to, message.TYPE, size)
 
-    def _datagram_sizes(self, message: Message) -> Iterator[int]:
+    def _list_datagram_sizes(self, message: Message) -> Iterator[int]:
         for left in range(self.size_of(message), 0, -MAX_DATAGRAM):
             yield min(left, MAX_DATAGRAM) + IP_AND_UDP_BYTES

@@ -89,12 +89,14 @@ class Receiver:
             self.deadline_ns = now_ns + DELAYED_ACK_NS
 
     def ack(self) -> Ack:
+        """Returns the ACK to send now, and clears the deadline for it."""
         self._quick_acks -= 1
         self._unacked_bytes, self.deadline_ns = 0, NEVER
         return Ack(self.cumulative, len(self._behind_gap), self._reported + len(self._unreported))
 
     def news(self, ack: Ack) -> list[Segment]:
-        """The segments of which the sender first learns when this ACK reaches it."""
+        """Returns the arrived segments that this ACK is the first to report to the sender, as SACK
+        would."""
         segments = self._unreported[: max(ack.arrivals - self._reported, 0)]
         del self._unreported[: len(segments)]
         self._reported += len(segments)
@@ -146,8 +148,9 @@ class Sender:
         offset at which the window was last full."""
 
     def write(self, now_ns: int, size: int, kind: int) -> None:
+        """Appends a message of `size` bytes and the type `kind` to the stream."""
         if self._ack.cumulative == self.written:
-            pause_ns, timeout_ns = now_ns - self._sent_ns, self._timeout_ns()
+            pause_ns, timeout_ns = now_ns - self._sent_ns, self._compute_timeout_ns()
             self.cubic.after_pause(pause_ns, timeout_ns)
             self._timer_start_ns = now_ns
             if pause_ns > timeout_ns:
@@ -156,20 +159,21 @@ class Sender:
         self._messages.append((self.written, kind))
 
     def transmit(self, now_ns: int) -> list[Segment]:
-        """The segments for which the window has room, lost ones first."""
+        """Sends and returns the segments for which the congestion window has room, lost ones
+        first."""
         segments = []
         for _ in range(int(self.cubic.window) - len(self._in_flight)):
             if self._lost:
-                segments.append(self._emit(now_ns, *self._lost.popitem(last=False)[1][:3]))
+                segments.append(self._emit_segment(now_ns, *self._lost.popitem(last=False)[1][:3]))
             elif self.sent < self.written:
-                segments.append(self._emit_new(now_ns))
+                segments.append(self._emit_new_segment(now_ns))
             else:
                 break
         if self._recovery:
             self._recovery.sent += len(segments)
         if segments:
             self._validate_window(now_ns)
-        self.deadline_ns = self._next_deadline_ns()
+        self.deadline_ns = self._compute_deadline_ns()
         return segments
 
     def on_ack(self, now_ns: int, ack: Ack, segments: Sequence[Segment]) -> None:
@@ -178,7 +182,7 @@ class Sender:
         limited = self._ack.cumulative < self._limited_end
         self._ack = ack
         self._sample_rtt(now_ns - segments[-1].sent_ns)
-        delivered = sum(map(self._acknowledge, segments))
+        delivered = sum(map(self._mark_acknowledged, segments))
         if advanced:
             self._timer_start_ns, self.timeouts = now_ns, 0
         if self._recovery and ack.cumulative >= self._recovery.end:
@@ -192,7 +196,8 @@ class Sender:
             self._grow_window(now_ns, delivered, limited)
 
     def on_timer(self, now_ns: int) -> Segment | None:
-        """Returns a tail loss probe if one is due. A probe needs no room in the window."""
+        """Handles the reordering, probe or retransmission timer. Returns a tail loss probe if one
+        is due; a probe needs no room in the window."""
         if self._reordering_deadline_ns < NEVER:
             self._detect_losses(now_ns)
             if self._recovery and not self._recovery.timed_out:
@@ -200,22 +205,22 @@ class Sender:
             return None
         self._timer_start_ns = now_ns
         if self._recovery or self._probe:
-            self._time_out()
+            self._handle_timeout()
             return None
         if self.sent < self.written:
-            self._probed, self._probe = None, self._emit_new(now_ns)
+            self._probed, self._probe = None, self._emit_new_segment(now_ns)
         else:
             _, self._probed = self._in_flight.popitem()
-            self._probe = self._emit(now_ns, *self._probed[:3])
+            self._probe = self._emit_segment(now_ns, *self._probed[:3])
         return self._probe
 
-    def _emit_new(self, now_ns: int) -> Segment:
+    def _emit_new_segment(self, now_ns: int) -> Segment:
         start, self.sent = self.sent, min(self.sent + MSS, self.written)
         while self._messages[0][0] <= start:
             self._messages.popleft()
-        return self._emit(now_ns, start, self.sent, self._messages[0][1])
+        return self._emit_segment(now_ns, start, self.sent, self._messages[0][1])
 
-    def _emit(self, now_ns: int, start: int, end: int, kind: int) -> Segment:
+    def _emit_segment(self, now_ns: int, start: int, end: int, kind: int) -> Segment:
         self._serial += 1
         self._sent_ns = now_ns
         if start == self._ack.cumulative:
@@ -231,14 +236,14 @@ class Sender:
         self._smoothed_rtt_ns += error_ns // 8
         self._rtt_ns, self._min_rtt_ns = rtt_ns, min(self._min_rtt_ns, rtt_ns)
 
-    def _timeout_ns(self) -> int:
+    def _compute_timeout_ns(self) -> int:
         timeout_ns = self._smoothed_rtt_ns + max(4 * self._rtt_variation_ns, MIN_RTO_NS)
         return min(timeout_ns << self.timeouts, MAX_RTO_NS)
 
-    def _next_deadline_ns(self) -> int:
+    def _compute_deadline_ns(self) -> int:
         if self._ack.cumulative == self.sent or self._reordering_deadline_ns < NEVER:
             return self._reordering_deadline_ns
-        deadline_ns = self._timer_start_ns + self._timeout_ns()
+        deadline_ns = self._timer_start_ns + self._compute_timeout_ns()
         if self._recovery or self._probe:
             return deadline_ns
         # The ACK of a single segment may be delayed.
@@ -248,8 +253,9 @@ class Sender:
 
     # Losses
 
-    def _acknowledge(self, segment: Segment) -> bool:
-        """Returns whether the segment's bytes were not acknowledged before."""
+    def _mark_acknowledged(self, segment: Segment) -> bool:
+        """Marks a segment as acknowledged, and returns whether its bytes were not acknowledged
+        before."""
         if self._recovery and segment is self._recovery.cause:
             self.cubic, self._recovery = self._recovery.before, None
             unacked = (self._lost | self._in_flight).items()
@@ -266,7 +272,8 @@ class Sender:
         return bool(self._in_flight.pop(segment.start, None) or self._lost.pop(segment.start, None))
 
     def _detect_losses(self, now_ns: int) -> bool:
-        """Marks the segments that a later one has overtaken for long enough; true if any."""
+        """Marks segments as lost that a later segment has overtaken for long enough (RACK). Returns
+        whether there were any."""
         self._reordering_deadline_ns, lost = NEVER, False
         certain = self._recovery or self._ack.behind_gap >= DUPLICATE_THRESHOLD
         patience_ns = 0 if certain and not self._reordering else self._min_rtt_ns // 4
@@ -282,13 +289,14 @@ class Sender:
         return lost
 
     def _begin_recovery(self, cause: Segment) -> Recovery:
-        """Does nothing during a recovery, so that the losses of one window count once."""
+        """Begins a loss recovery unless one is under way, and returns it. So the losses of one
+        window count once."""
         if not self._recovery:
             self._recovery, self._probe = Recovery(self.sent, cause, copy(self.cubic)), None
             self.cubic.on_loss()
         return self._recovery
 
-    def _time_out(self) -> None:
+    def _handle_timeout(self) -> None:
         self._lost = OrderedDict(sorted((self._lost | self._in_flight).items()))
         self._in_flight.clear()
         first = self._lost[self._ack.cumulative]
@@ -300,7 +308,7 @@ class Sender:
     # The window
 
     def _reduce_window(self, recovery: Recovery, delivered: int, progress: bool) -> None:
-        """Spreads the reduction over the ACKs of the recovery."""
+        """Reduces the congestion window by one ACK's share of the recovery (PRR)."""
         recovery.delivered += delivered
         threshold, in_flight = self.cubic.threshold, len(self._in_flight)
         if in_flight > threshold:
@@ -330,6 +338,6 @@ class Sender:
             self._limited_end, self._validated_ns = self.sent, now_ns
         elif self._recovery or cubic.window < min(cubic.threshold, 2 * self._peak):
             self._validated_ns = now_ns
-        elif now_ns - self._validated_ns >= self._timeout_ns():
+        elif now_ns - self._validated_ns >= self._compute_timeout_ns():
             cubic.decay((cubic.window + max(self._peak, INITIAL_WINDOW)) // 2)
             self._validated_ns = now_ns

@@ -194,7 +194,8 @@ class Simulation:
 
     @property
     def reaches(self) -> Reach | None:
-        """Says whether a packet can reach a node; otherwise it is lost at the last hop."""
+        """The test whether a packet from one node can reach another; if not, it is lost at the last
+        hop."""
         return self._transport.reaches
 
     @reaches.setter
@@ -203,7 +204,7 @@ class Simulation:
 
     @property
     def forwards(self) -> Forwards | None:
-        """Says whether a router forwards a packet, or one copy of a multicast."""
+        """The test whether a router forwards a packet, or one copy of a multicast."""
         return self._transport.forwards
 
     @forwards.setter
@@ -220,8 +221,8 @@ class Simulation:
         self._transport.unplugged = unplugged
 
     def at(self, time_ns: int, call: Callable[[], None]) -> None:
-        """Schedules a call. It comes before all other events of that instant. Calls of one instant
-        keep their order.
+        """Schedules a call at a virtual time, before all other events of that instant. Calls of one
+        instant keep their order.
 
         Raises `TestbedError` for a time in the past.
         """
@@ -234,23 +235,24 @@ class Simulation:
     def advance(
         self, until_ns: int, *, until_all: bool = False, until_settled: bool = False
     ) -> None:
-        """Runs up to `until_ns`.
+        """Runs the simulation up to the virtual time `until_ns`.
 
         `until_all` ends the run with the last node's infection, `until_settled` when every node has
         delivered each multicast or declared it lost. Raises `StandstillError`.
         """
         if not self._started:
-            self._start()
+            self._start_all_nodes()
         while self._calls and self._calls[0][0] <= until_ns:
-            if self._advance(self._calls[0][0] - 1, until_all, until_settled):
+            if self._run_events_until(self._calls[0][0] - 1, until_all, until_settled):
                 return
             self.now_ns, _, call = heappop(self._calls)
             self._now = self.now_ns / 1e9
             call()
-        self._advance(until_ns, until_all, until_settled)
+        self._run_events_until(until_ns, until_all, until_settled)
 
-    def _advance(self, until_ns: int, until_all: bool, until_settled: bool) -> bool:
-        """Runs up to a time. Returns true if one of the two conditions ended it before."""
+    def _run_events_until(self, until_ns: int, until_all: bool, until_settled: bool) -> bool:
+        """Handles the events up to `until_ns`. Returns true if `until_all` or `until_settled` ended
+        the run before."""
         wakes, flights, arrived = self._wakes, self._transport.flights, self._arrived
         flat, full, steps = self.recorder.flat, BLOCK * WIDTH, self._steps
         if until_ns >= self.now_ns:
@@ -273,7 +275,7 @@ class Simulation:
             while flights and flights[0][0] == next_ns:
                 arrived.append(heappop(flights)[2:])
             if not arrived:
-                self._wake(wakes[0])  # mostly a round is the only event of its instant
+                self._handle_wakeup(wakes[0])  # mostly a round is the only event of its instant
             if arrived or (wakes and wakes[0][0] <= next_ns):
                 self._run_instant()
             if len(flat) > full:
@@ -299,13 +301,13 @@ class Simulation:
                 if not node.over and (node.timers or is_gossiping(node.protocol)):
                     return True
             except Exception as error:
-                self._fail(node, error)
+                self._fail_node(node, error)
             self._busy = (self._busy + 1) % len(self.nodes)
         return False
 
     def pending(self) -> str:
-        """What could still make a node act: "events" (a packet or a timer), only its "rounds" or a
-        fault, or "nothing"."""
+        """Returns what could still make a node act: "events" (a packet or a timer), "rounds" (only
+        its rounds or a fault), or "nothing"."""
         running = [node for node in self.nodes if not node.over]
         if self._transport.busy or any(node.timers for node in running):
             return "events"
@@ -314,8 +316,8 @@ class Simulation:
         return "rounds" if gossips or self._calls else "nothing"
 
     def transferring(self) -> bool:
-        """Whether TCP still brings data to a node that lacks a multicast, and has made progress in
-        the second half of the run so far."""
+        """Returns whether TCP still brings data to a node that lacks a multicast, and has made
+        progress in the second half of the run so far."""
         receivers = self._transport.receivers_since(self.now_ns // 2)
         return any(len(self.nodes[me].settled or ()) < self._expected for me in receivers)
 
@@ -332,14 +334,14 @@ class Simulation:
             self.resume(node.me)
             if not node.over:
                 node.over = True
-                self._record(node, STOP)
+                self._record_event(node, STOP)
 
     @property
     def crossings(self) -> list[Crossing]:
         """The packets that the core router has forwarded so far."""
         return list(self.paths.crossings.values())
 
-    def _start(self) -> None:
+    def _start_all_nodes(self) -> None:
         self._started = True
         for node in self.nodes:
             if not node.down:
@@ -350,9 +352,9 @@ class Simulation:
         wakes, arrived, now_ns = self._wakes, self._arrived, self.now_ns
         for _ in range(self._limit):
             if wakes and wakes[0][0] <= now_ns:
-                self._wake(wakes[0])
+                self._handle_wakeup(wakes[0])
             elif arrived:
-                self._receive(*arrived.popleft())
+                self._receive_message(*arrived.popleft())
             elif (steps := self._steps) and steps[0][0] <= now_ns:
                 while steps and steps[0][0] <= now_ns:
                     self._transport.step()
@@ -363,8 +365,9 @@ class Simulation:
             "does a timer set in the past set itself again, or every message set off another?"
         )
 
-    def _wake(self, wake: Wake) -> None:
-        """Handles the first wake-up."""
+    def _handle_wakeup(self, wake: Wake) -> None:
+        """Handles the earliest wake-up: a node's round, timer, next multicast, or the end of a
+        payload check."""
         due_ns, serial, node, name = wake
         if node.over:
             heappop(self._wakes)
@@ -391,15 +394,17 @@ class Simulation:
                     self._end_check(node)
                     return
                 else:
-                    self._act(node, self._multicast(node))
+                    self._perform_actions(node, self._begin_multicast(node))
                     self._schedule_multicast(node)
                     return
             if actions:
-                self._act(node, actions)
+                self._perform_actions(node, actions)
         except Exception as error:
-            self._fail(node, error)
+            self._fail_node(node, error)
 
-    def _receive(self, to: NodeId, sender: NodeId, message: Message, checked: bool = False) -> None:
+    def _receive_message(
+        self, to: NodeId, sender: NodeId, message: Message, checked: bool = False
+    ) -> None:
         node = self.nodes[to]
         if node.over or not (node.listening or checked):
             if node.held is not None:
@@ -424,9 +429,9 @@ class Simulation:
                 node.receipts.receive(message)
             actions = node.protocol.on_message(message, sender, self._now)
             if actions:
-                self._act(node, actions, sender, message)
+                self._perform_actions(node, actions, sender, message)
         except Exception as error:
-            self._fail(node, error)
+            self._fail_node(node, error)
 
     def _begin_check(self, node: SimulatedNode, sender: NodeId, message: Message) -> None:
         end_ns = self.now_ns + self._check_ns
@@ -435,18 +440,18 @@ class Simulation:
             self._set_timer(node, _CHECKED, end_ns)
         node.checking.append((end_ns, sender, message))
         try:
-            self._act(node, node.protocol.on_arrival(message, sender, self._now))
+            self._perform_actions(node, node.protocol.on_arrival(message, sender, self._now))
         except Exception as error:
-            self._fail(node, error)
+            self._fail_node(node, error)
 
     def _end_check(self, node: SimulatedNode) -> None:
         assert node.checking
         _, sender, message = node.checking.popleft()
         if node.checking:
             self._set_timer(node, _CHECKED, node.checking[0][0])
-        self._receive(node.me, sender, message, checked=True)
+        self._receive_message(node.me, sender, message, checked=True)
 
-    def _act(
+    def _perform_actions(
         self,
         node: SimulatedNode,
         actions: Sequence[Action],
@@ -462,20 +467,22 @@ class Simulation:
             elif isinstance(action, Deliver):
                 self._deliver(node, action, sender, cause)
             else:
-                self._act_otherwise(node, action)
+                self._perform_other_action(node, action)
 
-    def _act_otherwise(self, node: SimulatedNode, action: Action) -> None:
+    def _perform_other_action(self, node: SimulatedNode, action: Action) -> None:
         if isinstance(action, SetTimer):
             self._set_timer(node, action.name, round(action.at * 1e9))
         elif isinstance(action, CancelTimer):
             if node.timers is not None:
                 node.timers.pop(action.name, None)
         elif isinstance(action, Note):
-            self._record(node, NOTE, trace_recorder.note(action.kind, action.value), 0)
+            self._record_event(node, NOTE, trace_recorder.note(action.kind, action.value), 0)
         elif isinstance(action, Lost):
             origin, sequence = action.id
-            self._record(node, trace_recorder.LOST, EventFields(origin=origin, sequence=sequence))
-            self._settle(node, action.id)
+            self._record_event(
+                node, trace_recorder.LOST, EventFields(origin=origin, sequence=sequence)
+            )
+            self._mark_settled(node, action.id)
         elif isinstance(action, Radio):
             node.listening = action.on
         elif isinstance(action, Broadcast):
@@ -503,8 +510,8 @@ class Simulation:
             hop = cause.hop + 1
         parent = -1 if hop is None else sender  # -1, too, where no message was the cause
         fields = EventFields(origin=id.origin, sequence=id.sequence, hop=hop or 0, parent=parent)
-        self._record(node, DELIVER, fields)
-        self._settle(node, id)
+        self._record_event(node, DELIVER, fields)
+        self._mark_settled(node, id)
         if isinstance(node.delivered, set):
             node.delivered.add(id)
             return
@@ -518,7 +525,7 @@ class Simulation:
         if node.timing.infect(self._now):
             self._schedule_round(node)
 
-    def _settle(self, node: SimulatedNode, id: MessageId) -> None:
+    def _mark_settled(self, node: SimulatedNode, id: MessageId) -> None:
         if node.me in self._exempt:
             return
         if self._expected == 1:  # most runs have one multicast, and need no set for each node
@@ -532,13 +539,13 @@ class Simulation:
             if before < len(settled) == self._expected:
                 self.unsettled -= 1
 
-    def _fail(self, node: SimulatedNode, error: Exception) -> None:
-        """An exception of the protocol ends the run at this node only."""
+    def _fail_node(self, node: SimulatedNode, error: Exception) -> None:
+        """Records an exception of the protocol, and ends the run at this node only."""
         reason = error_location.describe_error(error, node.protocol)
         name = self.network.graph.hosts[node.me].name
         self.failures.append(VoidReason(f"the agent of {name} failed: {reason}", FAILED))
-        self._record(node, ERROR)
-        self._record(node, STOP)
+        self._record_event(node, ERROR)
+        self._record_event(node, STOP)
         node.over = True
 
     def _schedule_round(self, node: SimulatedNode) -> None:
@@ -546,7 +553,7 @@ class Simulation:
             due_ns = round(node.timing.due * 1e9)
             heappush(self._wakes, (due_ns, next(self._serials), node, None))
 
-    def _record(
+    def _record_event(
         self, node: SimulatedNode, kind: int, fields: EventFields = NOTHING, k: int | None = None
     ) -> None:
         own_round = node.timing.k if k is None else k
@@ -568,14 +575,14 @@ class Simulation:
             self._adjust_awaited(node, -1)
 
     def exempt(self, me: NodeId) -> None:
-        """Lets a stream end although this node has not settled its multicasts. It is for nodes
-        that the run still waits for, so not after `crash(returns=False)`."""
+        """Stops waiting for a node to deliver or give up the multicasts of a stream. It is for
+        nodes that the run still waits for, so not after `crash(returns=False)`."""
         if me not in self._exempt and len(self.nodes[me].settled or ()) < self._expected:
             self._exempt.add(me)
             self.unsettled -= 1
 
     def forget(self, me: NodeId) -> None:
-        """An infected node has lost its multicast, so its next delivery infects it again."""
+        """Counts an infected node as not infected again, because it has lost its multicast."""
         self.nodes[me].reached = False
         self.infected -= 1
         self.missing += 1
@@ -633,17 +640,17 @@ class Simulation:
             try:
                 node.protocol.flip(bit)
             except Exception as error:
-                self._fail(node, error)
+                self._fail_node(node, error)
 
     def leave(self, me: NodeId) -> None:
-        """Lets a node say goodbye, unless it is down or paused. Then it neither sends nor hears
-        anything."""
+        """Calls the protocol's `on_leave`, unless the node is down or paused. After that, the node
+        neither sends nor receives."""
         node = self.nodes[me]
         if not node.over:
             try:
-                self._act(node, node.protocol.on_leave(self._now))
+                self._perform_actions(node, node.protocol.on_leave(self._now))
             except Exception as error:
-                self._fail(node, error)
+                self._fail_node(node, error)
             node.over = True
 
     def _set_clock(self, node: SimulatedNode) -> None:
@@ -687,7 +694,7 @@ class Simulation:
 
     def _start_node(self, node: SimulatedNode) -> None:
         """Calls the protocol at the start or restart of a node."""
-        self._record(node, START, k=node.life)
+        self._record_event(node, START, k=node.life)
         self._schedule_round(node)
         protocol, now = node.protocol, self._now
         try:
@@ -700,17 +707,17 @@ class Simulation:
             if not node.life and self._all_are_sources:
                 actions += protocol.hold(EVERYBODYS, self._payload(0, EVERYBODYS.origin), now)
             elif not node.life and node.me in self._multicasts_of and not self._warm_up_s:
-                actions += self._multicast(node)
-            self._act(node, actions)
+                actions += self._begin_multicast(node)
+            self._perform_actions(node, actions)
             self._schedule_multicast(node)
         except Exception as error:
-            self._fail(node, error)
+            self._fail_node(node, error)
 
-    def _multicast(self, node: SimulatedNode) -> Actions:
+    def _begin_multicast(self, node: SimulatedNode) -> Actions:
         node.begun += 1
         actions = node.protocol.multicast(self._payload(node.begun - 1, node.me), self._now)
         origin, sequence = streams.named(node.me, actions)
-        self._record(node, MULTICAST, EventFields(origin=origin, sequence=sequence))
+        self._record_event(node, MULTICAST, EventFields(origin=origin, sequence=sequence))
         return actions
 
     def _schedule_multicast(self, node: SimulatedNode) -> None:

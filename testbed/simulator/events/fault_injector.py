@@ -64,8 +64,8 @@ class SimulatedFaultInjector:
         }
 
     def play(self, horizon_ns: int) -> bool:
-        """Runs until all correct nodes have the multicast and no more nodes will come back. Returns
-        true then.
+        """Begins the faults and runs the simulation until all correct nodes have the multicast and
+        no more nodes will come back. Returns true then.
 
         Otherwise it ends at the horizon and returns false.
         """
@@ -73,21 +73,22 @@ class SimulatedFaultInjector:
         return self.play_on(horizon_ns)
 
     def play_on(self, horizon_ns: int) -> bool:
-        """The same for a run that has begun."""
+        """Continues a begun run until all correct nodes have the multicast and no more nodes will
+        come back. Returns false if it reaches `horizon_ns` first."""
         simulation = self._simulation
         while True:
-            self._recount()
+            self._update_missing_count()
             simulation.advance(horizon_ns, until_all=True)
             if not self._interrupted:
                 return not simulation.missing
             self._interrupted = False
-            self._schedule()
+            self._schedule_next_step()
 
     def begin(self) -> None:
-        """Does the steps that are due before the start, and schedules the others."""
-        self._simulation.watch = self._watch
-        self._do(self._playback.take(0.0))
-        self._schedule()
+        """Applies the fault steps that are due before the start, and schedules the next one."""
+        self._simulation.watch = self._on_first_delivery
+        self._apply_steps(self._playback.take(0.0))
+        self._schedule_next_step()
 
     @property
     def faulty(self) -> frozenset[int]:
@@ -98,35 +99,37 @@ class SimulatedFaultInjector:
         """See `State.holds_messages`."""
         return self.state.holds_messages(self._playback)
 
-    def _schedule(self) -> None:
+    def _schedule_next_step(self) -> None:
         if self._playback.next_s < float("inf"):
             due_ns = self._start_ns + round(self._playback.next_s * 1e9)
-            self._simulation.at(max(due_ns, self._simulation.now_ns), self._step)
+            self._simulation.at(max(due_ns, self._simulation.now_ns), self._apply_due_steps)
 
-    def _step(self) -> None:
-        self._do(self._playback.take(self._seconds() + 1e-9))
-        self._recount()
-        self._schedule()
+    def _apply_due_steps(self) -> None:
+        self._apply_steps(self._playback.take(self._get_timeline_seconds() + 1e-9))
+        self._update_missing_count()
+        self._schedule_next_step()
 
-    def _watch(self, node: NodeId) -> None:
-        """A node has its first delivery."""
+    def _on_first_delivery(self, node: NodeId) -> None:
+        """Counts a node as reached, which may trigger faults that wait for a share of reached
+        nodes."""
         self._reached.add(node)
         self._ever_reached.add(node)
         self._left.discard(node)
         before_s = self._playback.next_s
         fraction = len(self._ever_reached) / self.state.nodes
-        self._playback.reached(fraction, self._seconds())
-        self._recount()
+        self._playback.reached(fraction, self._get_timeline_seconds())
+        self._update_missing_count()
         if self._playback.next_s < before_s:
             # The simulation looks for scheduled calls only between its strides, so end this one.
             self._interrupted = True
             self._simulation.missing = 0
 
-    def _seconds(self) -> float:
-        """The time on the timeline's clock."""
+    def _get_timeline_seconds(self) -> float:
+        """Returns the simulation's present time, in seconds since the start of the fault
+        timeline."""
         return (self._simulation.now_ns - self._start_ns) / 1e9
 
-    def _recount(self) -> None:
+    def _update_missing_count(self) -> None:
         correct = self.state.correct(self._source)
         if correct is not self._correct:
             self._correct, self._left = correct, set(correct - self._reached)
@@ -139,7 +142,7 @@ class SimulatedFaultInjector:
         self._touched.clear()
         self._simulation.missing = len(self._left) + self._playback.returning
 
-    def _do(self, steps: Sequence[Step]) -> None:
+    def _apply_steps(self, steps: Sequence[Step]) -> None:
         simulation = self._simulation
         for step in steps:
             changed = self.state.apply(step)
@@ -153,7 +156,7 @@ class SimulatedFaultInjector:
                         simulation.crash(node)
                 case "restart":
                     for node in nodes:
-                        self._restart(node)
+                        self._restart_node(node)
                 case "pause":
                     for node in nodes:
                         simulation.pause(node)
@@ -180,7 +183,7 @@ class SimulatedFaultInjector:
                     if step.do == "reroute" or len(nodes) < len(changed):
                         simulation.paths.switch(*self.state.links(simulation.network.graph))
                 case "cut" | "join" | "lossy" | "clear":
-                    pass  # `_reaches` and `_spares` ask the state
+                    pass  # `_can_reach` and `_escapes_loss` ask the state
                 case _:
                     raise ValueError(f"{__name__} has no case for the step {step.do!r}")
         state = self.state
@@ -188,20 +191,21 @@ class SimulatedFaultInjector:
             for node in filter(state.has_failed, self._maybe_failed):
                 simulation.exempt(node)
             self._maybe_failed.clear()
-        simulation.reaches = None if state.quiet else self._reaches
-        simulation.forwards = self._spares if state.lossy else None
+        simulation.reaches = None if state.quiet else self._can_reach
+        simulation.forwards = self._escapes_loss if state.lossy else None
 
-    def _restart(self, node: NodeId) -> None:
+    def _restart_node(self, node: NodeId) -> None:
         if self._forgets and node in self._reached:
             self._reached.remove(node)
             self._simulation.forget(node)
         self._simulation.restart(node)
 
-    def _reaches(self, sender: NodeId, receiver: NodeId) -> bool:
-        return not self.state.parted(sender, receiver) and self._spares(receiver)
+    def _can_reach(self, sender: NodeId, receiver: NodeId) -> bool:
+        return not self.state.parted(sender, receiver) and self._escapes_loss(receiver)
 
-    def _spares(self, where: NodeId | str) -> bool:
-        """Whether no fault's loss drops a datagram to that node, or at that router."""
+    def _escapes_loss(self, where: NodeId | str) -> bool:
+        """Draws whether a datagram to a node, or at a router, escapes the loss of all active
+        faults."""
         return not any(self._losses[place].hits(where) for place in self.state.lossy)
 
 
@@ -216,5 +220,5 @@ class Loss:
         self._random = derive(seed, "fault loss", place).random
 
     def hits(self, where: NodeId | str) -> bool:
-        """Whether it drops a datagram to that node, or at that router."""
+        """Draws whether this fault drops a datagram to a node, or at a router."""
         return where in self._where and self._random() < self._ratio

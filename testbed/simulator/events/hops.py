@@ -27,14 +27,14 @@ class Crossing:
     @property
     def packets(self) -> dict[int, int]:
         """Datagrams by message type."""
-        return self._by_type(lambda size: 1)
+        return self._sum_by_type(lambda size: 1)
 
     @property
     def bytes(self) -> dict[int, int]:
         """Bytes by message type, headers of IP and UDP left out."""
-        return self._by_type(lambda size: size)
+        return self._sum_by_type(lambda size: size)
 
-    def _by_type(self, weight: Callable[[int], int]) -> dict[int, int]:
+    def _sum_by_type(self, weight: Callable[[int], int]) -> dict[int, int]:
         found: dict[int, int] = {}
         for (kind, size), number in self.tally.items():
             found[kind] = found.get(kind, 0) + number * weight(size)
@@ -42,8 +42,8 @@ class Crossing:
 
 
 def cross_port(port: LinkModel, late: Sequence[int], size: int, bad: list[int]) -> Sequence[int]:
-    """The delay of each copy after one more port. Corrupted copies are added to `bad`, and are not
-    lost any more."""
+    """Passes the copies of a datagram through a port, and returns the delays of those that leave it
+    intact. The delays of corrupted copies are appended to `bad`."""
     if port.plain:
         if len(late) == 1:
             takes_ns = port.pass_ns()

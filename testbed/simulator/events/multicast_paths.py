@@ -69,11 +69,11 @@ class Tree:
         ttl: int | None,
         forwards: Forwards | None = None,
     ) -> Reached:
-        """The nodes that a multicast reaches, without its sender. Without `forwards`, routers
-        forward every copy."""
+        """Sends a multicast through the tree, and returns each receiver with its delay. Without
+        `forwards`, routers forward every copy."""
         walk = _Walk(self.receiver, kind, size, forwards)
-        late, bad = walk.pass_on(self.sender(sender), AT_ONCE, [])
-        walk.arrive(self.nodes, sender, late)
+        late, bad = walk.cross_link(self.sender(sender), AT_ONCE, [])
+        walk.reach_hosts(self.nodes, sender, late)
         walk.forward(self.branches, NO_LIMIT if ttl is None else ttl, late, bad)
         return walk.reached
 
@@ -93,8 +93,8 @@ class _Walk:
         self.forwards = forwards
         self.reached: Reached = []
 
-    def pass_on(self, port: LinkModel | None, late: Late, bad: Late) -> tuple[Late, Late]:
-        """The copies, good and corrupted, after one more port."""
+    def cross_link(self, port: LinkModel | None, late: Late, bad: Late) -> tuple[Late, Late]:
+        """Returns the delays of the intact and of the corrupted copies after one more port."""
         if port is None:
             return late, bad
         worse = list(bad)
@@ -106,21 +106,21 @@ class _Walk:
             return
         for branch in branches:
             branch.crossing(*self.what, copies)
-            good, worse = (self.forwarded(branch.router, each) for each in (late, bad))
-            further, worse = self.pass_on(branch.port, good, worse)
-            self.arrive(branch.nodes, -1, further)
+            good, worse = (self.filter_forwarded(branch.router, each) for each in (late, bad))
+            further, worse = self.cross_link(branch.port, good, worse)
+            self.reach_hosts(branch.nodes, -1, further)
             self.forward(branch.branches, ttl - 1, further, worse)
 
-    def forwarded(self, router: str, copies: Late) -> Late:
-        """The copies for one output that the router forwards."""
+    def filter_forwarded(self, router: str, copies: Late) -> Late:
+        """Returns the copies for one output that the router forwards."""
         if self.forwards is None:
             return copies
         return [late_ns for late_ns in copies if self.forwards(router)]
 
-    def arrive(self, nodes: range, sender: NodeId, late: Late) -> None:
+    def reach_hosts(self, nodes: range, sender: NodeId, late: Late) -> None:
         for node in nodes:
             if node != sender:
-                good, _ = self.pass_on(self.receiver(node), late, [])
+                good, _ = self.cross_link(self.receiver(node), late, [])
                 self.reached += [(node, late_ns) for late_ns in good]
 
 
@@ -133,7 +133,7 @@ def build_tree(
     sender: Callable[[NodeId], LinkModel | None],
     receiver: Callable[[NodeId], LinkModel | None],
 ) -> Tree:
-    """The tree from subnet number `home` of the graph to a group of `agents.groups`.
+    """Returns the tree from subnet number `home` of the graph to a group of `agents.groups`.
 
     `port` gives the link from one router to the next, `crossing` the counter for (input, router,
     output), or None if the output's link is down.
@@ -144,15 +144,16 @@ def build_tree(
     here = graph.subnets[home].name
     gateway = graph.subnets[home].router
 
-    def outputs(router: str, came: str) -> Iterator[Branch | None]:
-        """Yields None for a link that is down. The routers before it still send their copies."""
+    def list_outputs(router: str, came: str) -> Iterator[Branch | None]:
+        """Yields a router's outputs that lead to members, and None for a link that is down. The
+        routers before that link still send their copies."""
         for name in (subnet.name for subnet in graph.subnets_of(router)):
             if name in members and name != came and (count := crossing(came, router, name)):
                 yield Branch(router, None, count, spans[name], ())
         for following in graph.neighbours(router):
-            if following != came and (onward := [*outputs(following, router)]):
+            if following != came and (onward := [*list_outputs(following, router)]):
                 count, further = crossing(came, router, following), (*filter(None, onward),)
                 yield count and Branch(router, port(router, following), count, range(0), further)
 
     nodes = spans[here] if here in members else range(0)
-    return Tree(nodes, (*filter(None, outputs(gateway, here)),), sender, receiver)
+    return Tree(nodes, (*filter(None, list_outputs(gateway, here)),), sender, receiver)

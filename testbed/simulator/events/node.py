@@ -113,30 +113,30 @@ class ClockOffsetWrapper:
         return _hooks.is_gossiping(self.inner)
 
     def on_start(self, now: float) -> Actions:
-        return self._back(self.inner.on_start(now + self.seconds))
+        return self._shift_timers_back(self.inner.on_start(now + self.seconds))
 
     def multicast(self, payload: bytes, now: float) -> Actions:
-        return self._back(self.inner.multicast(payload, now + self.seconds))
+        return self._shift_timers_back(self.inner.multicast(payload, now + self.seconds))
 
     def hold(self, id: MessageId, payload: bytes, now: float) -> Actions:
-        return self._back(self.inner.hold(id, payload, now + self.seconds))
+        return self._shift_timers_back(self.inner.hold(id, payload, now + self.seconds))
 
     def on_leave(self, now: float) -> Actions:
-        return self._back(self.inner.on_leave(now + self.seconds))
+        return self._shift_timers_back(self.inner.on_leave(now + self.seconds))
 
     def on_message(self, message: Message, sender: NodeId, now: float) -> Actions:
-        return self._back(self.inner.on_message(message, sender, now + self.seconds))
+        return self._shift_timers_back(self.inner.on_message(message, sender, now + self.seconds))
 
     def on_arrival(self, message: Message, sender: NodeId, now: float) -> Actions:
-        return self._back(self.inner.on_arrival(message, sender, now + self.seconds))
+        return self._shift_timers_back(self.inner.on_arrival(message, sender, now + self.seconds))
 
     def on_timer(self, name: str, now: float) -> Actions:
-        return self._back(self.inner.on_timer(name, now + self.seconds))
+        return self._shift_timers_back(self.inner.on_timer(name, now + self.seconds))
 
     def on_round(self, k: int, now: float) -> Actions:
-        return self._back(self.inner.on_round(k, now + self.seconds))
+        return self._shift_timers_back(self.inner.on_round(k, now + self.seconds))
 
-    def _back(self, actions: Sequence[Action]) -> Actions:
+    def _shift_timers_back(self, actions: Sequence[Action]) -> Actions:
         return [
             replace(action, at=action.at - self.seconds) if isinstance(action, SetTimer) else action
             for action in actions

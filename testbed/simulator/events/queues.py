@@ -51,7 +51,9 @@ class Surroundings(Protocol):
     reaches: Callable[[NodeId, NodeId], bool] | None
     forwards: Forwards | None
 
-    def _land(self, time_ns: int, to: NodeId, sender: NodeId, message: Message) -> None: ...
+    def _schedule_arrival(
+        self, time_ns: int, to: NodeId, sender: NodeId, message: Message
+    ) -> None: ...
 
 
 @dataclass(slots=True)
@@ -91,11 +93,13 @@ class Train(NamedTuple):
     """False if a packet was lost or corrupted. The others still load the links."""
 
     def times_ns(self) -> Iterator[int]:
+        """Yields the time of each packet of the train."""
         span_ns, gaps = self.tail_ns - self.head_ns, max(self.packets - 1, 1)
         return (self.head_ns + span_ns * place // gaps for place in range(self.packets))
 
     def thinned(self, passes: Callable[..., bool], *where: Any) -> Train:
-        """The train after a fault, which is asked once for each packet."""
+        """Returns the train without the packets that a fault drops. `passes(*where)` decides on
+        each packet."""
         left = sum(passes(*where) for _ in range(self.packets))
         return self._replace(packets=left, intact=self.intact and left == self.packets)
 
@@ -133,20 +137,20 @@ class Queues:
         tree = transfer.tree
         port = tree.sender(transfer.sender)
         onward = Onward(tree.nodes, tree.branches, NO_LIMIT if ttl is None else ttl)
-        for first, size, packets in _cut(transfer.size):
+        for first, size, packets in _split_into_trains(transfer.size):
             train = _new(Train, (transfer, first, size, packets, now_ns, now_ns, True))
-            self._enter(train, port, onward)
+            self._enter_link(train, port, onward)
         if not self.steps:
-            self._open_slot()
+            self._load_next_slot()
 
     def step(self) -> None:
-        """Takes the earliest step."""
+        """Moves the train of packets that is due first over its next link."""
         _, _, train, port, behind = heappop(self.steps)
-        self._cross(train, port, behind)
+        self._cross_link(train, port, behind)
         if not self.steps:
-            self._open_slot()
+            self._load_next_slot()
 
-    def _schedule(self, step: _Step) -> None:
+    def _schedule_step(self, step: _Step) -> None:
         slot = step[0] // _SLOT_NS
         if slot <= self._slot:
             heappush(self.steps, step)
@@ -156,48 +160,51 @@ class Queues:
             self._later[slot] = [step]
             heappush(self._later_slots, slot)
 
-    def _open_slot(self) -> None:
+    def _load_next_slot(self) -> None:
         if self._later_slots:
             self._slot = heappop(self._later_slots)
             self.steps += self._later.pop(self._slot)
             heapify(self.steps)
 
-    def _enter(self, train: Train, port: LinkModel | None, behind: Onward | NodeId) -> None:
+    def _enter_link(self, train: Train, port: LinkModel | None, behind: Onward | NodeId) -> None:
         if not train.packets:
             return
         if port is None and not isinstance(behind, int):
-            self._forward(train, behind)
+            self._forward_train(train, behind)
         elif port is None or port.plain:
-            self._cross(train, port, behind)
+            self._cross_link(train, port, behind)
         elif not _keeps_trains(port.impairment):
             for first, time_ns in enumerate(train.times_ns(), train.first):
                 one = Train(train.transfer, first, train.size, 1, time_ns, time_ns, train.intact)
-                self._schedule((time_ns, next(self._serials), one, port, behind))
+                self._schedule_step((time_ns, next(self._serials), one, port, behind))
         else:
-            self._schedule((train.head_ns, next(self._serials), train, port, behind))
+            self._schedule_step((train.head_ns, next(self._serials), train, port, behind))
 
-    def _cross(self, train: Train, port: LinkModel | None, behind: Onward | NodeId) -> None:
-        for left in (train,) if port is None else self._pass(train, port):
+    def _cross_link(self, train: Train, port: LinkModel | None, behind: Onward | NodeId) -> None:
+        for left in (train,) if port is None else self._pass_through_port(train, port):
             if isinstance(behind, int):
-                _arrive(self._run, left, behind)
+                _deliver_train(self._run, left, behind)
             elif port is None or port.plain:
-                self._forward(left, behind)
+                self._forward_train(left, behind)
             else:
-                self._schedule((left.head_ns, next(self._serials), left, None, behind))
+                self._schedule_step((left.head_ns, next(self._serials), left, None, behind))
 
-    def _forward(self, train: Train, onward: Onward) -> None:
+    def _forward_train(self, train: Train, onward: Onward) -> None:
         run, transfer, (nodes, branches, ttl) = self._run, train.transfer, onward
         for to in nodes if transfer.only is None or not nodes else transfer.only:
             if to in nodes and to != transfer.sender:
                 left = train.thinned(run.reaches, transfer.sender, to) if run.reaches else train
-                self._enter(left, transfer.tree.receiver(to), to)
+                self._enter_link(left, transfer.tree.receiver(to), to)
         for branch in branches if ttl > 1 else ():
             branch.crossing(transfer.message.TYPE, train.size, train.packets)
             left = train.thinned(run.forwards, branch.router) if run.forwards else train
-            self._enter(left, branch.port, _new(Onward, (branch.nodes, branch.branches, ttl - 1)))
+            self._enter_link(
+                left, branch.port, _new(Onward, (branch.nodes, branch.branches, ttl - 1))
+            )
 
-    def _pass(self, train: Train, port: LinkModel) -> Sequence[Train]:
-        """What leaves a link: nothing, the train, or a packet and its duplicate."""
+    def _pass_through_port(self, train: Train, port: LinkModel) -> Sequence[Train]:
+        """Returns the trains that leave a link: none, the train itself, or a packet and its
+        duplicate."""
         transfer, first, size, packets, now_ns, ended_ns, intact = train
         if (delay_ns := port._fixed_ns) is not None:  # the train passes as one long frame
             frame_bytes, rate_mbit = size + HEADERS_BYTES + FRAME_BYTES, port.impairment.rate_mbit
@@ -210,14 +217,15 @@ class Queues:
         if packets > 1:
             return _pass_train(train, port)
         left = []
-        for time_ns, corrupt in self._offer(port, now_ns, size + HEADERS_BYTES):
+        for time_ns, corrupt in self._offer_packet(port, now_ns, size + HEADERS_BYTES):
             if time_ns != FULL:
                 good = intact and not corrupt
                 left.append(Train(transfer, first, size, 1, time_ns, time_ns, good))
         return left
 
-    def _offer(self, port: LinkModel, now_ns: int, ip_bytes: int) -> Sequence[Copy]:
-        """The copies of one packet behind a link, whose queue may be full."""
+    def _offer_packet(self, port: LinkModel, now_ns: int, ip_bytes: int) -> Sequence[Copy]:
+        """Offers one packet to a link, whose queue may be full, and returns the packet's copies
+        behind it."""
         if not port.impairment.queue_packets:
             return port.meet(now_ns, ip_bytes)
         held = self._held.setdefault(port, [])
@@ -230,8 +238,8 @@ class Queues:
         return copies
 
 
-def _cut(size: int) -> Iterator[tuple[int, int, int]]:
-    """The trains of a message: first packet, size of a packet, and number of packets.
+def _split_into_trains(size: int) -> Iterator[tuple[int, int, int]]:
+    """Yields the trains of a message: first packet, size of a packet, and number of packets.
 
     The last two packets go alone. So the short last one waits at each link for the full one before
     it, and no later message overtakes the end of a train.
@@ -246,7 +254,8 @@ def _cut(size: int) -> Iterator[tuple[int, int, int]]:
 
 
 def _pass_train(train: Train, port: LinkModel) -> Sequence[Train]:
-    """A train behind a link; none if all its packets are lost.
+    """Passes a train of several packets through a link. Returns the train behind it, or no train if
+    all packets are lost.
 
     A queue takes the whole train when its head arrives, and is busy only for its bytes. So a slow
     train does not block a fast link between its packets.
@@ -266,8 +275,9 @@ def _pass_train(train: Train, port: LinkModel) -> Sequence[Train]:
     return (Train(transfer, first, size, packets, head_ns, tail_ns, intact),)
 
 
-def _arrive(run: Surroundings, train: Train, to: NodeId) -> None:
-    """Hands the message to its receiver if this train completes it."""
+def _deliver_train(run: Surroundings, train: Train, to: NodeId) -> None:
+    """Adds an intact train to its message at the receiver, and hands the message over once it is
+    complete."""
     transfer, time_ns = train.transfer, train.tail_ns
     if not train.intact:
         return
@@ -282,4 +292,4 @@ def _arrive(run: Surroundings, train: Train, to: NodeId) -> None:
         time_ns = parts.last_ns = max(parts.last_ns, time_ns)
         if parts.missing:
             return
-    run._land(time_ns, to, transfer.sender, transfer.message)
+    run._schedule_arrival(time_ns, to, transfer.sender, transfer.message)

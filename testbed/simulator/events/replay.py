@@ -75,7 +75,9 @@ class _RecordedTransport:
         if earlier >= len(fates):
             self._inner.send(node, to, message, now_ns)
         elif (read_ns := fates[earlier]) is not None:
-            self._inner._land(read_ns if self._lateness else now_ns, to, node.me, message)
+            self._inner._schedule_arrival(
+                read_ns if self._lateness else now_ns, to, node.me, message
+            )
 
 
 class _LateTiming:

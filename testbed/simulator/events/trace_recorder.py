@@ -56,7 +56,8 @@ _OVER = Struct("<IiiiI")
 
 
 def note(name: str, value: float | None) -> EventFields:
-    """A note. Its name takes the place of other fields, as in a trace."""
+    """Returns the record fields of a note. Its name takes the place of other fields, as in a
+    trace."""
     name_bytes = name.encode()[: NAME.size].ljust(NAME.size, b"\0")
     sequence, peer, origin, parent, round_ = _OVER.unpack(name_bytes)
     value = nan if value is None else float(value)  # packing could not name the protocol at fault
@@ -77,11 +78,11 @@ class Recorder:
         self._hosts: list[npt.NDArray[np.int32]] = []
 
     def rows(self) -> Iterator[Row]:
-        """The events that are not packed yet."""
+        """Yields the events that are not packed yet, one row each."""
         return zip(*(self.flat[place::WIDTH] for place in range(WIDTH)), strict=True)
 
     def finish(self) -> tuple[npt.NDArray[Any], npt.NDArray[np.int32]]:
-        """All records, and the host of each."""
+        """Packs the remaining events, and returns all records and the host of each."""
         import numpy as np
 
         self.pack()
@@ -90,10 +91,10 @@ class Recorder:
         return np.concatenate(self._records), np.concatenate(self._hosts)
 
     def pack(self) -> None:
-        """Packs the rows so far."""
+        """Converts the events that are not packed yet into a block of trace records."""
         import numpy as np
 
-        record, described = _types()
+        record, described = _make_dtypes()
         flat = self.flat
         size = len(flat) // WIDTH
         times, hosts, kinds, peers, rounds = (
@@ -103,7 +104,7 @@ class Recorder:
         identity = np.fromiter(map(id, whats), np.int64, size)
         _, first, which = np.unique(identity, return_index=True, return_inverse=True)
         whats = [whats[index] for index in first.tolist()]
-        distinct: Any = np.array([_about(what) for what in whats], described)
+        distinct: Any = np.array([_extract_fields(what) for what in whats], described)
         if size_of := self.size_of:
             sizes = np.array([size_of(w) if isinstance(w, Message) else w.bytes for w in whats])
             distinct["parent"] = np.where(sizes > MAX_DATAGRAM, sizes, distinct["parent"])
@@ -123,8 +124,8 @@ class Recorder:
 
 
 @cache
-def _types() -> tuple[np.dtype[Any], np.dtype[Any]]:
-    """The types of a record, and of the fields in `EventFields`."""
+def _make_dtypes() -> tuple[np.dtype[Any], np.dtype[Any]]:
+    """Returns the NumPy types of a trace record and of `EventFields`."""
     import numpy as np
 
     fields = [(name, "i8") for name in EventFields._fields[:-1]] + [("value", "f8")]
@@ -134,8 +135,9 @@ def _types() -> tuple[np.dtype[Any], np.dtype[Any]]:
 _COPIED = ("type", "origin", "sequence", "hop", "parent", "bytes", "reason", "value")
 
 
-def _about(what: Message | EventFields) -> tuple[float, ...]:
-    """The fields of `EventFields`. A plain tuple is made in a quarter of the time."""
+def _extract_fields(what: Message | EventFields) -> tuple[float, ...]:
+    """Returns the values of `EventFields` for a message or note. A plain tuple is made in a quarter
+    of the time."""
     if isinstance(what, EventFields):
         return what
     size = HEADER_BYTES + len(what.body)

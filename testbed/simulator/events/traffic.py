@@ -28,7 +28,7 @@ class Way:
 
     def __init__(self, graph: Graph, stops: tuple[str, ...], is_multicast: bool = False) -> None:
         self.stops = stops
-        self.places = _places(graph, stops)
+        self.places = _list_places(graph, stops)
         self.first_link = 0
         """The place of the link by which it leaves its sender's router; 0 if that is not on it."""
         if len(stops) > 2 and stops[0] not in graph.numbers:
@@ -47,19 +47,21 @@ class Way:
 
     @property
     def core(self) -> tuple[str, str, str] | None:
-        """The last of the `exits`; None if there is none."""
+        """The last (router, input, output) at which the way leaves the core; None if it never
+        does."""
         return self.exits[-1] if self.exits else None
 
 
 def _name_sides(graph: Graph, came_from: str, router: str, goes_to: str) -> tuple[str, str, str]:
-    """(router, input, output), as the kernel's counts name them."""
+    """Returns a router with its input and output on a way, as the kernel's counters name them."""
     links = graph.adjacent(router)
     came, went = (links[end].side(router) if end in links else end for end in (came_from, goes_to))
     return router, came, went
 
 
-def _places(graph: Graph, stops: tuple[str, ...]) -> array[int]:
-    """The routers, and the links to which they forward, as numbers of `graph.places`."""
+def _list_places(graph: Graph, stops: tuple[str, ...]) -> array[int]:
+    """Returns the routers of a way, and the links to which they forward, as numbers of
+    `graph.places`."""
     routers = map(graph.numbers.__getitem__, stops[1:-1])
     onward = filter(None, map(graph.places.get, pairwise(stops[1:])))  # place 0 is a router
     return array("i", [*routers, *onward])
@@ -73,13 +75,13 @@ class Traffic(dict[tuple[Way, int, int], int]):
         self[key] = self.get(key, 0) + datagrams
 
     def take(self, other: Traffic) -> None:
-        """Moves the datagrams of another count into this one."""
+        """Adds the datagrams of `other` to this count, and empties `other`."""
         for key, datagrams in other.items():
             self[key] = self.get(key, 0) + datagrams
         other.clear()
 
     def at_core(self) -> dict[tuple[str, str, str], Crossing]:
-        """The datagrams that left the core, by (router, input, output). Those that a router
+        """Returns the datagrams that left the core, by (router, input, output). Those that a router
         returned to the core are negative, so the sum is the core's load."""
         found: dict[tuple[str, str, str], Crossing] = {}
         for (way, kind, size), datagrams in self.items():
@@ -94,9 +96,10 @@ class Traffic(dict[tuple[Way, int, int], int]):
     def amounts(
         self, graph: Graph, data: Container[int], *, with_own: bool = False
     ) -> npt.NDArray[np.int64]:
-        """A row for each of `graph.places`: the packets and IP bytes of the message types in
-        `data`, then those of other types. `with_own` adds the packets and bytes that a link got
-        from its router's own subnets, or that a router returned to the core."""
+        """Returns the traffic of each router and link, with a row for each of `graph.places`: the
+        packets and IP bytes of the message types in `data`, then those of other types. `with_own`
+        adds the packets and bytes that a link got from its router's own subnets, or that a router
+        returned to the core."""
         import numpy as np  # the simulator also runs in browsers, without numpy
 
         if not self:

@@ -60,13 +60,14 @@ class Network:
         """The width of the table of paths, see `Paths`."""
         self.way = lru_cache(CACHED_WAYS)(partial(Way, graph))
         """The way with these stops."""
-        self.route = lru_cache(CACHED_WAYS)(self._route)
-        self.column = lru_cache(self._column)
+        self.route = lru_cache(CACHED_WAYS)(self._find_route)
+        self.column = lru_cache(self._assign_columns)
         self.hashed_link = cache(_tickets.HashedLink)
         """Such links have no state, so all runs share them."""
 
-    def _column(self, avoided: frozenset[Link]) -> Sequence[int]:
-        """The column of each receiver. Receivers with the same paths share one."""
+    def _assign_columns(self, avoided: frozenset[Link]) -> Sequence[int]:
+        """Returns each receiver's column in the table of paths. Receivers with the same paths share
+        one."""
         if self.graph.follows_tree:
             return self.home
         # The usual routes count too, because a router that is cut off keeps them.
@@ -74,8 +75,8 @@ class Network:
         first: dict[tuple[int, ...], int] = {}
         return [first.setdefault(both, node) for node, both in enumerate(zip(*tables, strict=True))]
 
-    def _route(self, key: int, avoided: frozenset[Link]) -> Way:
-        """The way of a key of `Paths`."""
+    def _find_route(self, key: int, avoided: frozenset[Link]) -> Way:
+        """Returns the way for a key of the table `Paths`, around the `avoided` links."""
         graph = self.graph
         row, column = divmod(key, self.columns)
         sender = graph.sender_groups[row][0]
@@ -110,13 +111,15 @@ class UnicastPath:
         """Whether datagrams on this path are only counted, neither delayed nor lost."""
 
     def cut_after(self, routers: int) -> UnicastPath:
-        """The same path, but the last of so many routers counts each datagram and drops it."""
+        """Returns this path shortened to its first `routers` routers. The last of them counts each
+        datagram and drops it."""
         way = self._paths.network.way(self.way.stops[: routers + 2])
         ports = [(at, port) for at, port in self._ports if at < routers]
         return UnicastPath(self._paths, way, ports, broken=True)
 
     def carry(self, sender: NodeId, to: NodeId, kind: int, size: int) -> Sequence[int]:
-        """The nanoseconds until each copy of a datagram arrives; empty if it is lost."""
+        """Sends a datagram along the path and counts it. Returns the nanoseconds until each copy
+        arrives; empty if it is lost."""
         paths = self._paths
         late: Sequence[int] = AT_ONCE
         bad: list[int] = []
@@ -170,7 +173,7 @@ class Paths(dict[int, UnicastPath]):
                 if broken := ends in self._down:
                     way = self.network.way(way.stops[: at + 1])
                     break
-                if port := self._port(*ends):
+                if port := self._get_link_model(*ends):
                     ports.append((at, port))
         path = self[key] = UnicastPath(self, way, ports, broken)
         return path
@@ -196,30 +199,35 @@ class Paths(dict[int, UnicastPath]):
         self._trees.clear()
 
     def sender(self, node: NodeId) -> LinkModel | None:
-        """The impairment on the way out of a host; None if there is none."""
+        """Returns the model of the link out of a host; None if it is perfect."""
         if node not in self._senders:
             host = self.network.graph.hosts[node]
-            self._senders[node] = self._make(f"{host.name}>", host.send, _tickets.FROM_HOST)
+            self._senders[node] = self._make_link_model(
+                f"{host.name}>", host.send, _tickets.FROM_HOST
+            )
         return self._senders[node]
 
     def receiver(self, node: NodeId) -> LinkModel | None:
-        """The impairment on the way into a host; None if there is none."""
+        """Returns the model of the link into a host; None if it is perfect."""
         if node not in self._receivers:
             host = self.network.graph.hosts[node]
-            self._receivers[node] = self._make(host.name, host.receive, _tickets.to_host(node))
+            self._receivers[node] = self._make_link_model(
+                host.name, host.receive, _tickets.to_host(node)
+            )
         return self._receivers[node]
 
     def tree(self, home: int, group: int) -> Tree:
-        """The tree from a subnet, given by its index, to a group of `agents.groups`."""
+        """Returns the tree from a subnet, given by its index, to a group of `agents.groups`."""
         if (home, group) not in self._trees:
             graph, hosts = self.network.graph, (self.sender, self.receiver)
-            crossing = partial(self._crossing, is_multicast=True)
-            tree = build_tree(graph, home, group, self._port, crossing, *hosts)
+            crossing = partial(self._make_crossing_counter, is_multicast=True)
+            tree = build_tree(graph, home, group, self._get_link_model, crossing, *hosts)
             self._trees[home, group] = tree
         return self._trees[home, group]
 
     def chain(self, sender: NodeId, to: NodeId) -> Tree:
-        """The path to one node, as a tree without forks. It ends before a link that is down."""
+        """Returns the path to one node, as a tree without forks. It ends before a link that is
+        down."""
         network = self.network
         key = network.graph.sender_group[sender] * network.columns + self.column[to]
         if key not in self._trees:
@@ -228,8 +236,8 @@ class Paths(dict[int, UnicastPath]):
             branches: tuple[Branch, ...] = ()
             for at in range(len(stops) - 2, 0, -1):
                 came, router, went = stops[at - 1 : at + 2]
-                port = None if nodes else self._port(router, went)
-                count = self._crossing(came, router, went)
+                port = None if nodes else self._get_link_model(router, went)
+                count = self._make_crossing_counter(came, router, went)
                 branches = (Branch(router, port, count, nodes, branches),) if count else ()
                 nodes = range(0)
             self._trees[key] = Tree(nodes, branches, self.sender, self.receiver)
@@ -253,23 +261,26 @@ class Paths(dict[int, UnicastPath]):
         for made in (self, self._ports, self._senders, self._receivers, self._trees):
             made.clear()
 
-    def _crossing(
+    def _make_crossing_counter(
         self, came: str, router: str, went: str, is_multicast: bool = False
     ) -> Counter | None:
-        """Counts the datagrams on one way through a router; None if its link is down."""
+        """Returns a function that counts the datagrams on one way through a router; None if its
+        link is down."""
         if (router, went) in self._down:
             return None
         return partial(self.traffic.count, self.network.way((came, router, went), is_multicast))
 
-    def _port(self, router: str, following: str) -> LinkModel | None:
-        """The link from one router to the next; None when it is perfect."""
+    def _get_link_model(self, router: str, following: str) -> LinkModel | None:
+        """Returns the model of the link from one router to the next; None if it is perfect."""
         name = f"{router}>{following}"
         if name not in self._ports:
             link = self.network.graph.link(router, following)
-            self._ports[name] = self._make(name, link.leaving(router))
+            self._ports[name] = self._make_link_model(name, link.leaving(router))
         return self._ports[name]
 
-    def _make(self, name: str, impairment: Impairment, loss_name: str = "") -> LinkModel | None:
+    def _make_link_model(
+        self, name: str, impairment: Impairment, loss_name: str = ""
+    ) -> LinkModel | None:
         impairment = self._changed.get(name, impairment)
         if impairment.perfect:
             return None

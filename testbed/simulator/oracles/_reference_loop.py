@@ -33,8 +33,8 @@ def epidemic(
     times: Any,
     ends: Any,
 ) -> int:
-    """One epidemic, see `reference.draw`. `key` is a key for `uniform`, whose first numbers are
-    the phases. `in_order` has the nodes by their phases.
+    """Draws one epidemic for `reference.draw`. `key` is a key for `uniform`, whose first numbers
+    are the phases. `in_order` has the nodes by their phases.
 
     Fills `infected_at` and `parent`, and returns the number of datagrams. Their times, and senders
     with targets, are written to `times` and `ends` as far as these reach.

@@ -64,47 +64,52 @@ def draw(
     start together.
     """
     group = nodes, fan_out, topology_aware, subnets, replacement
-    conditions = _typed(*group, loss_ratio, rounds, horizon, crashed, crash_ratio, sources)
-    (key,), (phase,), (in_order,) = _begin(rng, 1, nodes)
-    infected_at, (parent, *scratch) = np.empty(nodes), _scratch(nodes)
+    conditions = _cast_conditions(
+        *group, loss_ratio, rounds, horizon, crashed, crash_ratio, sources
+    )
+    (key,), (phase,), (in_order,) = _draw_keys_and_phases(rng, 1, nodes)
+    infected_at, (parent, *scratch) = np.empty(nodes), _allocate_scratch(nodes)
     given = key, *conditions, phase, in_order, infected_at, parent, tuple(scratch)
-    epidemic: Any = _reference_loop.epidemic if nodes <= SMALL else _compiled()
-    times, ends = _room(epidemic(*given, *_room(0)))
+    epidemic: Any = _reference_loop.epidemic if nodes <= SMALL else _compile_loop()
+    times, ends = _allocate_sends(epidemic(*given, *_allocate_sends(0)))
     epidemic(*given, times, ends)  # the same key draws the same epidemic again
     sends = list(zip(times.tolist(), *ends.T.tolist(), strict=True))
     return Epidemic(infected_at.tolist(), parent.tolist(), sends, phase.tolist())
 
 
 @cache
-def _compiled() -> Any:
+def _compile_loop() -> Any:
     return compiled(_reference_loop.epidemic)
 
 
-def _is_for_python(nodes: int) -> bool:
-    """Whether Python draws so many nodes sooner. It never does once the compiled loop is loaded."""
-    return nodes <= SHORT and not _compiled.cache_info().currsize
+def _is_python_faster(nodes: int) -> bool:
+    """Returns whether plain Python draws this many nodes sooner than Numba. It never does once the
+    compiled loop is loaded."""
+    return nodes <= SHORT and not _compile_loop.cache_info().currsize
 
 
-def _typed(*conditions: Any) -> list[Any]:
-    """The conditions with the types of the loop. Numba would compile it again for 5 and for 5.0."""
+def _cast_conditions(*conditions: Any) -> list[Any]:
+    """Converts an epidemic's conditions to the types of the loop. Numba would compile it again for
+    5 and for 5.0."""
     kinds = int, int, bool, int, bool, float, float, float, int, float, int
     return [kind(value) for kind, value in zip(kinds, conditions, strict=True)]
 
 
-def _begin(rng: Random, runs: int, nodes: int) -> list[Any]:
-    """For each run: its key, the phases of its nodes, and the nodes sorted by phase."""
+def _draw_keys_and_phases(rng: Random, runs: int, nodes: int) -> list[Any]:
+    """Returns three arrays with an entry for each run: its random key, the phases of its nodes, and
+    the nodes sorted by phase."""
     keys = np.array([rng.getrandbits(64) for _ in range(runs)], np.uint64)
     phases = uniforms(keys, nodes)
     return [keys, phases, np.argsort(phases)]
 
 
-def _scratch(nodes: int) -> list[Any]:
-    """Arrays for `parent` and `scratch` of the loop."""
+def _allocate_scratch(nodes: int) -> list[Any]:
+    """Returns empty arrays for the arguments `parent` and `scratch` of the loop."""
     return [np.empty(nodes, kind) for kind in (np.int64, float, np.int64, np.int64, np.int64)]
 
 
-def _room(sends: int) -> tuple[Floats, NDArray[np.int64]]:
-    """Arrays for the times of datagrams, and for their senders and targets."""
+def _allocate_sends(sends: int) -> tuple[Floats, NDArray[np.int64]]:
+    """Returns empty arrays for the times of datagrams, and for their senders and targets."""
     return np.empty(sends), np.empty((sends, 2), np.int64)
 
 
@@ -149,14 +154,20 @@ def sample(
     """Draws `runs` epidemics. The same arguments give the same epidemics."""
     rng = Random(f"{nodes} {fan_out} {seed} {topology_aware}")
     group = nodes, fan_out, topology_aware, subnets, replacement
-    conditions = _typed(*group, loss_ratio, rounds, horizon, crashed, crash_ratio, sources)
-    arrays = [*_begin(rng, runs, nodes), np.empty((runs, nodes)), *_scratch(nodes)]
-    if _is_for_python(runs * nodes):
+    conditions = _cast_conditions(
+        *group, loss_ratio, rounds, horizon, crashed, crash_ratio, sources
+    )
+    arrays = [
+        *_draw_keys_and_phases(rng, runs, nodes),
+        np.empty((runs, nodes)),
+        *_allocate_scratch(nodes),
+    ]
+    if _is_python_faster(runs * nodes):
         epidemic, arrays = _reference_loop.epidemic, [each.tolist() for each in arrays]
     else:
-        epidemic = _compiled()
+        epidemic = _compile_loop()
     keys, phases, orders, infected_at, parent, *scratch = arrays
-    shared: list[Any] = [parent, tuple(scratch), *_room(0)]
+    shared: list[Any] = [parent, tuple(scratch), *_allocate_sends(0)]
     rows = zip(keys, phases, orders, infected_at, strict=True)
     sends = [epidemic(key, *conditions, *own, *shared) for key, *own in rows]
     return Sample(np.sort(infected_at), np.array(sends, float), nodes - crashed)
@@ -166,20 +177,22 @@ def sample(
 def crossings_per_round(
     nodes: int, fan_out: int, subnets: int, loss_ratio: float, runs: int
 ) -> float:
-    """The datagrams between subnets in topology-aware epidemics: the mean of the runs, each until
-    its last infection and for a round at least.
+    """Returns the mean number of datagrams a round between subnets in topology-aware epidemics.
+    Each run counts until its last infection, and for a round at least.
 
     They cannot be taken as a share of all datagrams: a run in which they come late also lasts
     longer. Targets are drawn with replacement, and `subnets` must divide `nodes`.
     """
-    conditions = _typed(nodes, fan_out, True, subnets, True, loss_ratio, np.inf, np.inf, 0, 0, 1)
-    epidemic: Any = _reference_loop.epidemic if _is_for_python(runs * nodes) else _compiled()
-    infected_at, (parent, *scratch) = np.empty(nodes), _scratch(nodes)
-    size, (times, ends), total = nodes // subnets, _room(0), 0.0
-    for key, *phases in zip(*_begin(Random(nodes), runs, nodes), strict=True):
+    conditions = _cast_conditions(
+        nodes, fan_out, True, subnets, True, loss_ratio, np.inf, np.inf, 0, 0, 1
+    )
+    epidemic: Any = _reference_loop.epidemic if _is_python_faster(runs * nodes) else _compile_loop()
+    infected_at, (parent, *scratch) = np.empty(nodes), _allocate_scratch(nodes)
+    size, (times, ends), total = nodes // subnets, _allocate_sends(0), 0.0
+    for key, *phases in zip(*_draw_keys_and_phases(Random(nodes), runs, nodes), strict=True):
         given = key, *conditions, *phases, infected_at, parent, tuple(scratch)
         while (sends := epidemic(*given, times, ends)) > len(times):
-            times, ends = _room(2 * sends)  # the same key draws the same epidemic again
+            times, ends = _allocate_sends(2 * sends)  # the same key draws the same epidemic again
         source, target = ends[:sends].T // size
         rest_of_round = -sends % fan_out  # the reference stops at once, and a host does not
         crossed = np.count_nonzero(source != target) + rest_of_round / size

@@ -37,7 +37,8 @@ class Timers(NamedTuple):
 
 @cache
 def mean_messages(group: int, loss_ratio: float, timers: Timers) -> float:
-    """The mean number of requests and repairs for a packet. Domain: loss_ratio < 1, C1 + C2 > 0."""
+    """Returns the mean number of requests and repairs for a packet. Domain: loss_ratio < 1, C1 + C2
+    > 0."""
     rng = Random(1)
     losers = (
         sum(rng.random() < loss_ratio for _ in range(group - 1))
@@ -47,7 +48,8 @@ def mean_messages(group: int, loss_ratio: float, timers: Timers) -> float:
 
 
 def messages(group: int, losers: int, loss_ratio: float, timers: Timers, rng: Random) -> int:
-    """The requests and repairs until the `losers` have the packet, and no timer is left."""
+    """Simulates the recovery of one packet that `losers` members lack, and returns the number of
+    requests and repairs until no timer is left."""
     backoffs = dict.fromkeys(range(losers), 0)  # of the members without the packet
     due = {member: timers.c1 + timers.c2 * rng.random() for member in backoffs}
     ignores_until = [-inf] * group

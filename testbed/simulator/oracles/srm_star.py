@@ -48,7 +48,7 @@ def sample(
     for start in range(0, runs, _ROWS):
         rows = min(_ROWS, runs - start)
         timers = np.sort(rng.random((rows, group - 1)) * c2 * 2.0**backoff, axis=1)
-        parts.append([_count(timer, suppression) for timer in timers])
+        parts.append([_count_requests(timer, suppression) for timer in timers])
     sent, peak, first = np.array([row for part in parts for row in part], dtype=float).T
     return Requests(sent, peak, first)
 
@@ -56,7 +56,8 @@ def sample(
 _ROWS = 256
 
 
-def _count(timers: NDArray[np.float64], suppression: bool) -> tuple[float, float, float]:
+def _count_requests(timers: NDArray[np.float64], suppression: bool) -> tuple[float, float, float]:
+    """Returns the number of requests, the most within one delay, and the time of the first."""
     if suppression:
         timers = timers[: np.searchsorted(timers, timers[0] + 1.0, side="right")]
     until = np.searchsorted(timers, timers + 1.0, side="right")

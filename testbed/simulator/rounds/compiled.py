@@ -28,7 +28,7 @@ FOREVER = np.iinfo(np.int64).max
 
 
 @compiled
-def _survey(
+def _update_node_bits(
     state: Any,
     susceptible: Any,
     gossips: Any,
@@ -40,8 +40,8 @@ def _survey(
     crash_ratio: float,
     key: Any,
 ) -> tuple[int, int]:
-    """Sets the bits of some nodes for a round. Returns how many are newly infected, and how many
-    gossip."""
+    """Sets the susceptible, gossiping and crashed bits of the nodes from `start` to `stop` for a
+    round. Returns how many are newly infected, and how many gossip."""
     fresh = active = 0
     for first in range(start, stop, 8):
         open_bits = gossip_bits = 0
@@ -65,7 +65,7 @@ def _survey(
 
 
 @compiled
-def _act(
+def _push_and_pull(
     state: Any,
     susceptible: Any,
     gossips: Any,
@@ -80,7 +80,8 @@ def _act(
     pull_success: float,
     key: Any,
 ) -> None:
-    """One round of some nodes. `key` is the key of the round."""
+    """Performs one round's pushes and pulls of the nodes from `start` to `stop`. `key` is the
+    round's random key."""
     nodes = len(state)
     picked = np.empty(fan_out, np.int64)
     for node in range(start, stop):
@@ -114,7 +115,7 @@ def spread(
     keep_nodes: bool = False,
     each: Callable[..., Iterable[Any]] = map,
 ) -> InfectionCurves:
-    """One run. `each` maps a function over shares of the nodes, for example on several
+    """Simulates one run. `each` maps a function over shares of the nodes, for example on several
     processors."""
     rng = np.random.Generator(np.random.SFC64(seed))
     state = np.full(mixing.nodes, SUSCEPTIBLE, dtype=np.int16)
@@ -127,23 +128,23 @@ def spread(
     starts = range(0, mixing.nodes, SHARE)
     shares = [(start, min(start + SHARE, mixing.nodes)) for start in starts]
 
-    def survey(now: int) -> tuple[int, int]:
-        fates = now, own_rounds, mixing.crash_ratio, _key(rng)
-        surveys = list(each(lambda share: _survey(state, *bits, *share, *fates), shares))
+    def survey_nodes(now: int) -> tuple[int, int]:
+        fates = now, own_rounds, mixing.crash_ratio, _draw_key(rng)
+        surveys = list(each(lambda share: _update_node_bits(state, *bits, *share, *fates), shares))
         return sum(fresh for fresh, _ in surveys), sum(active for _, active in surveys)
 
-    def act(now: int) -> None:
-        contact = now, *contacts, *successes, _key(rng)
-        list(each(lambda share: _act(state, *bits[:2], *share, *contact), shares))
+    def run_round(now: int) -> None:
+        contact = now, *contacts, *successes, _draw_key(rng)
+        list(each(lambda share: _push_and_pull(state, *bits[:2], *share, *contact), shares))
 
     now, going, infected, sends = 0, mixing.sources, [mixing.sources], [0]
-    _, active = survey(now)
+    _, active = survey_nodes(now)
     while going and infected[-1] < mixing.alive and now < mixing.max_rounds:
         callers = mixing.alive - infected[-1] + active if mixing.pulls else active
         sends.append(sends[-1] + callers * mixing.fan_out)
-        act(now)
+        run_round(now)
         now += 1
-        fresh, still = survey(now)
+        fresh, still = survey_nodes(now)
         infected.append(infected[-1] + fresh)
         going, active = active + fresh, still
     return InfectionCurves(
@@ -154,5 +155,5 @@ def spread(
     )
 
 
-def _key(rng: np.random.Generator) -> np.uint64:
+def _draw_key(rng: np.random.Generator) -> np.uint64:
     return np.uint64(rng.integers(0, 2**64, dtype=np.uint64))

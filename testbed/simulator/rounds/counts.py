@@ -22,10 +22,10 @@ from testbed.simulator.rounds.parameters import EpidemicParameters
 def spread(mixing: EpidemicParameters, runs: int = 1, seed: int = 0) -> InfectionCurves:
     """Simulates independent runs. Run r of a seed does not depend on the number of runs."""
     seeds = np.random.SeedSequence(seed).spawn(runs)
-    return join(mixing.alive, [_run(mixing, np.random.default_rng(one)) for one in seeds])
+    return join(mixing.alive, [_simulate_run(mixing, np.random.default_rng(one)) for one in seeds])
 
 
-def _run(mixing: EpidemicParameters, rng: np.random.Generator) -> InfectionCurves:
+def _simulate_run(mixing: EpidemicParameters, rng: np.random.Generator) -> InfectionCurves:
     susceptible = mixing.alive - mixing.sources
     cohorts = [mixing.sources]  # gossiping nodes by the round of their infection, oldest first
     gossiping = mixing.sources
@@ -39,9 +39,9 @@ def _run(mixing: EpidemicParameters, rng: np.random.Generator) -> InfectionCurve
         silent = infected[-1] - gossiping
         left = susceptible
         if mixing.pulls:
-            left -= _pulled(mixing, rng, gossiping, susceptible)
+            left -= _draw_pull_infections(mixing, rng, gossiping, susceptible)
         if mixing.pushes:
-            left -= _pushed(mixing, rng, gossiping, susceptible, left)
+            left -= _draw_push_infections(mixing, rng, gossiping, susceptible, left)
         callers = mixing.alive - silent if mixing.pulls else gossiping
         cohorts.append(susceptible - left)
         gossiping += susceptible - left
@@ -51,31 +51,33 @@ def _run(mixing: EpidemicParameters, rng: np.random.Generator) -> InfectionCurve
     return InfectionCurves(mixing.alive, np.array([infected]), np.array([sends]))
 
 
-def _pulled(
+def _draw_pull_infections(
     mixing: EpidemicParameters, rng: np.random.Generator, gossiping: int, susceptible: int
 ) -> int:
-    """The number of susceptible nodes that learn the rumor by asking."""
-    miss = _miss(
+    """Draws the number of susceptible nodes that learn the rumor by a pull in one round."""
+    miss = _compute_miss_probability(
         mixing.nodes - 1, gossiping, mixing.fan_out, mixing.pull_success, mixing.replacement
     )
     return susceptible - int(rng.binomial(susceptible, miss))
 
 
-def _pushed(
+def _draw_push_infections(
     mixing: EpidemicParameters,
     rng: np.random.Generator,
     gossiping: int,
     susceptible: int,
     left: int,
 ) -> int:
-    """How many of the `left` nodes are reached by pushes that go to all `susceptible` nodes of the
-    round."""
+    """Draws how many nodes the pushes of one round infect. `left` of the round's `susceptible`
+    nodes are not infected by a pull already."""
     others, kept = mixing.nodes - 1, 1.0 - mixing.loss_ratio
     if mixing.replacement or mixing.fan_out == 1:
         reached = rng.binomial(gossiping * mixing.fan_out, kept * left / others)
         return distinct(rng, int(reached), left)
     # The number of a node's datagrams that reach susceptible nodes. These nodes are all different.
-    by_hits = rng.multinomial(gossiping, _hits(others, susceptible, mixing.fan_out, kept))
+    by_hits = rng.multinomial(
+        gossiping, _compute_hit_distribution(others, susceptible, mixing.fan_out, kept)
+    )
     new = 0
     for place in range(1, mixing.fan_out + 1):
         # Each further datagram is uniform over the susceptible nodes without the node's earlier
@@ -90,12 +92,16 @@ def _pushed(
 
 # Many runs of a small group need the same numbers again. Without the cache each takes 0.1 ms.
 @lru_cache(maxsize=8192)
-def _miss(others: int, marked: int, fan_out: int, success: float, replacement: bool) -> float:
+def _compute_miss_probability(
+    others: int, marked: int, fan_out: int, success: float, replacement: bool
+) -> float:
     return float(missed(others, marked, fan_out, success, replacement=replacement)[0])
 
 
 @lru_cache(maxsize=8192)
-def _hits(others: int, marked: int, fan_out: int, success: float) -> NDArray[np.float64]:
+def _compute_hit_distribution(
+    others: int, marked: int, fan_out: int, success: float
+) -> NDArray[np.float64]:
     chances = distinct_hits(others, marked, fan_out, success)[0]
     scaled: NDArray[np.float64] = chances / chances.sum()
     return scaled

@@ -32,8 +32,8 @@ class InfectionCurves:
         return len(self.infected)
 
     def rounds_to(self, target: int) -> Floats:
-        """The first round after which `target` nodes are infected, for each run; infinite if there
-        is none."""
+        """Returns the first round after which `target` nodes are infected, for each run; infinite
+        if there is none."""
         reached = self.infected >= target
         first: Floats = reached.argmax(axis=1).astype(np.float64)
         first[~reached.any(axis=1)] = np.inf
@@ -73,13 +73,13 @@ def join(alive: int, parts: list[InfectionCurves]) -> InfectionCurves:
     """Joins blocks of runs. The last values of a block with fewer rounds are repeated."""
     columns = np.arange(max(part.infected.shape[1] for part in parts))
 
-    def stretch(curve: Ints) -> Ints:
+    def pad_curve(curve: Ints) -> Ints:
         return curve.take(columns, axis=1, mode="clip")
 
     rounds = [part.infected_round for part in parts if part.infected_round is not None]
     return InfectionCurves(
         alive,
-        np.concatenate([stretch(part.infected) for part in parts]),
-        np.concatenate([stretch(part.sends) for part in parts]),
+        np.concatenate([pad_curve(part.infected) for part in parts]),
+        np.concatenate([pad_curve(part.sends) for part in parts]),
         np.concatenate(rounds) if rounds else None,
     )

@@ -19,7 +19,7 @@ Floats = NDArray[np.float64]
 def distinct_hits(
     others: int, marked: ArrayLike, fan_out: int, success_ratio: float = 1.0
 ) -> Floats:
-    """The probabilities of 0..fan_out hits, one row for each number in `marked`.
+    """Returns the probabilities of 0..fan_out hits, one row for each number in `marked`.
 
     Domain: 1 <= fan_out <= others, 0 <= marked <= others, 0 <= success_ratio <= 1. The products
     are exact to rounding at any size, where log-gamma loses digits (1e-5 at 2^32 others).
@@ -37,7 +37,7 @@ def distinct_hits(
             left = ups - position if position < hits else others - ups - (position - hits)
             chance *= np.maximum(left, 0.0) / (others - position)
         drawn[:, hits] = chance
-    return drawn @ _thinning(fan_out, success_ratio)
+    return drawn @ _make_thinning_matrix(fan_out, success_ratio)
 
 
 def missed(
@@ -48,7 +48,8 @@ def missed(
     *,
     replacement: bool = False,
 ) -> Floats:
-    """The probability that none of a node's targets is a marked one that is reached.
+    """Returns the probability that a node reaches no marked target in a round, for each number in
+    `marked`.
 
     With `replacement` the targets may repeat. Domain: as `distinct_hits`, and fan_out may exceed
     the others when targets repeat.
@@ -63,7 +64,7 @@ def missed(
 
 
 def check_fan_out(others: int, fan_out: int) -> None:
-    """Raises ValueError when so many distinct targets cannot be drawn."""
+    """Raises ValueError if `fan_out` distinct targets cannot be drawn from `others` nodes."""
     if not 1 <= fan_out <= others:
         raise ValueError(f"fan_out = {fan_out} is not within 1..{others}, the number of others")
 
@@ -74,8 +75,9 @@ def check_ratio(name: str, ratio: float) -> None:
         raise ValueError(f"{name} = {ratio} is not within 0..1")
 
 
-def _thinning(fan_out: int, success_ratio: float) -> Floats:
-    """Row h: the probabilities of 0..fan_out successes out of h trials."""
+def _make_thinning_matrix(fan_out: int, success_ratio: float) -> Floats:
+    """Returns the matrix whose row h has the probabilities of 0..fan_out successes out of h
+    trials."""
     table = np.zeros((fan_out + 1, fan_out + 1))
     for tried in range(fan_out + 1):
         for kept in range(tried + 1):

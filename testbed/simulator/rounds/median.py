@@ -28,15 +28,15 @@ class MedianOutcome:
 
 
 def spread(nodes: int, runs: int, seed: int, *, most: int = 0) -> MedianOutcome:
-    """Draws runs of one rumor that starts at one node. `most` is the limit, 0 for the protocol's
-    own."""
+    """Simulates runs of one rumor that starts at one node. `most` is the limit of the median
+    counter, or 0 for the protocol's default."""
     rng = np.random.default_rng(seed)
-    outcomes = [_run(nodes, rng, most or limit(nodes)) for _ in range(runs)]
+    outcomes = [_simulate_run(nodes, rng, most or limit(nodes)) for _ in range(runs)]
     sent, missed, rounds = (np.array(column) for column in zip(*outcomes, strict=True))
     return MedianOutcome(sent.astype(np.float64), missed, rounds)
 
 
-def _run(nodes: int, rng: np.random.Generator, most: int) -> tuple[int, int, int]:
+def _simulate_run(nodes: int, rng: np.random.Generator, most: int) -> tuple[int, int, int]:
     state = np.zeros(nodes, dtype=np.int64)  # a counter in state B
     cooled = np.zeros(nodes, dtype=np.int64)
     state[0] = 1

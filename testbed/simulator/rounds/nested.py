@@ -72,7 +72,8 @@ class NestedParameters:
 
 
 def two_subnets(nodes: int) -> tuple[tuple[int, ...], ...]:
-    """The levels of two subnets of equal size, the second one larger by 1 if nodes is odd."""
+    """Returns the levels of two subnets of equal size, the second one larger by 1 if nodes is
+    odd."""
     return ((nodes // 2, nodes - nodes // 2),)
 
 
@@ -85,7 +86,7 @@ def spread(nested: NestedParameters, runs: int = 1, seed: int = 0) -> tuple[Infe
     check_memory(nested.nodes, 26 + 16 * len(nested.levels))
     parts, crossings = [], []
     for size, rng in blocks(runs, nested.nodes, seed):
-        people, crossed = _block(nested, size, rng)
+        people, crossed = _simulate_block(nested, size, rng)
         parts.append(people.outcome(keep_nodes=False))
         crossings.append(crossed)
     length = max(part.shape[1] for part in crossings)
@@ -93,7 +94,7 @@ def spread(nested: NestedParameters, runs: int = 1, seed: int = 0) -> tuple[Infe
     return join(nested.nodes - nested.crashed, parts), np.concatenate(padded)
 
 
-def _block(
+def _simulate_block(
     nested: NestedParameters, runs: int, rng: np.random.Generator
 ) -> tuple[Population, Ints]:
     nodes = nested.nodes
@@ -103,7 +104,7 @@ def _block(
     first = np.arange(runs, dtype=np.int64) * nodes
     sources = np.flatnonzero(~dead) if nested.saturated else first
     people = Population(runs, nodes, dead.ravel(), sources, run_on=nested.saturated)
-    starts, sizes = _groups(nested)
+    starts, sizes = _tabulate_groups(nested)
     crossings = [np.zeros((runs, len(nested.levels)), dtype=np.int64)]
     while len(people.active) and people.round < nested.max_rounds:
         sends = people.gossiping * nested.fan_out
@@ -113,7 +114,7 @@ def _block(
             senders = np.repeat(people.active[start : start + CHUNK], nested.fan_out)
             base = people.base(senders)
             me = senders - base
-            targets = _targets(nested, rng, me, starts, sizes)
+            targets = _draw_targets(nested, rng, me, starts, sizes)
             for level in range(len(nested.levels)):
                 outside = starts[level][targets] != starts[level][me]
                 crossed[:, level] += people.per_run(senders.compress(outside))
@@ -126,8 +127,8 @@ def _block(
     return people, np.stack(crossings, axis=1)
 
 
-def _groups(nested: NestedParameters) -> tuple[list[Ints], list[Ints]]:
-    """For each level and node: the first number of the node's group, and the group's size."""
+def _tabulate_groups(nested: NestedParameters) -> tuple[list[Ints], list[Ints]]:
+    """Returns the first node and the size of each node's group, for each level."""
     starts, sizes = [], []
     for level in nested.levels:
         members = np.asarray(level, dtype=np.int64)
@@ -136,14 +137,15 @@ def _groups(nested: NestedParameters) -> tuple[list[Ints], list[Ints]]:
     return starts, sizes
 
 
-def _targets(
+def _draw_targets(
     nested: NestedParameters,
     rng: np.random.Generator,
     me: Ints,
     starts: list[Ints],
     sizes: list[Ints],
 ) -> Ints:
-    """One target for each sender: uniform in a ring between an inner and an outer group."""
+    """Draws one target for each sender, uniformly from the ring between an inner and an outer
+    group."""
     inner_start, inner_size = me, np.ones_like(me)
     outer_start, outer_size = np.zeros_like(me), np.full_like(me, nested.nodes)
     if nested.aware:

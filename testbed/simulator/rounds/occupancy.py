@@ -25,7 +25,8 @@ _BELOW = 4.0
 
 
 def distinct(rng: np.random.Generator, balls: int, cells: int) -> int:
-    """Draws the number of cells hit at least once. Domain: balls >= 0, cells >= 1 if balls."""
+    """Draws the number of cells that `balls` uniformly thrown balls hit at least once. Domain:
+    balls >= 0, cells >= 1 if balls."""
     hit = 0
     while True:
         if balls <= 1 or cells == 1:
@@ -37,14 +38,14 @@ def distinct(rng: np.random.Generator, balls: int, cells: int) -> int:
         if cells <= _FEW:
             counts = rng.multinomial(balls, np.full(cells, 1.0 / cells))
             return hit + int(np.count_nonzero(counts))
-        placed, empty = _poisson_cells(rng, min(balls, _DEEP * cells), cells)
+        placed, empty = _place_poisson_balls(rng, min(balls, _DEEP * cells), cells)
         hit += cells - empty
         # Only the remaining balls that find an empty cell matter.
         balls = int(rng.binomial(balls - placed, empty / cells)) if empty else 0
         cells = empty
 
 
-def _poisson_cells(rng: np.random.Generator, balls: int, cells: int) -> tuple[int, int]:
+def _place_poisson_balls(rng: np.random.Generator, balls: int, cells: int) -> tuple[int, int]:
     """Puts a Poisson number of balls into each cell. Returns the total, at most `balls`, and the
     number of empty cells.
 
@@ -58,7 +59,7 @@ def _poisson_cells(rng: np.random.Generator, balls: int, cells: int) -> tuple[in
         empty = 0
         while left:
             # The number of cells with exactly `held` balls, among those with `held` or more.
-            share = chance / rest if rest > 1e-3 else _ratio(mean, held)
+            share = chance / rest if rest > 1e-3 else _compute_poisson_hazard(mean, held)
             here = int(rng.binomial(left, share))
             if held == 0:
                 empty = here
@@ -71,8 +72,9 @@ def _poisson_cells(rng: np.random.Generator, balls: int, cells: int) -> tuple[in
             return total, empty
 
 
-def _ratio(mean: float, held: int) -> float:
-    """P(X = held) / P(X >= held) for a Poisson X, by its series: exact far out in the tail."""
+def _compute_poisson_hazard(mean: float, held: int) -> float:
+    """Returns P(X = held) / P(X >= held) for a Poisson X. The series is exact far out in the
+    tail."""
     term, total = 1.0, 1.0
     for more in range(held + 1, held + 200):
         term *= mean / more

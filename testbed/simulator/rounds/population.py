@@ -31,9 +31,8 @@ class Population:
     def __init__(
         self, runs: int, nodes: int, dead: Bools, sources: Ints, *, run_on: bool = False
     ) -> None:
-        """`dead` [runs * nodes] nodes can never be infected, and `sources` are infected at the
-        start. With `run_on`, a run continues when all nodes are infected.
-        """
+        """`dead` marks the nodes, of all runs * nodes, that can never be infected. `sources` are
+        infected at the start. With `run_on`, a run continues when all nodes are infected."""
         self.runs, self.nodes, self.run_on = runs, nodes, run_on
         self.round = 0
         self.state = np.full(runs * nodes, SUSCEPTIBLE, dtype=np.int16)
@@ -47,7 +46,7 @@ class Population:
         self.gossiping = reached
         """The number of active nodes in each run."""
         self._infected, self._sends = [reached], [np.zeros(runs, dtype=np.int64)]
-        self._close(reached)
+        self._end_finished_runs(reached)
 
     @property
     def silent(self) -> Ints:
@@ -55,23 +54,23 @@ class Population:
         return self._infected[-1] - self.gossiping
 
     def per_run(self, ids: Ints) -> Ints:
-        """How many of the nodes belong to each run."""
+        """Counts how many of the nodes `ids` belong to each run."""
         if self.runs == 1:
             return np.array([len(ids)])
         return np.bincount(ids // self.nodes, minlength=self.runs)
 
     def base(self, ids: Ints) -> Ints | int:
-        """For each node, the number of the first node in its run."""
+        """Returns for each of the nodes `ids` the number of the first node in its run."""
         return 0 if self.runs == 1 else ids // self.nodes * self.nodes
 
     def drop(self, gone: Bools) -> None:
-        """Stops these active nodes."""
+        """Stops the gossip of the active nodes that the mask `gone` marks."""
         if gone.any():
             self.gossiping = self.gossiping - self.per_run(self.active.compress(gone))
             self.active = self.active.compress(~gone)
 
     def susceptible(self, ids: Ints) -> Ints:
-        """Those of the nodes that can still be infected."""
+        """Returns the nodes among `ids` that can still be infected."""
         return ids.compress(self.state.take(ids) == SUSCEPTIBLE)
 
     def infect(self, targets: Ints) -> Ints:
@@ -96,9 +95,9 @@ class Population:
         self._infected.append(reached)
         self._sends.append(self._sends[-1] + sends)
         self.active = np.concatenate([self.active, new])
-        self._close(reached)
+        self._end_finished_runs(reached)
 
-    def _close(self, reached: Ints) -> None:
+    def _end_finished_runs(self, reached: Ints) -> None:
         over = self.gossiping == 0
         if not self.run_on:
             over |= reached == self.alive
@@ -108,11 +107,12 @@ class Population:
             self.active = self.going_on(self.active)
 
     def going_on(self, ids: Ints) -> Ints:
-        """Those of the nodes whose runs are not over."""
+        """Returns the nodes among `ids` whose runs are not over."""
         return ids.compress(~self.done.take(ids // self.nodes)) if self.done.any() else ids
 
     def outcome(self, *, keep_nodes: bool) -> InfectionCurves:
-        """The curves so far. With `keep_nodes`, also the round of each node's infection."""
+        """Returns the infection curves so far. With `keep_nodes`, they include the round of each
+        node's infection."""
         return InfectionCurves(
             self.alive,
             np.stack(self._infected, axis=1),

@@ -115,7 +115,9 @@ def spread(rumor: RumorParameters, runs: int = 1, seed: int = 0) -> RumorOutcome
     # Bytes for a node: 4 for state, counter and round, and some ten numbers of 8 bytes for the
     # calls, partners and updates of a cycle.
     check_memory(rumor.nodes, 90)
-    parts = [_Block(rumor, size, rng).outcome() for size, rng in blocks(runs, rumor.nodes, seed)]
+    parts = [
+        _Block(rumor, size, rng).simulate_runs() for size, rng in blocks(runs, rumor.nodes, seed)
+    ]
     return RumorOutcome(
         *(
             np.concatenate([getattr(part, field.name) for part in parts])
@@ -139,12 +141,12 @@ class _Block:
         self.cycles = np.zeros(runs, dtype=np.int64)
         self.useful_cycles = np.zeros(runs, dtype=np.int64)
 
-    def outcome(self) -> RumorOutcome:
+    def simulate_runs(self) -> RumorOutcome:
         cycle = 0
         hot = np.flatnonzero(self.state == _HOT)
         while len(hot):
             cycle += 1
-            self._cycle(cycle, hot)
+            self._run_cycle(cycle, hot)
             hot = np.flatnonzero(self.state == _HOT)
             self.cycles[hot // self.rumor.nodes] = cycle
         alive = self.rumor.nodes - self.rumor.crashed
@@ -161,9 +163,9 @@ class _Block:
             (self.cycles + 1).astype(np.float64),
         )
 
-    def _cycle(self, cycle: int, hot: Ints) -> None:
+    def _run_cycle(self, cycle: int, hot: Ints) -> None:
         rumor = self.rumor
-        sender, receiver = self._flows(hot)
+        sender, receiver = self._draw_updates(hot)
         self.updates += np.bincount(sender // rumor.nodes, minlength=self.runs)
         arrived = self.state[receiver] != _DEAD
         if rumor.loss_ratio:
@@ -179,8 +181,9 @@ class _Block:
         self.state[new] = _HOT
         self.learned[new] = cycle
 
-    def _flows(self, hot: Ints) -> tuple[Ints, Ints]:
-        """The updates of the cycle: (sender, receiver) of each."""
+    def _draw_updates(self, hot: Ints) -> tuple[Ints, Ints]:
+        """Draws the conversations of a cycle, and returns the senders and the receivers of its
+        updates."""
         rumor = self.rumor
         callers = hot
         if rumor.protocol != "push":
@@ -201,8 +204,8 @@ class _Block:
         return sender, receiver
 
     def _lose_interest(self, useful: Ints, tested: Ints) -> None:
-        """Updates the interest of the senders. They are given for each contact, so a node may
-        appear several times."""
+        """Updates the senders' counters, and removes the senders that lose interest. `useful` and
+        `tested` have the sender of each such contact, so a node may appear several times."""
         rumor = self.rumor
         losing = np.zeros(len(self.state), dtype=np.bool_)
         losing[tested] = True

@@ -60,19 +60,20 @@ def spread(
     check_memory(mixing.nodes, _BYTES[mixing.protocol] + kept)
     parts = []
     for size, rng in blocks(runs, mixing.nodes, seed):
-        parts.append(_block(mixing, size, rng).outcome(keep_nodes=keep_nodes))
+        parts.append(_simulate_block(mixing, size, rng).outcome(keep_nodes=keep_nodes))
     return join(mixing.alive, parts)
 
 
 def blocks(runs: int, nodes: int, seed: int) -> Iterator[tuple[int, np.random.Generator]]:
-    """Cuts the runs into blocks, each with its own generator: (runs of the block, generator)."""
+    """Splits the runs into blocks, and yields each block's number of runs and its own random
+    generator."""
     size = max(1, min(runs, _BLOCK // nodes))
     children = np.random.SeedSequence(seed).spawn(-(-runs // size))
     for number, child in enumerate(children):
         yield min(size, runs - number * size), np.random.Generator(np.random.SFC64(child))
 
 
-def _block(mixing: EpidemicParameters, runs: int, rng: np.random.Generator) -> Population:
+def _simulate_block(mixing: EpidemicParameters, runs: int, rng: np.random.Generator) -> Population:
     first = np.arange(runs, dtype=np.int64)[:, None] * mixing.nodes
     dead = np.zeros((runs, mixing.nodes), dtype=np.bool_)
     dead[:, mixing.alive :] = True
@@ -93,48 +94,49 @@ def _block(mixing: EpidemicParameters, runs: int, rng: np.random.Generator) -> P
             gossips[people.active] = True
             left = people.going_on(people.susceptible(left))
             new += [
-                people.infect(learned) for learned in _pulls(mixing, people, left, gossips, rng)
+                people.infect(learned)
+                for learned in _draw_pulls(mixing, people, left, gossips, rng)
             ]
             callers = np.where(people.done, 0, mixing.alive - people.silent)
         else:
             callers = people.gossiping
         if mixing.pushes:
-            new += [people.infect(hit) for hit in _pushes(mixing, people, rng)]
+            new += [people.infect(hit) for hit in _draw_pushes(mixing, people, rng)]
         people.end_round(
             np.concatenate(new) if new else np.empty(0, np.int64), callers * mixing.fan_out
         )
     return people
 
 
-def _pushes(
+def _draw_pushes(
     mixing: EpidemicParameters, people: Population, rng: np.random.Generator
 ) -> Iterator[Ints]:
-    """The nodes that the active ones' datagrams reach, chunk by chunk."""
+    """Yields the nodes that the pushes of the active nodes reach, chunk by chunk."""
     for start in range(0, len(people.active), CHUNK):
         senders = people.active[start : start + CHUNK]
-        targets = _targets(mixing, people, senders, rng).ravel()
+        targets = _draw_targets(mixing, people, senders, rng).ravel()
         if mixing.loss_ratio:
             targets = targets.compress(rng.random(len(targets)) >= mixing.loss_ratio)
         yield targets
 
 
-def _pulls(
+def _draw_pulls(
     mixing: EpidemicParameters,
     people: Population,
     left: Ints,
     gossips: NDArray[np.bool_],
     rng: np.random.Generator,
 ) -> Iterator[Ints]:
-    """The susceptible nodes that learn the rumor by asking, chunk by chunk."""
+    """Yields the susceptible nodes that learn the rumor by a pull, chunk by chunk."""
     for start in range(0, len(left), CHUNK):
         askers = left[start : start + CHUNK]
-        answers = gossips.take(_targets(mixing, people, askers, rng))
+        answers = gossips.take(_draw_targets(mixing, people, askers, rng))
         if mixing.loss_ratio:
             answers &= rng.random(answers.shape) < mixing.pull_success
         yield askers.compress(answers.any(axis=0))
 
 
-def _targets(
+def _draw_targets(
     mixing: EpidemicParameters, people: Population, ids: Ints, rng: np.random.Generator
 ) -> Ints:
     base = people.base(ids)

@@ -31,7 +31,7 @@ class Log(io.TextIOBase):
 
 @contextmanager
 def capture_output(most: int = MOST) -> Iterator[Log]:
-    """Keeps what is printed in this context."""
+    """Redirects standard output to a `Log`, which keeps its first `most` characters."""
     log = Log(most)
     with redirect_stdout(log):
         yield log

@@ -34,8 +34,8 @@ class _NestedSchedule(Schedule):
 def play(
     plugin: Plugin, options: Any, nodes: int, payload: bytes = PAYLOAD, groups: _Groups = ()
 ) -> Sandbox:
-    """A few rounds of one multicast, without faults. `groups` has the `View.groups` of each node;
-    by default all nodes share one subnet."""
+    """Runs a few rounds of one multicast without faults, and returns the sandbox. `groups` has the
+    `View.groups` of each node; by default all nodes share one subnet."""
     schedule = _NestedSchedule(nodes=nodes, delay_s=0.001, payloads=(payload,), groups=groups)
     world = Sandbox(plugin, options, schedule)
     world.advance(ROUNDS * ROUND_S)
@@ -43,23 +43,24 @@ def play(
 
 
 def hides_payloads(plugin: Plugin, options: Any, nodes: int = NODES, groups: _Groups = ()) -> bool:
-    """Whether nodes deliver although nobody sends the payload as it is. Messages that depend on
-    the payload, but not up to its last byte, have cut it short: that is a mistake."""
+    """Returns whether nodes deliver although nobody sends the payload as it is. Messages that
+    depend on the payload, but not up to its last byte, have cut it short: that is a mistake."""
     if plugin.protocol.ENCODES or plugin.protocol.AGREES:
         return False
     world = play(plugin, options, nodes, groups=groups)
-    bodies = _bodies(world)
+    bodies = _list_sent_bodies(world)
     unfounded = any(at.kind == "deliver" and at.text for at in world.history)
     if not unfounded or any(PAYLOAD in body for body in bodies):
         return False
 
-    def changes_with(payload: bytes) -> bool:
-        return _bodies(play(plugin, options, nodes, payload, groups)) != bodies
+    def changes_sent_bodies(payload: bytes) -> bool:
+        return _list_sent_bodies(play(plugin, options, nodes, payload, groups)) != bodies
 
-    return changes_with(PAYLOAD[:-1] + b"!") or not changes_with(PAYLOAD.upper())
+    return changes_sent_bodies(PAYLOAD[:-1] + b"!") or not changes_sent_bodies(PAYLOAD.upper())
 
 
 def warning(protocol: str) -> str:
+    """Returns the warning about a protocol that never sends the source's bytes."""
     return (
         f"{protocol} never sends the source's bytes, so its deliveries are not checked and no "
         "claim or bound can hold; pass the payload on, or set ENCODES = True if it compresses, "
@@ -67,5 +68,5 @@ def warning(protocol: str) -> str:
     )
 
 
-def _bodies(world: Sandbox) -> list[bytes]:
+def _list_sent_bodies(world: Sandbox) -> list[bytes]:
     return [each.message.body for _, each in world.actions if isinstance(each, Send | Broadcast)]

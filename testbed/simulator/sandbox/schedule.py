@@ -85,8 +85,8 @@ class Schedule:
 
 
 def draw(rng: Random, least: int = NODES.start) -> Schedule:
-    """Draws a schedule with at least so many nodes. A third of them have no loss, and a third have
-    no crashes."""
+    """Draws a fault schedule with `least` nodes or more. A third of the schedules have no loss, and
+    a third have no crashes."""
     nodes = max(least, rng.choice(NODES))
     times = sorted(rng.uniform(0.0, CALM_S) for _ in range(rng.randint(1, 8)))
     sources = [rng.randrange(nodes) for _ in range(rng.randint(1, 2))]

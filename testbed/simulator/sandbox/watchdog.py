@@ -19,10 +19,10 @@ def time_limit(patience_s: float | None = None) -> Iterator[None]:
     """Raises `Hung` in code that takes too long: by default, more than `PATIENCE_S`. Only the
     processor time of this process counts, so a busy machine ends nothing."""
 
-    def ring(_number: int, _frame: FrameType | None) -> None:
+    def raise_hung(_number: int, _frame: FrameType | None) -> None:
         raise Hung
 
-    before = signal.signal(signal.SIGVTALRM, ring)
+    before = signal.signal(signal.SIGVTALRM, raise_hung)
     signal.setitimer(signal.ITIMER_VIRTUAL, patience_s or PATIENCE_S)
     try:
         yield
@@ -33,11 +33,12 @@ def time_limit(patience_s: float | None = None) -> Iterator[None]:
 
 @contextmanager
 def call_time_limit(files: Collection[str]) -> Iterator[None]:
-    """Raises `Hung` in a call of these files' code that takes too long, whatever else goes on."""
+    """Raises `Hung` if a single call of the code in `files` takes over `PATIENCE_S` of processor
+    time. The total time is not limited."""
     seen: FrameType | None = None
     looks = 0
 
-    def look(_number: int, frame: FrameType | None) -> None:
+    def sample_stack(_number: int, frame: FrameType | None) -> None:
         nonlocal seen, looks
         call = None
         while frame is not None:
@@ -49,7 +50,7 @@ def call_time_limit(files: Collection[str]) -> Iterator[None]:
         if call is not None and looks >= PATIENCE_S:
             raise Hung
 
-    before = signal.signal(signal.SIGVTALRM, look)
+    before = signal.signal(signal.SIGVTALRM, sample_stack)
     signal.setitimer(signal.ITIMER_VIRTUAL, 1.0, 1.0)
     try:
         yield
@@ -59,8 +60,8 @@ def call_time_limit(files: Collection[str]) -> Iterator[None]:
 
 
 def describe_hang(error: Hung, *files: str) -> str:
-    """`on_round took over 5 s; is there a loop that never ends? (mine.py, line 12)`. The loop is in
-    one of these files."""
+    """Describes where the code in `files` hung:
+    `on_round took over 5 s; is there a loop that never ends? (mine.py, line 12)`."""
     trace = error.__traceback__
     while trace is not None and trace.tb_frame.f_code.co_filename not in files:
         trace = trace.tb_next

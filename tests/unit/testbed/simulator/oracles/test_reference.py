@@ -136,7 +136,7 @@ def test_python_and_numba_draw_the_same_epidemics(
 ) -> None:
     found = []
     for python in (False, True):
-        monkeypatch.setattr(reference, "_is_for_python", lambda _, python=python: python)
+        monkeypatch.setattr(reference, "_is_python_faster", lambda _, python=python: python)
         sample.cache_clear()
         found.append(sample(9, runs=50, **conditions))  # type: ignore[arg-type]
     assert (found[0].infected_at == found[1].infected_at).all()

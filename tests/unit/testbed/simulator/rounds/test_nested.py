@@ -58,10 +58,10 @@ def test_targets_follow_the_rule_of_every_level(
     setting = NestedParameters(levels=levels, aware=aware)
     table = choices(levels, aware)
     assert table.sum(axis=1) == pytest.approx(np.ones(setting.nodes))
-    starts, sizes = nested._groups(setting)
+    starts, sizes = nested._tabulate_groups(setting)
     p_values = []
     for me in range(setting.nodes):
-        targets = nested._targets(
+        targets = nested._draw_targets(
             setting, np.random.default_rng(me), np.full(3000, me), starts, sizes
         )
         seen = np.bincount(targets, minlength=setting.nodes)

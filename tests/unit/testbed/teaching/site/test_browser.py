@@ -32,7 +32,7 @@ def recorded() -> str:
 
     class Hashed(multicast.Watched):
         def pack(self) -> None:
-            rows = [(*row[:-1], trace_recorder._about(row[-1])) for row in self.rows()]
+            rows = [(*row[:-1], trace_recorder._extract_fields(row[-1])) for row in self.rows()]
             found.append(sha256(repr(rows).encode()).hexdigest())
             super().pack()
 
