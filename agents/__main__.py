@@ -47,6 +47,7 @@ def main(arguments: list[str] | None = None) -> int:
 
 
 def parse(arguments: list[str] | None) -> argparse.Namespace:
+    """Parses the command line of an agent that is started by hand."""
     parser = argparse.ArgumentParser(
         prog="python -m agents", description="Runs one node of a gossip group on this machine."
     )
@@ -88,7 +89,8 @@ def parse(arguments: list[str] | None) -> argparse.Namespace:
 
 
 def play(given: argparse.Namespace) -> None:
-    """Runs the node until SIGINT or SIGTERM. Raises `OptionError` or `OSError`, one line each."""
+    """Runs the node until SIGINT or SIGTERM. Raises `OptionError` or `OSError` with a one-line
+    message."""
     hosts = (
         AddressTable.load(given.hosts) if given.hosts else AddressTable.make(given.peers.split(","))
     )
@@ -141,7 +143,7 @@ def play(given: argparse.Namespace) -> None:
 
 
 def begin(kept: StableStorage, given: argparse.Namespace, group: str) -> int:
-    """Returns how often the node has started before, according to its stored values.
+    """Counts this start in the node's stable storage, and returns the number of earlier starts.
 
     Raises `OptionError` if another group stored them, because its values mean something else.
     """
@@ -157,7 +159,7 @@ def begin(kept: StableStorage, given: argparse.Namespace, group: str) -> int:
 
 
 def split(text: str) -> tuple[str, str]:
-    """`fan_out=3` as name and value. Raises `OptionError`."""
+    """Splits a setting such as `fan_out=3` into name and value. Raises `OptionError`."""
     name, equals, value = text.partition("=")
     if not equals:
         raise OptionError(f"--set {text!r}: write KEY=VALUE")

@@ -10,7 +10,8 @@ from agents.options import OptionError
 
 @lru_cache(maxsize=4)  # the nodes of a process share it
 def parse(text: str, nodes: int) -> tuple[tuple[NodeId, ...], ...]:
-    """The neighbours of every node. Raises `OptionError` for a wrong line.
+    """Parses an edge list, and returns the neighbours of every node. Raises `OptionError` for a
+    wrong line.
 
     An edge goes both ways. `#` begins a comment, and `{}` is NetworkX's edge without data.
     `parse("0 1\\n1 2", 3) = ((1,), (0, 2), (1,))`.

@@ -22,7 +22,7 @@ _CO_VARARGS = 0x04
 
 
 def defines(cls: type, name: str) -> bool:
-    """Whether the class itself, and not only a base, has this hook."""
+    """Returns whether the class itself, and not only a base class, defines the hook `name`."""
     if name not in vars(cls):
         return False
     member = vars(cls)[name]
@@ -30,11 +30,14 @@ def defines(cls: type, name: str) -> bool:
         return type(member) in CONSTANTS[name]
     if name in CLASS_METHODS and not isinstance(member, classmethod | staticmethod):
         return False
-    return _accepts(member, (METHODS | CLASS_METHODS)[name] + (type(member) is not staticmethod))
+    return _accepts_arguments(
+        member, (METHODS | CLASS_METHODS)[name] + (type(member) is not staticmethod)
+    )
 
 
-def _accepts(function: Any, arguments: int) -> bool:
-    """Whether it is a function, perhaps a decorated one, that takes so many arguments."""
+def _accepts_arguments(function: Any, arguments: int) -> bool:
+    """Returns whether `function` is a function, perhaps a decorated one, that can be called with
+    this number of positional arguments."""
     if not (callable(function) or isinstance(function, classmethod)):
         return False
     while hasattr(function, "__wrapped__"):
@@ -65,14 +68,15 @@ def get_hook(protocol: type, name: str) -> Any:
 
 
 def is_gossiping(node: object) -> bool:
-    """Calls that hook of a node's protocol."""
+    """Calls the hook `is_gossiping` of a protocol object, and ignores other members of that
+    name."""
     method = vars(find_owner(type(node), "is_gossiping"))["is_gossiping"]
     return bool(method.__get__(node, type(node))())
 
 
 def uncover_mixins(protocol: type) -> None:
-    """Gives a protocol those members of its mixins that our own hooks would hide, as in
-    `class Mine(Protocol, Mixin)`."""
+    """Copies to a protocol class the members of its mixins that the hooks of `Protocol` would hide,
+    as in `class Mine(Protocol, Mixin)`."""
     for name in NAMES:
         owners = [cls for cls in protocol.__mro__ if name in vars(cls)]
         theirs = next((cls for cls in owners if not cls.__module__.startswith("agents.")), None)

@@ -31,24 +31,24 @@ _NAMES: dict[str, dict[str, str]] = {}
 
 
 def lazy_exports(package: str, names: Collection[str], *modules: str) -> Callable[[str], Any]:
-    """A `__getattr__` for a package. It takes each of `names` from the first of its `modules` that
-    has the name, and imports no module before that."""
+    """Returns a `__getattr__` for a package. It takes each of `names` from the first of `modules`
+    that has the name, and imports no module before that."""
 
-    def export(name: str) -> Any:
+    def load_export(name: str) -> Any:
         if name not in names:
             raise AttributeError(f"module {package!r} has no attribute {name!r}")
-        return _first(package, name, [f"{package}.{module}" for module in modules])
+        return _get_from_first_module(package, name, [f"{package}.{module}" for module in modules])
 
-    return export
+    return load_export
 
 
 def add_old_names(top: str, table: Mapping[str, str]) -> None:
-    """Makes the table of the top-level package `top` work from now on."""
+    """Makes the old names in `table` importable from the top-level package `top`."""
 
-    def in_full(name: str) -> str:
+    def qualify_name(name: str) -> str:
         return name if name.startswith((":", "agents.", "topologies.")) else f"{top}.{name}"
 
-    modules = {f"{top}.{old}": in_full(new) for old, new in table.items() if ":" not in old}
+    modules = {f"{top}.{old}": qualify_name(new) for old, new in table.items() if ":" not in old}
     _MODULES.update(modules)
     for old, new in modules.items():
         # `from old_package import module` asks for the module in the package's new place.
@@ -60,16 +60,18 @@ def add_old_names(top: str, table: Mapping[str, str]) -> None:
     for old, new in table.items():
         module, colon, name = old.partition(":")
         if colon:
-            _NAMES.setdefault(f"{top}.{module}", {})[name] = " ".join(map(in_full, new.split()))
+            _NAMES.setdefault(f"{top}.{module}", {})[name] = " ".join(
+                map(qualify_name, new.split())
+            )
     for module in _NAMES.keys() & sys.modules.keys():
         if module.partition(".")[0] == top:
-            _add_names(sys.modules[module])
+            _install_old_names(sys.modules[module])
     if Finder not in sys.meta_path:
         sys.meta_path.insert(0, Finder)
 
 
 def new_name(name: str) -> str | None:
-    """The name that a module has today; None if it did not move."""
+    """Returns the present name of a module that has moved; None if it did not move."""
     old, rest = name, ""
     while old not in _MODULES:
         old, dot, last = old.rpartition(".")
@@ -81,8 +83,8 @@ def new_name(name: str) -> str | None:
 
 
 def also_a_module(function: _Function) -> _Function:
-    """For a function that a top-level package exports under the old name of a module. Its
-    attributes are those of the module, so the name serves both uses."""
+    """Wraps a function that a top-level package exports under the old name of a module. The wrapper
+    has the module's attributes, so the name serves both uses."""
     return cast(_Function, _FunctionAndModule(function))
 
 
@@ -101,22 +103,22 @@ class _FunctionAndModule:
     def __reduce__(self) -> str:
         return str(self.__name__)
 
-    def _module(self) -> ModuleType:
+    def _import_module(self) -> ModuleType:
         return import_module(f"{self.__module__.partition('.')[0]}.{self.__name__}")
 
     def __getattr__(self, name: str) -> Any:
         if name.startswith("__") and name not in ("__all__", "__file__", "__path__", "__spec__"):
             return getattr(vars(self).get("__wrapped__"), name)
-        return getattr(self._module(), name)
+        return getattr(self._import_module(), name)
 
     def __setattr__(self, name: str, value: Any) -> None:
         if name.startswith("__"):
             vars(self)[name] = value
         else:
-            setattr(self._module(), name, value)
+            setattr(self._import_module(), name, value)
 
     def __delattr__(self, name: str) -> None:
-        delattr(self._module(), name)
+        delattr(self._import_module(), name)
 
 
 class Finder:
@@ -156,7 +158,7 @@ class Loader:
             parent.__class__ = KeepsFunctions
 
     def get_code(self, name: str) -> Any:
-        """The code that `python -m` runs."""
+        """Returns the code that `python -m` runs."""
         return cast(Any, self.found.loader).get_code(self.found.name)
 
 
@@ -181,11 +183,12 @@ class _LoaderOfNames:
     def exec_module(self, module: ModuleType) -> None:
         module.__loader__ = cast(ModuleSpec, module.__spec__).loader = self._loader
         self._loader.exec_module(module)
-        _add_names(module)
+        _install_old_names(module)
 
 
-def _add_names(module: ModuleType) -> None:
-    """Names whose targets are in other modules are looked up on first use, which loads those."""
+def _install_old_names(module: ModuleType) -> None:
+    """Adds a module's old names to it. A name whose target is in another module is looked up on
+    first use, which loads that module."""
     here, names = module.__name__, _NAMES[module.__name__]
     for old, target in names.items():
         place, _, new = target.partition(":")
@@ -199,7 +202,7 @@ def _add_names(module: ModuleType) -> None:
             setattr(module, old, getattr(import_module(place), new))
     exported = vars(module).get("__getattr__")
 
-    def old_name(name: str) -> Any:
+    def resolve_old_name(name: str) -> Any:
         if exported and name in vars(module).get("__all__", ()):
             return exported(name)
         if name in names:
@@ -207,14 +210,16 @@ def _add_names(module: ModuleType) -> None:
             return getattr(import_module(place), new)
         if f"{here}.{name}" in _MODULES:
             return import_module(f"{here}.{name}")
-        return _first(here, name, [] if _is_no_name(module, name) else names.get("*", "").split())
+        return _get_from_first_module(
+            here, name, [] if _is_dunder_or_submodule(module, name) else names.get("*", "").split()
+        )
 
-    vars(module)["__getattr__"] = old_name
+    vars(module)["__getattr__"] = resolve_old_name
 
 
-def _is_no_name(module: ModuleType, name: str) -> bool:
-    """Whether Python only asks for one of its own attributes, or for a module that is not loaded
-    yet. No further module must be loaded to answer that."""
+def _is_dunder_or_submodule(module: ModuleType, name: str) -> bool:
+    """Returns whether `name` is one of Python's own attributes, no identifier, or a submodule of
+    this package. No further module must be loaded to look for such a name."""
     from importlib.util import find_spec
 
     if name.startswith("__") or not name.isidentifier():
@@ -222,7 +227,9 @@ def _is_no_name(module: ModuleType, name: str) -> bool:
     return "__path__" in vars(module) and find_spec(f"{module.__name__}.{name}") is not None
 
 
-def _first(asked: str, name: str, modules: Sequence[str]) -> Any:
+def _get_from_first_module(asked: str, name: str, modules: Sequence[str]) -> Any:
+    """Returns `name` from the first of `modules` that has it. Otherwise raises the `AttributeError`
+    of the module `asked`."""
     for module in map(import_module, modules):
         if name in vars(module) or name in _NAMES.get(module.__name__, ()):
             return getattr(module, name)

@@ -27,7 +27,7 @@ PIECE_BYTES = MAX_BODY - 12
 
 
 def body_bytes(message: Message, payload_bytes: int, encodes: bool) -> int:
-    """The true size of a message's body in a run with such payloads.
+    """Returns the true size of a message's body in a run with such payloads.
 
     If the protocol `encodes` its payloads, the stand-in cannot be found. The body of each message
     with `DATA` then grows in proportion: half a stand-in is half a payload.
@@ -41,7 +41,8 @@ def body_bytes(message: Message, payload_bytes: int, encodes: bool) -> int:
 
 
 def wire_bytes(body: int) -> int:
-    """The bytes of all datagrams for a body of this size, without the headers of IP and UDP.
+    """Returns the bytes of all datagrams for a body of this size, without the headers of IP and
+    UDP.
 
     `wire_bytes(131_072) = 136_168`, in 98 packets.
     """
@@ -51,5 +52,6 @@ def wire_bytes(body: int) -> int:
 
 
 def packets(size: int) -> int:
-    """The number of packets for these `wire_bytes`. All but the last have `MAX_DATAGRAM` bytes."""
+    """Returns the number of packets for a message of `size` bytes on the wire. All but the last
+    have `MAX_DATAGRAM` bytes."""
     return -(-size // MAX_DATAGRAM)

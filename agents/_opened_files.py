@@ -66,7 +66,7 @@ _real_path: Callable[[str], str] = cache(os.path.realpath)
 
 
 def start() -> None:
-    """Makes the log. Without it, nothing is recorded."""
+    """Creates the log of file accesses. Without it, nothing is recorded."""
     global _log
     if _log < 0:
         import tempfile  # a driver has its log already, and starts sooner without this module
@@ -83,10 +83,10 @@ def for_child() -> dict[str, Any]:
 
 
 def watch(file: str | os.PathLike[str]) -> None:
-    """Records from now on the files that this code opens, and the modules that it imports."""
+    """Begins to record the files that the code in `file` opens, and the modules that it imports."""
     if _log >= 0:
         if not _watched:  # a hook cannot be removed, and slows each audited call a little
-            sys.addaudithook(_audit)
+            sys.addaudithook(_handle_audit_event)
         _watched.add(os.path.realpath(file))
 
 
@@ -113,7 +113,7 @@ def opened_by(file: str | os.PathLike[str]) -> dict[str, str]:
 
 
 def has_read_data(file: str | os.PathLike[str]) -> bool:
-    """Whether a watched file or its modules have read anything but modules."""
+    """Returns whether a watched file or its modules have read anything but modules."""
     return any(not path.endswith(".py") for path in opened_by(file))
 
 
@@ -149,7 +149,7 @@ def _read_log() -> None:
         _accesses.setdefault(reader, {})[Access(*access)] = modified_ns
 
 
-def _audit(event: str, arguments: tuple[Any, ...]) -> None:
+def _handle_audit_event(event: str, arguments: tuple[Any, ...]) -> None:
     if event in _EVENTS:
         with suppress(OSError, TypeError, ValueError):  # a descriptor, or no possible path
             frame = _find_reader(sys._getframe(1), event)
@@ -168,8 +168,8 @@ def _get_package(frame: FrameType) -> str:
 
 
 def _find_reader(frame: FrameType | None, event: str) -> FrameType | None:
-    """The frame of the watched file that has made this call through libraries; None if the testbed
-    has made it, or a library for its own import or for a traceback."""
+    """Returns the frame of the watched file that has made this call through libraries; None if the
+    testbed has made it, or a library for its own import or for a traceback."""
     while frame is not None and _real_path(frame.f_code.co_filename) not in _watched:
         package, function = _get_package(frame), frame.f_code.co_name
         if package in (*_PACKAGES, "linecache") or function == "<module>":
@@ -185,8 +185,8 @@ def _find_reader(frame: FrameType | None, event: str) -> FrameType | None:
 
 
 def _classify_read(frame: FrameType | None) -> str:
-    """The kind of a read by this frame; "" if the user's own script has called it, as to store its
-    results. That is no part of an experiment."""
+    """Returns `READ` or `READ_AT_IMPORT` for a read by this frame. Returns "" if the user's own
+    script is the caller, because its reads are no part of an experiment."""
     while frame is not None and _get_package(frame) not in _PACKAGES:
         if frame.f_code.co_name == "<module>" and frame.f_code.co_filename != "<string>":
             return READ_AT_IMPORT if _real_path(frame.f_code.co_filename) in _watched else ""
@@ -200,16 +200,16 @@ def _record_event(reader: str, read: str, event: str, arguments: tuple[Any, ...]
         flags = arguments[2] if event == "open" else os.O_RDWR
         typed = source_from_cache(typed) if typed.endswith(".pyc") else typed
         if flags & (os.O_WRONLY | os.O_RDWR) and typed != ":memory:":
-            _record(reader, WRITE, os.path.dirname(typed))
+            _record_access(reader, WRITE, os.path.dirname(typed))
         if flags & (os.O_WRONLY | os.O_APPEND | os.O_TRUNC | os.O_EXCL):
             _written.add((reader, os.path.abspath(typed)))
         elif (reader, os.path.abspath(typed)) not in _written:
-            _record(reader, read, typed)
+            _record_access(reader, read, typed)
     elif event == "os.mkdir":
-        _record(reader, MAKE, typed)
-        _record(reader, WRITE, os.path.dirname(os.path.normpath(typed)))
+        _record_access(reader, MAKE, typed)
+        _record_access(reader, WRITE, os.path.dirname(os.path.normpath(typed)))
     elif event in _SCANS:
-        _record(reader, LIST, typed, "*")
+        _record_access(reader, LIST, typed, "*")
     elif event == "glob.glob/2":
         _record_glob(reader, os.fsdecode(arguments[2] or ""), typed)
     else:
@@ -221,10 +221,12 @@ def _record_glob(reader: str, root: str, pattern: str) -> None:
     folder = os.path.dirname(pattern)
     while any(wildcard in folder for wildcard in "*?["):
         folder = os.path.dirname(folder)
-    _record(reader, LIST, os.path.join(root, folder), pattern.removeprefix(folder).lstrip("/"))
+    _record_access(
+        reader, LIST, os.path.join(root, folder), pattern.removeprefix(folder).lstrip("/")
+    )
 
 
-def _record(reader: str, kind: str, typed: str, pattern: str = "") -> None:
+def _record_access(reader: str, kind: str, typed: str, pattern: str = "") -> None:
     path, is_read = os.path.abspath(typed), kind in (READ, READ_AT_IMPORT)
     access = Access(kind, path, "" if os.path.isabs(typed) else os.getcwd(), pattern)
     if (reader, access) in _logged or (is_read and not os.path.isfile(path)):

@@ -27,7 +27,8 @@ class Unknown(BaseException):
 
 
 def divide(hosts: AddressTable, sizes: str) -> AddressTable:
-    """The table with subnets of these sizes, such as "8,8". Raises `OptionError`."""
+    """Returns the address table divided into subnets of these sizes, such as "8,8". Raises
+    `OptionError`."""
     numbers = [int(size) if size.strip().isdecimal() else 0 for size in sizes.split(",")]
     if 0 in numbers or sum(numbers) != len(hosts):
         raise OptionError(f"--subnets {sizes}: give sizes that add up to the {len(hosts)} nodes")
@@ -38,14 +39,15 @@ def divide(hosts: AddressTable, sizes: str) -> AddressTable:
 
 
 def guarded_view(hosts: AddressTable, node: int, protocol: str, options: Any) -> View:
-    """The view of a node that was given no subnets. Reading them may raise `Unknown`."""
+    """Returns the view of a node that was given no subnets. Reading the view's subnets may raise
+    `Unknown`."""
     view = hosts.view(node)
     option, value = _WITHOUT_EFFECT.get(protocol, ("", ""))
     if getattr(options, option, None) == value:
         return view
 
     @cache
-    def check() -> None:
+    def require_single_subnet() -> None:
         half = len(hosts) // 2
         remedy = f"give their sizes in the order of the peers: --subnets {len(hosts) - half},{half}"
         if not all(map(_is_on_link, hosts.sockets)):
@@ -54,19 +56,19 @@ def guarded_view(hosts: AddressTable, node: int, protocol: str, options: Any) ->
 
     class Guarded(tuple[range, ...]):
         def __iter__(self) -> Iterator[range]:
-            check()
+            require_single_subnet()
             return super().__iter__()
 
         def __getitem__(self, index: Any) -> Any:
             if index != -1:  # the last group is everyone
-                check()
+                require_single_subnet()
             return super().__getitem__(index)
 
     return View(node, Guarded(view.groups), Guarded(view.subnets))
 
 
 def _is_on_link(peer: tuple[str, int]) -> bool:
-    """Whether the kernel reaches a peer without a router. No packet is sent."""
+    """Returns whether the kernel reaches a peer without a router. No packet is sent."""
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
         probe.setsockopt(socket.SOL_SOCKET, socket.SO_DONTROUTE, 1)
         return probe.connect_ex(peer) == 0

@@ -23,15 +23,16 @@ def _protect_callers_folders() -> None:
         _chown_bytecode(int(user), int(group))
     os.environ["PYTHONDONTWRITEBYTECODE"] = "1"
     # Numba writes beside the source. Matplotlib writes into the home, which `sudo -E` keeps.
-    if not _is_roots(os.environ.get("NUMBA_CACHE_DIR") or __file__):
+    if not _is_owned_by_root(os.environ.get("NUMBA_CACHE_DIR") or __file__):
         os.environ["NUMBA_CACHE_DIR"] = f"{ROOT_CACHE}/numba"
     names = ("MPLCONFIGDIR", "HOME", "XDG_CACHE_HOME", "XDG_CONFIG_HOME")
-    if not all(_is_roots(os.environ[name]) for name in names if os.environ.get(name)):
+    if not all(_is_owned_by_root(os.environ[name]) for name in names if os.environ.get(name)):
         os.environ["MPLCONFIGDIR"] = f"{ROOT_CACHE}/matplotlib"
 
 
 def _chown_bytecode(user: int, group: int) -> None:
-    """Gives the user what Python has compiled of the user's files before it got here."""
+    """Makes the user the owner of the bytecode that root has cached for modules in the user's
+    folders."""
     for module in list(sys.modules.values()):
         with suppress(AttributeError, OSError, TypeError):
             # Not by getattr, which would load a lazy module.
@@ -42,8 +43,8 @@ def _chown_bytecode(user: int, group: int) -> None:
                         os.lchown(path, user, group)
 
 
-def _is_roots(path: str) -> bool:
-    """Whether root owns the path or, if it does not exist, the nearest folder above it."""
+def _is_owned_by_root(path: str) -> bool:
+    """Returns whether root owns the path or, if it does not exist, the nearest folder above it."""
     place = Path(os.path.abspath(path))
     return next(os.stat(p) for p in (place, *place.parents) if os.path.exists(p)).st_uid == 0
 

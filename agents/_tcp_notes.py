@@ -8,5 +8,6 @@ UNITS = ("packets", "bytes")
 
 
 def name(direction: str, unit: str, *, data: bool = False) -> str:
-    """For example `tcp_tx_bytes`. With `data`, only the packets of messages with data count."""
+    """Returns the name of a TCP note, such as `tcp_tx_bytes`. With `data`, the note counts only the
+    packets of messages with data."""
     return f"tcp_{direction}_{'data_' if data else ''}{unit}"

@@ -7,7 +7,8 @@ from types import CodeType, ModuleType
 
 
 def run_as_module(module: ModuleType, source: str | bytes | CodeType, file: str) -> ModuleType:
-    """Fills an empty module, which stays in `sys.modules`. Raises whatever the source raises.
+    """Executes `source` in an empty module, which stays in `sys.modules`. Raises whatever the
+    source raises.
 
     Source that is not compiled yet gets lazy annotations, as this file has.
     """

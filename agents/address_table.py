@@ -83,15 +83,15 @@ class AddressTable:
         return Sockets(self.packed, self.port)
 
     def address(self, node: NodeId) -> str:
-        """The address of a node in 0..N-1."""
+        """Returns the IPv4 address of a node in 0..N-1."""
         return inet_ntoa(self.packed[4 * node : 4 * node + 4])
 
     def view(self, node: NodeId) -> View:
-        """The node's view of the other nodes."""
+        """Returns a node's `View`: its nested groups, and all subnets."""
         return View(node, self.groups[self.member[node]], self.subnets)
 
     def member_of(self, node: NodeId) -> tuple[int, int]:
-        """The groups of `agents.groups` that the node is a member of: everyone, and its subnet."""
+        """Returns the numbers of a node's two multicast groups: "all", and its own subnet."""
         return multicast.ALL, multicast.own(self.view(node))
 
     def save(self, path: Path) -> None:

@@ -50,7 +50,8 @@ class OptionInfo:
     honoured_by: tuple[str, ...] = ()
 
     def accepts(self, value: Any) -> bool:
-        """Whether a value has the right type and is in the domain. Strings are not converted."""
+        """Returns whether a value has the right type and is in the domain. Strings are not
+        converted."""
         if self.choices:
             return value in self.choices
         if isinstance(value, bool):
@@ -64,10 +65,13 @@ class OptionInfo:
         )
 
     def refusal(self, value: Any) -> str:
-        """The message for a wrong value: `share = 2: give a number from 0 to 1 (default 0.5)`."""
+        """Returns the error message for a wrong value:
+        `share = 2: give a number from 0 to 1 (default 0.5)`."""
         notes = [] if self.unit in ("", *self.name.split("_")) else [f"unit: {self.unit}"]
         notes += [] if self.default in (None, "") else [f"default {self.default_words}"]
-        remedy = f"{_guess(str(value), map(str, self.choices))}give {self.domain_words}"
+        remedy = (
+            f"{_format_close_matches(str(value), map(str, self.choices))}give {self.domain_words}"
+        )
         remedy += f" ({', '.join(notes)})" if notes else ""
         quotes = "; write it without quotes" if self._accepts_unquoted(value) else ""
         return f"{self.name} = {value!r}: {remedy}{quotes}"
@@ -145,11 +149,11 @@ def describe(cls: type[Any]) -> list[OptionInfo]:
     A field that was not made with `option` has no unit and takes any value of its default's type.
     Raises `OptionError` for one without a default.
     """
-    return [*_known(cast(Hashable, cls)).values()]
+    return [*_collect_option_infos(cast(Hashable, cls)).values()]
 
 
 @cache  # an agent asks at every run, and an experiment for every cell
-def _known(kind: Hashable) -> Mapping[str, OptionInfo]:
+def _collect_option_infos(kind: Hashable) -> Mapping[str, OptionInfo]:
     cls, infos = cast(type[Any], kind), {}
     for f in fields(cls):
         if f.default is MISSING:
@@ -164,7 +168,7 @@ def make(cls: type[T], values: Mapping[str, Any]) -> T:
 
     Raises `OptionError` for an unknown name, a wrong type or a value outside its domain.
     """
-    known = _known(cast(Hashable, cls))
+    known = _collect_option_infos(cast(Hashable, cls))
     for name in values:
         if name not in known:
             raise OptionError(f"no option {name!r}; {suggest_names(name, known, None)}")
@@ -174,7 +178,7 @@ def make(cls: type[T], values: Mapping[str, Any]) -> T:
 def parse(info: OptionInfo, value: Any) -> Any:
     """Converts a value or its text to the option's type and checks its domain."""
     try:
-        converted = _convert(info.kind, value)
+        converted = _convert_value(info.kind, value)
     except (TypeError, ValueError, OverflowError):
         raise OptionError(info.refusal(value)) from None
     if not info.accepts(converted):
@@ -183,17 +187,19 @@ def parse(info: OptionInfo, value: Any) -> Any:
 
 
 def suggest_names(name: str, known: Iterable[str], most: int | None = LISTED) -> str:
-    """The remedy for a wrong name. It lists the first `most` known names, or all for None.
+    """Returns the remedy for a wrong name: similar names, and the first `most` known names (all for
+    None).
 
     suggest_names("pusj", ["push", "pull"]) = "did you mean push? there are pull, push"
     """
     names = sorted(set(known))
     listed = names[:most]
     more = f" and {len(names) - len(listed)} more" if listed != names else ""
-    return f"{_guess(name, names)}there are {', '.join(listed) or 'none'}{more}"
+    return f"{_format_close_matches(name, names)}there are {', '.join(listed) or 'none'}{more}"
 
 
-def _guess(name: str, known: Iterable[str]) -> str:
+def _format_close_matches(name: str, known: Iterable[str]) -> str:
+    """Returns "did you mean ...? " with the known names that resemble `name`; "" if none does."""
     from difflib import get_close_matches  # takes memory in every agent, so only on this path
 
     # Wrong capitals are the most common mistake, and difflib would count each as a difference.
@@ -202,8 +208,9 @@ def _guess(name: str, known: Iterable[str]) -> str:
     return f"did you mean {' or '.join(matches)}? " if matches else ""
 
 
-def _convert(kind: type, value: Any) -> Any:
-    """Raises TypeError, ValueError or OverflowError if the value is not of that kind."""
+def _convert_value(kind: type, value: Any) -> Any:
+    """Converts a value or its text to `kind`. Raises TypeError, ValueError or OverflowError if that
+    is impossible."""
     if kind is bool:
         text = str(value).lower()
         if text not in TRUE and text not in FALSE:

@@ -44,17 +44,19 @@ class Receipts:
         """Whether a delivery could still lack a copy. If not, `receive` need not be called."""
 
     def receive(self, message: Message) -> None:
-        """A message arrived."""
+        """Counts the copies of payloads in a message that has arrived."""
         if self._payloads is not None or message.DATA:
-            self._count((message.origin, message.sequence), bytes(message.body))
+            self._count_copies((message.origin, message.sequence), bytes(message.body))
 
     def has_payload(self, message: Message) -> bool:
-        """Whether a message carries a payload, and not just could."""
+        """Returns whether a message has `DATA` and contains a payload. If the protocol's payloads
+        cannot be found, `DATA` is enough."""
         payloads = self._payloads
         return message.DATA and (payloads is None or any(each in message.body for each in payloads))
 
     def withhold(self, actions: Actions) -> Actions:
-        """The actions of a node that passes nothing on: all but its sends of payloads."""
+        """Returns the actions without their sends of payloads, for a node that passes nothing
+        on."""
         return [
             action
             for action in actions
@@ -62,12 +64,14 @@ class Receipts:
         ]
 
     def restore(self, values: Iterable[tuple[str, bytes]]) -> None:
-        """The node gets its stored values back, each with its key."""
+        """Counts the copies of payloads in the stored keys and values that a restarted node gets
+        back."""
         for key, value in values:
-            self._count(key, bytes(value))
+            self._count_copies(key, bytes(value))
 
     def deliver(self, id: MessageId) -> str:
-        """The node delivers a multicast. Returns why that is no delivery, or "" if it is one."""
+        """Checks a delivery against the received copies. Returns an error message if the node lacks
+        a copy for it, and otherwise ""."""
         if not self.searching or id.origin == self._me:
             return ""
         if self._deliveries < self._copies:
@@ -83,7 +87,7 @@ class Receipts:
             "if the protocol encodes them"
         )
 
-    def _count(self, name: object, body: bytes) -> None:
+    def _count_copies(self, name: object, body: bytes) -> None:
         copies = 1 if self._payloads is None else sum(map(body.count, self._payloads))
         if not copies:
             return

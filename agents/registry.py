@@ -59,7 +59,7 @@ def load(name: str) -> Plugin:
     or if its file fails or breaks the rules above.
     """
     if name not in _loaded:  # an agent calls this for every run, and looking at the disk is slow
-        _loaded[name] = _find(name)
+        _loaded[name] = _find_plugin(name)
     return _loaded[name]
 
 
@@ -76,7 +76,7 @@ def forget_edited(*, everything: bool = False) -> None:
         del _texts[name]
 
 
-def _find(name: str) -> Plugin:
+def _find_plugin(name: str) -> Plugin:
     if name.endswith(".py") or "/" in name:
         try:
             path = Path(name).expanduser().resolve()
@@ -86,11 +86,11 @@ def _find(name: str) -> Plugin:
             what = str(error)
         if what:
             raise OptionError(f"protocol {name!r}: {what}; give the path of a protocol")
-        return _inspect(path, _execute(path))
+        return _make_plugin(path, _load_module(path))
     if name not in names():
         raise OptionError(f"protocol {name!r}: not found; {suggest_names(name, names(), None)}")
     path = FOLDER / f"{name}.py"
-    return _inspect(path, _execute(path))
+    return _make_plugin(path, _load_module(path))
 
 
 def check_types(plugins: Iterable[Plugin]) -> None:
@@ -113,11 +113,11 @@ def check_types(plugins: Iterable[Plugin]) -> None:
 
 
 def check_among_shipped(plugin: Plugin) -> None:
-    """The same for a protocol and all that are shipped."""
+    """Raises `OptionError` if a protocol uses a message TYPE of a shipped protocol."""
     check_types([*(load(other) for other in names() if other != plugin.name), plugin])
 
 
-def _execute(path: Path) -> ModuleType:
+def _load_module(path: Path) -> ModuleType:
     """Imports a shipped protocol; runs any other file as a module of its own, on no search path."""
     module = ModuleType(f"protocol:{path}")
     try:
@@ -142,7 +142,9 @@ def _execute(path: Path) -> ModuleType:
         ) from error
 
 
-def _inspect(path: Path, module: ModuleType) -> Plugin:
+def _make_plugin(path: Path, module: ModuleType) -> Plugin:
+    """Finds the one protocol class in a module, and checks its options and messages. Raises
+    `OptionError`."""
     classes = [
         value
         for value in vars(module).values()
@@ -163,7 +165,7 @@ def _inspect(path: Path, module: ModuleType) -> Plugin:
         raise OptionError(
             f"protocol {path}: Options is not a dataclass; put @dataclass(frozen=True) above it"
         )
-    _number(protocol.MESSAGES, path.stem)
+    _assign_message_types(protocol.MESSAGES, path.stem)
     messages: dict[int, type[Message]] = {}
     for message in protocol.MESSAGES:
         number = message.TYPE
@@ -185,7 +187,7 @@ OWN = range(0x80, 0x100)
 """The numbers for messages of users' protocols. No shipped protocol has one of them."""
 
 
-def _number(messages: Sequence[type[Message]], protocol: str) -> None:
+def _assign_message_types(messages: Sequence[type[Message]], protocol: str) -> None:
     """Gives a TYPE to each message without one.
 
     It depends on the names only, so every agent finds the same one. And messages of two protocols

@@ -13,12 +13,13 @@ NAMELESS = MessageId(-1, 0)
 
 
 def due_ns(index: int, interval_s: float, warm_up_s: float = 0.0) -> int:
-    """When a source sends its multicast number `index` (from 0), since the start of the run."""
+    """Returns when a source sends its multicast number `index` (from 0), since the start of the
+    run."""
     return round((warm_up_s + index * interval_s) * 1e9)
 
 
 def payload(texts: str, size: int, index: int, source: NodeId) -> bytes:
-    """The payload of a source's multicast number `index` (from 0). `texts` are separated by
+    """Returns the payload of a source's multicast number `index` (from 0). `texts` are separated by
     semicolons and sent in turn, and `{node}` stands for the source's number. Without texts, it is
     `size` zeros, or the stand-in of `agents._large_messages`.
 
@@ -31,8 +32,8 @@ def payload(texts: str, size: int, index: int, source: NodeId) -> bytes:
 
 
 def fixed_parts(texts: str, size: int) -> frozenset[bytes]:
-    """Bytes of which each `payload` has one, whatever its source: for a text, the longest part
-    without `{node}`.
+    """Returns byte strings of which every `payload` contains one, whatever its source. For a text,
+    that is its longest part without `{node}`.
 
     `fixed_parts("put a={node}; delete a", 64) = {b"put a=", b"delete a"}`.
     """
@@ -43,7 +44,8 @@ def fixed_parts(texts: str, size: int) -> frozenset[bytes]:
 
 
 def due_by(time_ns: int, interval_s: float, messages: int, warm_up_s: float = 0.0) -> int:
-    """The number of a source's multicasts that are due by a time: `due_by(10**9, 0.4, 9) = 3`.
+    """Returns the number of a source's multicasts that are due by a time:
+    `due_by(10**9, 0.4, 9) = 3`.
 
     A node that starts again continues with the next one. Multicasts that were due before are left
     out.
@@ -52,7 +54,8 @@ def due_by(time_ns: int, interval_s: float, messages: int, warm_up_s: float = 0.
 
 
 def named(me: NodeId, actions: Actions) -> MessageId:
-    """The id of the multicast that these actions begin; `NAMELESS` if they do not contain it."""
+    """Returns the id of the multicast that node `me` begins with these actions; `NAMELESS` if no
+    action names it."""
     for action in actions:
         if isinstance(action, Deliver | Lost) and action.id.origin == me:
             return action.id

@@ -55,13 +55,13 @@ class Timing:
         self.due = self._first
 
     def stands_still(self, protocol: Protocol) -> bool:
-        """Whether time passes only from round to round for a protocol. A protocol with timers needs
-        the time between rounds."""
+        """Returns whether a protocol's clock advances only from round to round. That holds in the
+        mode `sync` unless the protocol has timers, which need the time between rounds."""
         return self.mode == "sync" and type(protocol).on_timer is Protocol.on_timer
 
     @property
     def began(self) -> float:
-        """When the present round began, if `stands_still`."""
+        """The time at which the present round began. It is valid only if `stands_still`."""
         return self.due - self.round_s
 
     def infect(self, now: float) -> bool:
@@ -74,7 +74,7 @@ class Timing:
         return True
 
     def resume(self, now: float) -> None:
-        """The node starts again. Rounds that were due before `now` are left out.
+        """Schedules the first round of a node that restarts at `now`. Earlier rounds are left out.
 
         `sync` keeps to the common multiples of the period; `free` and `poisson` draw anew from now
         on.

@@ -135,6 +135,8 @@ class Trace:
         type: int = 0,
         reason: int = 0,
     ) -> None:
+        """Appends a record of an event. The module's docstring says which fields each event
+        uses."""
         self.put(
             time_ns,
             value,
@@ -167,7 +169,8 @@ class Trace:
         type: int,
         reason: int,
     ) -> None:
-        """Like `write`, for frequent events: all fields are given, in the order of the record."""
+        """Appends a record, given all its fields in the order of the file. It is faster than
+        `write`."""
         os.write(
             self._fd,
             RECORD.pack(
@@ -189,6 +192,7 @@ class Trace:
         )
 
     def note(self, run: int, time_ns: int, name: str, value: float) -> None:
+        """Appends a record with a protocol's named value. The name is cut to 20 bytes."""
         record = bytearray(RECORD.pack(time_ns, value, run, *(0,) * 7, Event.note, 0, 0, 0))
         NAME.pack_into(record, NAME_OFFSET, name.encode()[: NAME.size])
         os.write(self._fd, record)

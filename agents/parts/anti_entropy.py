@@ -61,7 +61,7 @@ class Page(NamedTuple):
 
 
 def read(body: bytes) -> Page:
-    """Decodes a datagram. Raises `ValueError` if it is malformed."""
+    """Decodes the body of an anti-entropy datagram. Raises `ValueError` if it is malformed."""
     if len(body) < HEAD.size:
         raise ValueError(f"{len(body)} bytes; the head takes {HEAD.size}")
     checksum, flags, *places = HEAD.unpack_from(body)
@@ -81,32 +81,35 @@ class AntiEntropy:
         """Whether the caller (True) and the other node (False) send entries."""
 
     def call(self, now_ms: int) -> Page:
-        """Opens a conversation."""
+        """Returns the first datagram of a conversation that this node opens."""
         compare, checksum = self._compare, self._replica.checksum
         shown, entries = TOP, list[Entry]()
         if not self._shows[True]:
             shown = BOTTOM
         elif compare != "checksum":
             oldest = now_ms - self._recent_ms if compare == "recent" else 0
-            shown, entries = self._below(TOP, lambda id: True, oldest)
+            shown, entries = self._collect_entries_below(TOP, lambda id: True, oldest)
         return Page(checksum, True, compare == "full", shown, TOP, entries)
 
     def answer(self, page: Page, old: Callable[[MessageId], bool]) -> Page | None:
         """Returns the next datagram of a conversation, or None if it is over. The replica must
-        already hold the entries of the last one."""
+        already hold the entries of `page`. `old` says whether the node knew an update before
+        now."""
         checksum = self._replica.checksum
         if not page.whole and page.checksum == checksum:
             return None
         shown, entries = BOTTOM, list[Entry]()
         if self._shows[not page.by_caller]:
             theirs = {entry.id for entry in page.entries}
-            shown, entries = self._below(page.heard, lambda id: id not in theirs and old(id))
+            shown, entries = self._collect_entries_below(
+                page.heard, lambda id: id not in theirs and old(id)
+            )
         if not entries and page.shown == BOTTOM:
             return None
         whole = page.whole or self._compare != "peel_back"
         return Page(checksum, not page.by_caller, whole, shown, page.shown, entries)
 
-    def _below(
+    def _collect_entries_below(
         self, place: Place, told: Callable[[MessageId], bool], oldest: int = 0
     ) -> tuple[Place, list[Entry]]:
         """Returns the youngest entries below a place that fit into one datagram, and the place down

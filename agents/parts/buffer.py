@@ -68,6 +68,7 @@ class Held:
         self.sends = 0
 
     def entry(self) -> Entry:
+        """Returns the rumor as an entry of a bundle, with its present age."""
         return Entry(self.id, self.hop, self.hold.age, self.priority, self.payload)
 
 
@@ -103,11 +104,11 @@ class Buffer:
             limit = bundles.MAX_PAYLOAD
             raise ValueError(f"payload of {len(payload)} bytes; choose at most {limit}")
         priority = id.sequence % self.options.priority_levels
-        self._add(Entry(id, 0, 0, priority, payload), now)
-        return [Deliver(id), *self._evict()]
+        self._add_rumor(Entry(id, 0, 0, priority, payload), now)
+        return [Deliver(id), *self._evict_overflow()]
 
     def hear(self, message: Message, now: float) -> Actions:
-        """Takes a received bundle. New rumors are delivered and kept. Another copy of a known
+        """Handles a received bundle: delivers and keeps its new rumors. Another copy of a known
         rumor can only increase its age."""
         try:
             entries = bundles.unpack(message.body)
@@ -118,17 +119,18 @@ class Buffer:
         for entry in entries:
             if entry.id in self.known:
                 again += 1
-                self._heard(entry)
+                self._update_age(entry)
                 continue
             hop = min(entry.hop + 1, MAX_HOP)
-            self._add(entry._replace(hop=hop), now)
+            self._add_rumor(entry._replace(hop=hop), now)
             done.append(Deliver(entry.id, hop))
         if again:
             done.append(Note(DUPLICATES, again))
-        return [*done, *self._evict()]
+        return [*done, *self._evict_overflow()]
 
     def begin_round(self, k: int) -> Actions:
-        """The packet of the node's k-th round, sent to each of its targets."""
+        """Ages all buffered rumors, and sends the packet of the node's k-th round to each
+        target."""
         if not self.held:
             return ()
         for each in self.held.values():
@@ -140,21 +142,21 @@ class Buffer:
         chosen, left = ranked[:limit], ranked[limit:]
         top = max((each.priority for each in left), default=-1)
         done: list[Action] = [Note(INVERSIONS, sum(each.priority < top for each in chosen))]
-        packet = self._packet(chosen, k)
+        packet = self._make_bundles(chosen, k)
         for target in self.draw():
             done += [Send(target, message) for message in packet]
             before = len(chosen)
-            chosen = [each for each in chosen if self._goes_on(each)]
+            chosen = [each for each in chosen if self._count_send(each)]
             if len(chosen) < before:
-                packet = self._packet(chosen, k)
+                packet = self._make_bundles(chosen, k)
         self.held = {id: each for id, each in self.held.items() if each.hold.active}
         return done
 
     def ranked(self, policy: str) -> list[Held]:
-        """The rumors in the buffer, sorted by a policy."""
+        """Returns the rumors in the buffer, sorted by a policy."""
         chance = self.rng.random
 
-        def key(each: Held) -> tuple[float, ...]:
+        def make_sort_key(each: Held) -> tuple[float, ...]:
             if policy == "most_recent":
                 return (-each.since, chance())
             if policy == "oldest_first":
@@ -165,22 +167,22 @@ class Buffer:
                 return (each.sends, chance())
             return (chance(),)
 
-        return sorted(self.held.values(), key=key)
+        return sorted(self.held.values(), key=make_sort_key)
 
-    def _add(self, entry: Entry, now: float) -> None:
+    def _add_rumor(self, entry: Entry, now: float) -> None:
         self.known.add(entry.id)
         hold = self.retention.hold(entry.age)
         if hold.active:
             self.held[entry.id] = Held(entry, hold, now)
 
-    def _heard(self, entry: Entry) -> None:
+    def _update_age(self, entry: Entry) -> None:
         each = self.held.get(entry.id)
         if each is not None:
             each.hold.heard(entry.age)
             if not each.hold.active:
                 del self.held[entry.id]
 
-    def _evict(self) -> list[Note]:
+    def _evict_overflow(self) -> list[Note]:
         """Removes the last rumors in the order of `eviction` if the buffer is too full."""
         limit = self.options.buffer_limit
         if len(self.held) <= limit:
@@ -190,10 +192,11 @@ class Buffer:
             del self.held[each.id]
         return [Note(AGE_AT_LOSS, each.hold.age) for each in lost]
 
-    def _goes_on(self, each: Held) -> bool:
+    def _count_send(self, each: Held) -> bool:
+        """Counts one sent copy of a rumor. Returns whether the node may send more in this round."""
         each.sends += 1
         return each.hold.sent(self.rng)
 
-    def _packet(self, chosen: Iterable[Held], k: int) -> list[Message]:
+    def _make_bundles(self, chosen: Iterable[Held], k: int) -> list[Message]:
         bodies = bundles.pack(each.entry() for each in chosen)
         return [self.kind(self.me, UNNAMED, 0, k, body) for body in bodies]

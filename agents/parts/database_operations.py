@@ -26,7 +26,8 @@ class Operation(NamedTuple):
 
 
 def read(id: MessageId, payload: bytes) -> Operation:
-    """The operation that a multicast asks for. Raises `ValueError` for a key that is too long."""
+    """Parses a multicast's payload as a database operation. Raises `ValueError` for a key that is
+    too long."""
     key, equals, value = payload.removeprefix(PUT).partition(b"=")
     if payload.startswith(PUT) and equals:
         found = Operation(key.strip(), value)

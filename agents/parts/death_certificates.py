@@ -28,7 +28,7 @@ def appoint(rng: Random, view: View, number: int) -> bytes:
 
 
 def kept_by(certificate: Entry, node: NodeId) -> bool:
-    """Whether a node is one of the keepers."""
+    """Returns whether a node is one of the keepers of a death certificate."""
     whole = len(certificate.value) // NODE.size * NODE.size
     return (node,) in NODE.iter_unpack(certificate.value[:whole])
 
@@ -41,9 +41,10 @@ class CertificateLifetimes:
         self._dormant_ms = milliseconds(dormant_s) if kind == "dormant" else 0
 
     def active(self, certificate: Entry, now_ms: int) -> bool:
-        """Whether all nodes keep it."""
+        """Returns whether a death certificate is still so young that all nodes keep it."""
         return now_ms - certificate.place[0] < self._active_ms
 
     def dormant(self, certificate: Entry, now_ms: int) -> bool:
-        """Whether its keepers keep it, once it is no longer active."""
+        """Returns whether a death certificate is still so young that its keepers keep it. This is
+        true of an active certificate, too."""
         return now_ms - certificate.place[0] < self._active_ms + self._dormant_ms

@@ -36,7 +36,8 @@ def stamp(now: float) -> int:
 
 
 def as_stamp(seconds: float) -> int:
-    """A duration in microseconds, limited to 32 bits. It is 0 if the clock has jumped back."""
+    """Converts a duration to microseconds, limited to 32 bits. A negative duration, as after a
+    clock step, gives 0."""
     return max(0, min(round(seconds * SECOND), WRAP - 1))
 
 
@@ -51,22 +52,23 @@ class DelayEstimates:
         self._next = 0
 
     def to(self, node: NodeId) -> float:
-        """The one-way delay to another member, in seconds."""
+        """Returns the estimated one-way delay to another member, in seconds."""
         return self.known.get(node, self._first_s)
 
     def heard(self, peer: NodeId, stamped: int, now: float) -> None:
-        """Notes a timestamp of another member, which must be echoed."""
+        """Records a timestamp received from another member, so that it can be echoed."""
         self._heard[peer] = stamped, now
 
     def echoed(self, peer: NodeId, stamped: int, held: int, now: float) -> None:
-        """Takes an echo of this member's own timestamp. It is ignored if it gives a negative
-        time."""
+        """Updates the delay to `peer` from its echo of this member's timestamp. An echo that gives
+        a negative time is ignored."""
         there_and_back = (stamp(now) - stamped) % WRAP - held
         if 0 <= there_and_back < WRAP // 2:
             self.known[peer] = max(there_and_back / 2 / SECOND, LEAST_S)
 
     def echoes(self, now: float, most: int) -> list[Echo]:
-        """The echoes to send now. If there are more than `most`, the members take turns."""
+        """Returns the timestamps to echo now. If there are more than `most`, the members take
+        turns."""
         peers = list(self._heard)
         start = self._next % len(peers) if peers else 0
         turn = (peers[start:] + peers[:start])[:most]

@@ -26,7 +26,7 @@ class Span(NamedTuple):
 
 
 def spans(ids: Iterable[MessageId]) -> list[Span]:
-    """The fewest ranges that contain exactly these multicasts, sorted."""
+    """Returns the fewest ranges that contain exactly these multicasts, sorted."""
     found: list[Span] = []
     for origin, sequence in sorted(ids):
         if found and found[-1].origin == origin and found[-1].last == sequence - 1:
@@ -45,7 +45,7 @@ def pack(told: list[Span], rng: Random, room: int) -> bytes:
 
 
 def unpack(body: bytes) -> list[Span]:
-    """Decodes a digest. Raises `ValueError` if the bytes are none."""
+    """Decodes a digest into its ranges. Raises `ValueError` if its length is wrong."""
     if len(body) % RANGE.size:
         raise ValueError(f"a digest of {len(body)} bytes; ranges take {RANGE.size} each")
     return [Span(*each) for each in RANGE.iter_unpack(body)]
@@ -57,7 +57,7 @@ def pack_names(ids: Iterable[MessageId]) -> bytes:
 
 
 def unpack_names(body: bytes) -> list[MessageId]:
-    """Decodes the names of multicasts. Raises `ValueError` if the bytes are none."""
+    """Decodes the names of multicasts. Raises `ValueError` if the body's length is wrong."""
     if len(body) % NAME.size:
         raise ValueError(f"a list of {len(body)} bytes; names take {NAME.size} each")
     return [MessageId(*each) for each in NAME.iter_unpack(body)]

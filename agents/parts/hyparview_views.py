@@ -66,7 +66,9 @@ class Overlay(Protocol):
         self._most_active: int = options.active if listed is None else len(listed)
         self.active: dict[NodeId, int] = dict.fromkeys(initial_overlay.shuffled(view, near), 0)
         """The neighbours, each with the round in which it was last heard."""
-        spare = [node for node in self._others(options.passive) if node not in self.active]
+        spare = [
+            node for node in self._draw_other_nodes(options.passive) if node not in self.active
+        ]
         self.passive: dict[NodeId, None] = dict.fromkeys(spare if listed is None else ())
         self.asked: set[NodeId] = set()
         """Nodes that were asked for a link in this round."""
@@ -88,27 +90,29 @@ class Overlay(Protocol):
     def on_start(self, now: float) -> Actions:
         for node in self.active:
             self.up(node)
-        return [Store(MET, b""), *self._look_for_links()]
+        return [Store(MET, b""), *self._fill_active_view()]
 
     def on_round(self, k: int, now: float) -> Actions:
         self.round = k
         for node in [node for node, heard in self.active.items() if k - heard > SILENCE]:
-            self._drop(node)
+            self._drop_neighbour(node)
         for node in self.asked:  # and has not answered
             self.passive.pop(node, None)
         self.asked.clear()
         done: list[Action] = [self.link(node, LINK) for node in self.active]
-        done += self._look_for_links()
+        done += self._fill_active_view()
         if self.active and k % SHUFFLE_ROUNDS == 0 and self.view.neighbours is None:
-            done.append(self._shuffle())
+            done.append(self._start_shuffle())
         return done
 
     def link(self, to: NodeId, what: int, steps: int = 0, about: NodeId | None = None) -> Send:
+        """Returns the send of a link message of the kind `what`, such as `LINK` or `JOIN`. It names
+        the node `about`, by default this node."""
         head = HEAD.pack(what, steps, self.view.me if about is None else about)
         return Send(to, self.LINKS(self.view.me, UNNAMED, 0, self.round, head))
 
     def on_link(self, body: bytes, sender: NodeId) -> Actions:
-        """Takes a message of `LINKS`."""
+        """Handles the body of a `LINKS` message, which maintains the active and passive views."""
         if len(body) < HEAD.size or (len(body) - HEAD.size) % NODE.size:
             return [Note("bad_body", len(body))]
         what, steps, about = HEAD.unpack_from(body)
@@ -116,25 +120,29 @@ class Overlay(Protocol):
         if about not in self.view.everyone or what > SHUFFLED:
             return [Note("bad_body", len(body))]
         if what == LINK:
-            return self._linked(sender)
+            return self._handle_link_request(sender)
         if what == UNLINK:
-            self._unlinked(sender)
+            self._handle_unlink(sender)
             return ()
         if what == JOIN:
             walks = [
                 self.link(node, WALK, LONG_WALK, sender) for node in self.active if node != sender
             ]
-            return [*self._accept(sender), *walks]
+            return [*self._accept_neighbour(sender), *walks]
         if what == ASK:
             urgent = steps == URGENT
-            return self._accept(sender) if urgent else self._linked(sender, new=True)
+            return (
+                self._accept_neighbour(sender)
+                if urgent
+                else self._handle_link_request(sender, new=True)
+            )
         if what == WALK:
-            return self._walk(about, steps, sender)
-        return self._exchange(what, steps, about, told, sender)
+            return self._handle_join_walk(about, steps, sender)
+        return self._handle_shuffle(what, steps, about, told, sender)
 
     # Links
 
-    def _linked(self, node: NodeId, new: bool = False) -> Actions:
+    def _handle_link_request(self, node: NodeId, new: bool = False) -> Actions:
         """Handles a node that confirms a link, or asks for a new one (`new`)."""
         self.asked.discard(node)
         if node in self.active:
@@ -142,66 +150,69 @@ class Overlay(Protocol):
         elif node == self.view.me or len(self.active) >= self._most_active:
             return [self.link(node, UNLINK)]
         else:
-            self._add(node)
+            self._add_neighbour(node)
             new = True
         return [self.link(node, LINK)] if new else ()
 
-    def _accept(self, node: NodeId) -> list[Action]:
-        """Makes room for a node that needs a link."""
+    def _accept_neighbour(self, node: NodeId) -> list[Action]:
+        """Links to a node that needs a neighbour. If the active view is full, a random neighbour is
+        dropped first."""
         done: list[Action] = []
         if node not in self.active and len(self.active) >= self.options.active:
             other = self.rng.choice([*self.active])
-            self._unlinked(other)
+            self._handle_unlink(other)
             done.append(self.link(other, UNLINK))
-        return [*done, *self._linked(node, new=True)]
+        return [*done, *self._handle_link_request(node, new=True)]
 
-    def _add(self, node: NodeId) -> None:
+    def _add_neighbour(self, node: NodeId) -> None:
         self.active[node] = self.round
         self.passive.pop(node, None)
         self.up(node)
 
-    def _drop(self, node: NodeId) -> None:
+    def _drop_neighbour(self, node: NodeId) -> None:
         del self.active[node]
         self.down(node)
 
-    def _unlinked(self, node: NodeId) -> None:
+    def _handle_unlink(self, node: NodeId) -> None:
         """Handles a node that has ended or refused a link."""
         self.asked.discard(node)
         if node in self.active:
-            self._drop(node)
-        self._keep([node])
+            self._drop_neighbour(node)
+        self._add_to_passive_view([node])
 
-    def _look_for_links(self) -> list[Action]:
-        """Asks a spare node for each free place, or a contact if there is no spare node."""
+    def _fill_active_view(self) -> list[Action]:
+        """Asks a spare node for each free place in the active view. A node that knows nobody joins
+        through a random contact. With an edge list, it asks its missing neighbours in the list."""
         if (listed := self.view.neighbours) is not None:
             return [self.link(node, LINK) for node in listed if node not in self.active]
         free = self.options.active - len(self.active)
         if free <= 0:
             return []
         if not self.passive:
-            return [] if self.active else [self.link(self._others(1)[0], JOIN)]
+            return [] if self.active else [self.link(self._draw_other_nodes(1)[0], JOIN)]
         chosen = self.rng.sample([*self.passive], min(free, len(self.passive)))
         self.asked.update(chosen)
         return [self.link(node, ASK, 0 if self.active else URGENT) for node in chosen]
 
-    def _walk(self, node: NodeId, steps: int, sender: NodeId) -> Actions:
-        """Handles the name of a new node on its random walk."""
+    def _handle_join_walk(self, node: NodeId, steps: int, sender: NodeId) -> Actions:
+        """Forwards the name of a new node on its random walk, or asks it for a link where the walk
+        ends."""
         if node == self.view.me:
             return ()
         further = [other for other in self.active if other not in (sender, node)]
         if steps == 0 or not further:
             return [] if node in self.active else [self.link(node, ASK)]
         if steps == SHORT_WALK:
-            self._keep([node])
+            self._add_to_passive_view([node])
         return [self.link(self.rng.choice(further), WALK, min(steps, LONG_WALK) - 1, node)]
 
     # Spare nodes
 
-    def _others(self, number: int) -> list[NodeId]:
+    def _draw_other_nodes(self, number: int) -> list[NodeId]:
         most = min(number, self.view.nodes - 1)
         return targets.others(self.rng, self.view, most, replacement=False)
 
-    def _keep(self, nodes: list[NodeId]) -> None:
+    def _add_to_passive_view(self, nodes: list[NodeId]) -> None:
         """Takes nodes into the passive view, in place of random ones if it is full."""
         for node in nodes:
             known = node == self.view.me or node in self.active or node in self.passive
@@ -211,31 +222,45 @@ class Overlay(Protocol):
                 del self.passive[self.rng.choice([*self.passive])]
             self.passive[node] = None
 
-    def _some(self) -> bytes:
-        """Returns random nodes of both views."""
+    def _sample_both_views(self) -> bytes:
+        """Returns the encoded numbers of some random nodes of the active and the passive view."""
         found = []
         for view, most in ((self.active, ACTIVE_TOLD), (self.passive, PASSIVE_TOLD)):
             found += self.rng.sample([*view], min(most, len(view)))
         return b"".join(map(NODE.pack, found))
 
-    def _told(self, to: NodeId, what: int, steps: int, about: NodeId, nodes: bytes) -> Send:
+    def _make_shuffle_message(
+        self, to: NodeId, what: int, steps: int, about: NodeId, nodes: bytes
+    ) -> Send:
         body = HEAD.pack(what, steps, about) + nodes
         return Send(to, self.LINKS(self.view.me, UNNAMED, 0, self.round, body))
 
-    def _shuffle(self) -> Send:
+    def _start_shuffle(self) -> Send:
         """Begins an exchange with a node that is a random walk away."""
         first = self.rng.choice([*self.active])
-        return self._told(first, SHUFFLE, LONG_WALK, self.view.me, self._some())
+        return self._make_shuffle_message(
+            first, SHUFFLE, LONG_WALK, self.view.me, self._sample_both_views()
+        )
 
-    def _exchange(
+    def _handle_shuffle(
         self, what: int, steps: int, about: NodeId, told: list[NodeId], sender: NodeId
     ) -> Actions:
         further = [node for node in self.active if node not in (sender, about)]
         if what == SHUFFLE and steps and further:
             nodes = b"".join(map(NODE.pack, told[: ACTIVE_TOLD + PASSIVE_TOLD]))
             on = self.rng.choice(further)
-            return [self._told(on, SHUFFLE, min(steps, LONG_WALK) - 1, about, nodes)]
+            return [
+                self._make_shuffle_message(on, SHUFFLE, min(steps, LONG_WALK) - 1, about, nodes)
+            ]
         answer = what == SHUFFLE and about != self.view.me
-        done = [self._told(about, SHUFFLED, 0, self.view.me, self._some())] if answer else []
-        self._keep([about, *told[: ACTIVE_TOLD + PASSIVE_TOLD]])
+        done = (
+            [
+                self._make_shuffle_message(
+                    about, SHUFFLED, 0, self.view.me, self._sample_both_views()
+                )
+            ]
+            if answer
+            else []
+        )
+        self._add_to_passive_view([about, *told[: ACTIVE_TOLD + PASSIVE_TOLD]])
         return done

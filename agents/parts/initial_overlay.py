@@ -25,7 +25,8 @@ SHORTEST_HALF = 8
 
 
 def drawn(view: View, degree: int) -> frozenset[NodeId]:
-    """The neighbours of a node in the run's overlay of that degree; fewer where cycles meet.
+    """Returns a node's neighbours in the run's random overlay of that degree. There are fewer where
+    cycles meet.
 
     An overlay contains the cycles of all overlays of a lower degree.
     """
@@ -42,7 +43,7 @@ def drawn(view: View, degree: int) -> frozenset[NodeId]:
 
 
 def shuffled(view: View, near: Iterable[NodeId]) -> list[NodeId]:
-    """Neighbours in the order in which a node sends to them.
+    """Returns the neighbours in a random order, in which the node sends to them.
 
     Copies leave an uplink one after the other. In the order of the node numbers, the first subnet
     would be served first at every hop of every run.
@@ -53,7 +54,7 @@ def shuffled(view: View, near: Iterable[NodeId]) -> list[NodeId]:
 
 
 def neighbours(nodes: int, cycles: int, seed: int = 0) -> tuple[frozenset[NodeId], ...]:
-    """The neighbours of every node in an overlay of so many cycles."""
+    """Returns the neighbours of every node in an overlay of so many cycles."""
     everyone = (range(nodes),)
     return tuple(drawn(View(me, everyone, seed=seed), 2 * cycles) for me in range(nodes))
 
@@ -72,6 +73,7 @@ class _Permutation:
         self.tables = [rng.choices(range(half), k=half) for _ in range(FEISTEL_ROUNDS)]
 
     def node(self, place: int) -> NodeId:
+        """Returns the node at a position of the permutation."""
         half = self.half
         left, right = divmod(place, half)
         while True:
@@ -81,6 +83,7 @@ class _Permutation:
                 return node
 
     def place(self, node: NodeId) -> int:
+        """Returns the position of a node in the permutation."""
         half = self.half
         left, right = divmod(node, half)
         while True:

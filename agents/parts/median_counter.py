@@ -31,12 +31,12 @@ COOLING = 0xFFFF
 
 
 def limit(nodes: int) -> int:
-    """The highest counter in state B, which is also the number of rounds in state C."""
+    """Returns the highest counter in state B, which is also the number of rounds in state C."""
     return 1 + max(1, ceil(log2(log(nodes)))) if nodes > 2 else 2
 
 
 def max_rounds(nodes: int) -> int:
-    """The number of rounds after which a node stops, whatever the counters say."""
+    """Returns the number of rounds after which a node stops, whatever the counters say."""
     return max(4, ceil(4 * log(nodes)))
 
 
@@ -76,12 +76,13 @@ class MedianCounter:
             heat.counter = COOLING
 
     def met(self) -> None:
-        """Notes that the node met a partner: it called one, or was called."""
+        """Counts a partner of this round for every hot rumor. The node has called it, or was
+        called."""
         for heat in self.hot.values():
             heat.partners += 1
 
     def heard(self, id: MessageId, counter: int) -> None:
-        """Notes that a partner spreads a rumor that this node knows."""
+        """Records the counter with which a partner spreads a rumor that this node also spreads."""
         heat = self.hot.get(id)
         if heat is not None:
             heat.higher += counter >= heat.counter

@@ -61,7 +61,7 @@ class Store:
         return True
 
     def digest(self, rng: Random, room: int) -> bytes:
-        """A digest of at most `room` bytes."""
+        """Returns a digest of the stored multicasts, in at most `room` bytes."""
         told = [(origin, *each) for origin, ranges in self._ranges.items() for each in ranges]
         most = room // RANGE.size
         if len(told) > most:
@@ -69,8 +69,8 @@ class Store:
         return b"".join(RANGE.pack(*each) for each in told)
 
     def missing(self, digest: bytes, now: float, most: int = ANSWERS) -> list[MessageId]:
-        """The multicasts that were here before `now` and are not in the digest: the oldest, at most
-        `most`.
+        """Returns up to `most` multicasts that were stored before `now` and are not in the digest,
+        the oldest first.
 
         Raises `ValueError` if the bytes are not a digest.
         """
@@ -83,15 +83,15 @@ class Store:
             known.setdefault(origin, []).append((first, last))
         found: list[MessageId] = []
         for id, item in self.items.items():
-            if item.since < now and not _covered(known.get(id.origin, ()), id.sequence):
+            if item.since < now and not _is_in_ranges(known.get(id.origin, ()), id.sequence):
                 found.append(id)
                 if len(found) == most:
                     break
         return found
 
     def lacks(self, digest: bytes) -> bool:
-        """Whether a digest lists a multicast that is missing here. Raises `ValueError` like
-        `missing`."""
+        """Returns whether a digest lists a multicast that this store lacks. Raises `ValueError` if
+        the digest is malformed."""
         if len(digest) % RANGE.size:
             raise ValueError(f"a digest of {len(digest)} bytes; ranges take {RANGE.size} each")
         return any(
@@ -100,5 +100,5 @@ class Store:
         )
 
 
-def _covered(ranges: Sequence[tuple[int, int]], sequence: int) -> bool:
+def _is_in_ranges(ranges: Sequence[tuple[int, int]], sequence: int) -> bool:
     return any(first <= sequence <= last for first, last in ranges)

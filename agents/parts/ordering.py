@@ -29,32 +29,35 @@ class Fifo:
         self._early: dict[NodeId, set[int]] = {}
 
     def next(self, origin: NodeId) -> int:
-        """The number to deliver next. Every multicast below it is delivered or lost."""
+        """Returns the sequence number of an origin's next multicast to deliver. All below it are
+        delivered or lost."""
         return self._next.get(origin, FIRST)
 
     def has(self, id: MessageId) -> bool:
-        """Whether a multicast is delivered, given up, or waits for its turn."""
+        """Returns whether a multicast is delivered, given up, or waits for its turn."""
         return id.sequence < self.next(id.origin) or id.sequence in self._early.get(id.origin, ())
 
     def reaches(self, id: MessageId) -> bool:
-        """Whether the window has room for a multicast to wait."""
+        """Returns whether a multicast is less than `WINDOW` numbers ahead of the next one to
+        deliver."""
         return id.sequence - self.next(id.origin) < WINDOW
 
     def resume(self, id: MessageId) -> None:
-        """Skips this node's own multicasts from before a restart, up to this one."""
+        """Skips this node's own multicasts from before a restart, so that `id` is delivered
+        next."""
         self._next[id.origin] = max(id.sequence, self.next(id.origin))
 
     def add(self, id: MessageId) -> list[Deliver | Lost | Note]:
-        """Takes a multicast that has arrived and that it `reaches`. Returns what can be delivered
-        now."""
+        """Adds an arrived multicast, which must lie in the window (`reaches`). Returns the
+        deliveries that are now possible."""
         if self.has(id):
             return []
         self._early.setdefault(id.origin, set()).add(id.sequence)
-        return self._advance(id.origin)
+        return self._deliver_in_order(id.origin)
 
     def give_up_below(self, origin: NodeId, low: int) -> list[Deliver | Lost | Note]:
-        """Ends the wait for everything below `low`: missing multicasts are lost, the others
-        delivered."""
+        """Stops waiting for an origin's multicasts below `low`. Returns a `Lost` for missing ones
+        and a `Deliver` for those that waited."""
         at = self.next(origin)
         if low <= at:
             return []
@@ -69,9 +72,9 @@ class Fifo:
             done.append(Deliver(id) if sequence in early else Lost(id))
         self._early[origin] = {sequence for sequence in early if sequence >= low}
         self._next[origin] = low
-        return done + self._advance(origin)
+        return done + self._deliver_in_order(origin)
 
-    def _advance(self, origin: NodeId) -> list[Deliver | Lost | Note]:
+    def _deliver_in_order(self, origin: NodeId) -> list[Deliver | Lost | Note]:
         early = self._early.get(origin)
         if not early:
             return []

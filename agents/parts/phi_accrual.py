@@ -41,5 +41,6 @@ class PhiAccrualDetector:
             self.total_s += gap_s
 
     def phi(self, now: float) -> float:
-        """How unlikely the present silence is."""
+        """Returns the suspicion level: -log10 of the probability of a silence as long as the
+        present one."""
         return (now - self.last_s) * len(self.gaps) / self.total_s / log(10)

@@ -23,7 +23,8 @@ class Piggyback:
         self.news[subject] = news
 
     def take(self, room: int) -> bytes:
-        """The news for the next message, at most `room` bytes."""
+        """Returns the least-sent news for the next message, at most `room` bytes, and counts it as
+        sent."""
         return b"".join(self._take_fitting(room))
 
     def _take_fitting(self, room: int) -> Iterator[bytes]:

@@ -26,12 +26,12 @@ class PushPullBody(NamedTuple):
 
 
 def pack(brought: PushPullBody) -> bytes:
-    """Encodes the body."""
+    """Encodes the age, digest and payload of a push-pull message as its body."""
     return HEAD.pack(len(brought.digest), brought.age) + brought.digest + brought.payload
 
 
 def unpack(body: bytes) -> PushPullBody:
-    """Decodes a body. Raises `ValueError` if it is too short."""
+    """Decodes the body of a push-pull message. Raises `ValueError` if it is too short."""
     if len(body) < HEAD.size:
         raise ValueError(f"{len(body)} bytes; the head takes {HEAD.size}")
     length, age = HEAD.unpack_from(body)

@@ -28,7 +28,7 @@ class History:
         self.windows[0].append(id)
 
     def recent(self, rounds: int) -> list[MessageId]:
-        """The multicasts of the last rounds, the newest round first."""
+        """Returns the multicasts of the last rounds, the newest round first."""
         return [id for window in list(self.windows)[:rounds] for id in window]
 
     def begin_round(self) -> None:

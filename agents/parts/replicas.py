@@ -50,12 +50,13 @@ class Entry(NamedTuple):
 
     @property
     def version(self) -> tuple[int, int, int]:
-        """If two entries have the same key, the larger version wins."""
+        """The stamp, origin and wake time. Of two entries with the same key, the larger version
+        wins."""
         return self.stamp, self.origin, self.woken
 
     @property
     def place(self) -> tuple[int, int, int]:
-        """Sorts entries by age: the youngest have the largest place."""
+        """The key that sorts entries by age: the youngest entry has the largest place."""
         return max(self.stamp, self.woken), self.origin, self.sequence
 
     def encode(self) -> bytes:
@@ -64,7 +65,7 @@ class Entry(NamedTuple):
         return HEAD.pack(*numbers, *sizes) + self.key + self.value
 
     def received(self) -> Entry:
-        """Returns the entry for the receiver, with one more hop."""
+        """Returns the entry as its receiver keeps it, with one more hop."""
         return self._replace(hop=min(self.hop + 1, MAX_HOP))
 
 
@@ -103,20 +104,20 @@ class Replica:
         """A checksum of only the data that an application reads; 0 for an empty database."""
 
     def lacks(self, entry: Entry) -> bool:
-        """Whether the entry is newer than the replica's own entry for that key."""
+        """Returns whether the entry is newer than the replica's own entry for that key."""
         here = self.entries.get(entry.key)
         return here is None or here.version < entry.version
 
     def put(self, entry: Entry) -> None:
-        """Replaces the entry for that key, even by an older one."""
+        """Stores an entry in place of the present one for its key, even if that one is newer."""
         self.drop(entry.key)
         self.entries[entry.key] = entry
-        self._count(entry, 1)
+        self._update_checksums(entry, 1)
 
     def drop(self, key: bytes) -> None:
         """Removes a key."""
         if (old := self.entries.pop(key, None)) is not None:
-            self._count(old, -1)
+            self._update_checksums(old, -1)
 
     def stamp(self, key: bytes, now: float, last: int) -> int:
         """Returns the stamp for a new version of a key. It is later than the current version and
@@ -125,7 +126,7 @@ class Replica:
         least = max(last, here.stamp if here else 0) + 1
         return min(max(milliseconds(now), least), LAST)
 
-    def _count(self, entry: Entry, sign: int) -> None:
+    def _update_checksums(self, entry: Entry, sign: int) -> None:
         data = entry._replace(hop=0).encode()
         self.checksum = (self.checksum + sign * digest(data)) % MODULUS
         if not entry.dead:
@@ -141,7 +142,7 @@ def milliseconds(now: float) -> int:
 
 
 def digest(data: bytes) -> int:
-    """Returns a hash of 48 bits."""
+    """Returns a 48-bit hash of the bytes, for the checksums of replicas."""
     return int.from_bytes(blake2b(data, digest_size=SUM_BYTES).digest(), "big")
 
 

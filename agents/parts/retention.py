@@ -66,7 +66,8 @@ def check_fan_out(fan_out: int, nodes: int, default: int) -> None:
 
 
 def round_limit(c: float, nodes: int) -> int:
-    """R = ceil(c ln(N-1)), but at least 1. Two nodes would otherwise never send, since ln 1 = 0."""
+    """Returns the rounds R = ceil(c ln(N-1)) for which a rumor is sent, but at least 1. Two nodes
+    would otherwise never send, since ln 1 = 0."""
     return max(1, ceil(c * log(nodes - 1))) if nodes > 2 else 1
 
 
@@ -81,6 +82,7 @@ class Retention:
 
     @classmethod
     def of(cls, options: RumourOptions, nodes: int) -> Retention:
+        """Returns the retention rule that the options give for a group of `nodes` nodes."""
         kind = options.retention
         limit: float = inf
         if kind in ("rounds", "age"):
@@ -112,13 +114,13 @@ class RetentionState:
         return not self._over and self._rounds < self._rule.limit
 
     def begin_round(self) -> None:
-        """Notes that a round begins in which the node sends the rumor."""
+        """Counts a round in which the node sends the rumor, and ages the rumor by one round."""
         self._rounds += 1
         if self.age < MAX_AGE:
             self.age += 1
 
     def sent(self, rng: Random) -> bool:
-        """Notes that a copy was sent. Returns whether the node may send more copies in this
+        """Counts a sent copy of the rumor. Returns whether the node may send more copies in this
         round."""
         self._sends += 1
         if self._rule.kind == "counter":
@@ -128,7 +130,7 @@ class RetentionState:
         return not self._over
 
     def heard(self, age: int) -> None:
-        """Takes the age of another copy. The highest age counts, so that every node stops by age
-        R."""
+        """Raises the rumor's age to that of a received copy, under the rule `age`. So every node
+        stops by age R."""
         if self._rule.kind == "age" and age > self.age:
             self._rounds = self.age = age

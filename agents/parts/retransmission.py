@@ -78,43 +78,48 @@ class PendingAcks:
         self._waiting.setdefault(to, {}).setdefault(id, Try())
 
     def expects(self, to: NodeId, id: MessageId) -> bool:
-        """Whether the acknowledgement is still missing."""
+        """Returns whether a receiver's acknowledgement of a multicast is still missing."""
         return id in self._waiting.get(to, ())
 
     def of(self, to: NodeId) -> list[MessageId]:
-        """The multicasts that a receiver has not acknowledged, the oldest first."""
+        """Returns the multicasts that a receiver has not acknowledged, the oldest first."""
         return list(self._waiting.get(to, ()))
 
     def receivers(self, id: MessageId) -> list[NodeId]:
-        """The receivers that have not acknowledged a multicast."""
+        """Returns the receivers that have not acknowledged a multicast."""
         return [to for to, waiting in self._waiting.items() if id in waiting]
 
     def sent(self, to: NodeId, id: MessageId, now: float, trips: float = 1.0) -> SetTimer:
-        """Notes that a copy or a query is sent now. Its answer takes `trips` round trips."""
+        """Counts a copy or query that is sent now, and returns its retransmission timer. The answer
+        takes `trips` round trips."""
         attempt = self._waiting[to][id]
         attempt.tries += 1
         if attempt.tries == 1:
             attempt.first_s = now
-        return SetTimer(_name(to, id), now + self._timeout_s(to, attempt.tries, trips))
+        return SetTimer(
+            _format_timer_name(to, id), now + self._compute_timeout_s(to, attempt.tries, trips)
+        )
 
     def received(self, to: NodeId, id: MessageId, now: float, levels: int) -> SetTimer:
-        """Notes that the receiver has the multicast, but some of the `levels` below it do not yet.
+        """Handles a receipt, and returns the new timer. The receiver has the multicast, but some
+        nodes in the `levels` below it do not yet.
 
         The receiver gets all its tries back. It has a second for each level to report more by
         itself, and twice as long after each further receipt.
         """
         attempt = self._waiting[to][id]
         if not attempt.receipts:
-            self._measure(to, attempt, now)
+            self._sample_round_trip(to, attempt, now)
         attempt.receipts += 1
         attempt.tries = 0
         wait_s = FIRST_S * max(levels, 1) * 2.0 ** min(attempt.receipts - 1, 30)
-        return SetTimer(_name(to, id), now + min(wait_s, self._longest_s))
+        return SetTimer(_format_timer_name(to, id), now + min(wait_s, self._max_wait_s))
 
     def answered(
         self, to: NodeId, id: MessageId, now: float, *, measures: bool = True
     ) -> CancelTimer | None:
-        """Takes an acknowledgement. Returns None if nobody waited for it.
+        """Handles an acknowledgement, and returns the cancellation of its timer; None if it was not
+        expected.
 
         `measures` says whether the receiver sent it as soon as it had the copy, so that it shows
         the round trip.
@@ -123,12 +128,12 @@ class PendingAcks:
         if attempt is None:
             return None
         if measures and not attempt.receipts:
-            self._measure(to, attempt, now)
-        return CancelTimer(_name(to, id))
+            self._sample_round_trip(to, attempt, now)
+        return CancelTimer(_format_timer_name(to, id))
 
     def due(self, name: str) -> Due | None:
-        """Reads the name of a timer that fired. Returns None if it is not a timer of this class, or
-        if its acknowledgement has arrived.
+        """Returns the receiver and multicast of a retransmission timer that fired. Returns None for
+        any other timer, or if the acknowledgement has arrived.
 
         After the last try, the receiver is no longer expected to acknowledge.
         """
@@ -146,24 +151,24 @@ class PendingAcks:
 
     def drop(self, to: NodeId) -> list[CancelTimer]:
         """Forgets a receiver and all acknowledgements that it owes."""
-        return [CancelTimer(_name(to, id)) for id in self._waiting.pop(to, ())]
+        return [CancelTimer(_format_timer_name(to, id)) for id in self._waiting.pop(to, ())]
 
     @property
-    def _longest_s(self) -> float:
+    def _max_wait_s(self) -> float:
         return max(self.options.rto_max_ms, self.options.rto_min_ms) / 1e3
 
-    def _measure(self, to: NodeId, attempt: Try, now: float) -> None:
+    def _sample_round_trip(self, to: NodeId, attempt: Try, now: float) -> None:
         if attempt.tries == 1:
             trip_s = now - attempt.first_s
             old_s = self._trip_s.get(to, trip_s)
             self._trip_s[to] = old_s + SMOOTH * (trip_s - old_s)
 
-    def _timeout_s(self, to: NodeId, tries: int, trips: float) -> float:
+    def _compute_timeout_s(self, to: NodeId, tries: int, trips: float) -> float:
         known_s = self._trip_s.get(to)
         base_s = FIRST_S * trips if known_s is None else TRIPS * known_s
         base_s = max(base_s, self.options.rto_min_ms / 1e3)
-        return min(base_s * 2.0 ** min(tries - 1, 30), self._longest_s)
+        return min(base_s * 2.0 ** min(tries - 1, 30), self._max_wait_s)
 
 
-def _name(to: NodeId, id: MessageId) -> str:
+def _format_timer_name(to: NodeId, id: MessageId) -> str:
     return f"{PREFIX}/{to}/{id.origin}/{id.sequence}"

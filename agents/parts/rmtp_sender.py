@@ -27,11 +27,11 @@ class Sender:
 
     @property
     def waiting(self) -> int:
-        """Multicasts that have not been sent yet."""
+        """The number of multicasts that have not been sent yet."""
         return len(self._waiting)
 
     def create(self, number: int) -> None:
-        """A new multicast waits to be sent."""
+        """Queues the sequence number of a new multicast for sending."""
         self._waiting.append(number)
 
     def adapt(self) -> None:
@@ -41,7 +41,8 @@ class Sender:
         self.requests = 0
 
     def next(self, acknowledged: int) -> list[int]:
-        """The numbers to send in this interval; all below `acknowledged` have arrived."""
+        """Takes the sequence numbers to send in this interval from the queue. All below
+        `acknowledged` have arrived."""
         room = acknowledged + self._window - 1 - self.sent
         numbers = [self._waiting.popleft() for _ in range(min(self.size, room, self.waiting))]
         if numbers:

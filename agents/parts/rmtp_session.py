@@ -43,7 +43,7 @@ class Session:
 
     @property
     def low(self) -> int:
-        """The first number that this node misses."""
+        """The lowest sequence number that this node misses."""
         return self.fifo.next(self.source)
 
     @property
@@ -55,7 +55,8 @@ class Session:
         return Status(self.low, frozenset(number for number in self.cache if number > self.low))
 
     def add(self, number: int, hop: int, payload: bytes, now: float) -> list[Deliver | Lost | Note]:
-        """Takes a copy that has arrived. Returns what can be delivered now."""
+        """Stores a copy of a multicast that has arrived. Returns the deliveries that are now
+        possible."""
         if number in self.cache:
             return []
         self.cache[number] = hop, payload
@@ -64,13 +65,13 @@ class Session:
         return self.fifo.add(MessageId(self.source, number))
 
     def exists(self, number: int, now: float) -> None:
-        """Notes that a multicast of that number has been sent."""
+        """Records that the source has sent a multicast with this sequence number."""
         if number > self.highest:
             self.highest = number
             self.news = now
 
     def lacks(self, status: Status, window: int, before: float) -> list[int]:
-        """The numbers that this node has and a status lacks.
+        """Returns the sequence numbers that this node has and another node's status lacks.
 
         These are the gaps of the status. Above its last number, only multicasts count that arrived
         here until `before`: later ones may still be on their way to the reporting node.
@@ -85,17 +86,17 @@ class Session:
         ]
 
     def report(self, child: NodeId, low: int, now: float) -> None:
-        """Notes the status of a node that reports here."""
+        """Records that a child has reported now, and the lowest sequence number that it misses."""
         self.children[child] = low, now
 
     def ask(self, child: NodeId, numbers: Iterable[int], since: float) -> None:
-        """Notes that a node asks for these numbers. Numbers that were sent again after `since` are
-        left out, because they may still be on their way."""
+        """Records a child's request for these sequence numbers. Numbers that were sent again after
+        `since` are left out, because they may still be on their way."""
         for number in numbers:
             if self.resent.get(number, -inf) <= since:
                 self.asked.setdefault(number, {})[child] = None
 
     def acknowledged(self, since: float) -> int | None:
-        """The lowest number missing at any node that has reported after `since`; None if none
-        has."""
+        """Returns the lowest number missing at any node that has reported after `since`; None if
+        none has."""
         return min((low for low, at in self.children.values() if at > since), default=None)

@@ -27,8 +27,8 @@ class Status(NamedTuple):
 
     @property
     def end(self) -> int:
-        """The first number above all that it has. The status says nothing about numbers from here
-        on."""
+        """The sequence number after the highest one that the receiver has. The status says nothing
+        about numbers from here on."""
         return max(self.held, default=self.low - 1) + 1
 
 
@@ -54,7 +54,7 @@ def unpack(body: bytes) -> Status:
 
 
 def held(low: int, bitmap: Collection[int]) -> frozenset[int]:
-    """The numbers that a bitmap marks."""
+    """Returns the sequence numbers that a bitmap marks; its first bit stands for `low`."""
     return frozenset(
         low + 8 * place + bit
         for place, byte in enumerate(bitmap)

@@ -15,31 +15,33 @@ from agents.api import NodeId, View
 
 
 def designated(group: range, source: NodeId) -> NodeId:
-    """The DR of a group for the multicasts of a source."""
+    """Returns a group's designated receiver for the multicasts of a source."""
     return source if source in group else group.start
 
 
 def way_up(view: View, source: NodeId) -> tuple[NodeId, ...]:
-    """The DRs above a node, nearest first; the last is the source. Empty for the source."""
+    """Returns the designated receivers above a node, nearest first. The last is the source, which
+    has none itself."""
     above = (designated(group, source) for group in view.groups)
     return tuple(dict.fromkeys(node for node in above if node != view.me))
 
 
 def served(view: View, source: NodeId) -> tuple[range, ...]:
-    """The groups of two or more nodes whose DR this node is, the smallest first."""
+    """Returns the groups of two or more nodes whose designated receiver this node is, the smallest
+    first."""
     mine = (group for group in view.groups if len(group) > 1)
     return tuple(group for group in mine if designated(group, source) == view.me)
 
 
 def smallest(groups: Iterable[range], nodes: Iterable[NodeId]) -> range | None:
-    """The first group that contains all these nodes; None if none does."""
+    """Returns the first group that contains all these nodes; None if none does."""
     wanted = list(nodes)
     return next((group for group in groups if all(node in group for node in wanted)), None)
 
 
 def addresses(view: View, group: range) -> tuple[str, ...]:
-    """The names of the multicast groups that reach these nodes; empty if their subnets are not
-    known."""
+    """Returns the names of the multicast groups that reach these nodes; empty if their subnets are
+    not known."""
     if group == view.everyone:
         return ("all",)
     inside = [place for place, each in enumerate(view.subnets) if each.start in group]

@@ -114,14 +114,14 @@ class Mongering(Protocol):
             )
 
     def learn(self, message: Message, now: float) -> Actions:
-        """Takes an update; one that is new here becomes a hot rumor."""
+        """Handles a received update: if it is new, delivers it and makes it a hot rumor."""
         if message.id in self.known:
             return ()
         self.heat(message.id, message.next_hop, message.body, now)
         return [Deliver(message.id)]
 
     def heat(self, id: MessageId, hop: int, payload: bytes, since: float = -inf) -> None:
-        """Begins to spread a rumor, which this node knows since a time."""
+        """Makes a rumor hot, so that this node spreads it. `since` is when the node learnt it."""
         self.known[id] = since
         self.hot[id] = Hot(hop, payload)
 
@@ -135,21 +135,21 @@ class Mongering(Protocol):
         self._test_interest()
         self.taken = 0
         self.hunts = self.options.hunt_limit
-        return self._contact() if self.pulls or self.hot else ()
+        return self._contact_partner() if self.pulls or self.hot else ()
 
     def on_message(self, message: Message, sender: NodeId, now: float) -> Actions:
         if isinstance(message, self.UPDATE):
-            return self._hear(message, sender, now)
+            return self._handle_update(message, sender, now)
         if isinstance(message, self.FEEDBACK):
-            return self._heed(message)
+            return self._handle_feedback(message)
         if isinstance(message, self.REPLY):
             if message.body == WELCOME:
-                return self._updates(sender, now) if self.pushes else ()
+                return self._send_hot_rumors(sender, now) if self.pushes else ()
             self.hunts -= 1
-            return self._contact() if self.hunts >= 0 else ()
+            return self._contact_partner() if self.hunts >= 0 else ()
         return self._answer_call(sender, now)
 
-    def _contact(self) -> Actions:
+    def _contact_partner(self) -> Actions:
         """Contacts the partner of this round, or another one after a rejection."""
         partner = self.partner()
         limited = self.options.connection_limit > 0
@@ -157,21 +157,25 @@ class Mongering(Protocol):
         if self.pulls or limited:
             sends.append(Send(partner, self.CALL(self.view.me, UNNAMED, 0, self.round)))
         if self.pushes and not limited:
-            sends += self._updates(partner, inf)
+            sends += self._send_hot_rumors(partner, inf)
         return sends
 
     def _answer_call(self, caller: NodeId, now: float) -> Actions:
-        """Answers a call."""
+        """Answers a call with the hot rumors if the protocol pulls, and with an acceptance or a
+        rejection if connections are limited."""
         limit = self.options.connection_limit
-        updates = self._updates(caller, now) if self.pulls and self.taken < (limit or inf) else []
+        updates = (
+            self._send_hot_rumors(caller, now) if self.pulls and self.taken < (limit or inf) else []
+        )
         if not limit:
             return updates
         self.taken += 1
         body = WELCOME if self.taken <= limit else BUSY
         return [Send(caller, self.REPLY(self.view.me, UNNAMED, 0, self.round, body)), *updates]
 
-    def _updates(self, partner: NodeId, now: float) -> list[Send]:
-        """The rumors that were hot here before `now`."""
+    def _send_hot_rumors(self, partner: NodeId, now: float) -> list[Send]:
+        """Sends a partner the hot rumors that this node learnt before `now`, and marks them as
+        sent."""
         sends = []
         for id, hot in self.hot.items():
             if self.known[id] < now:
@@ -180,7 +184,7 @@ class Mongering(Protocol):
                 sends.append(Send(partner, copy))
         return sends
 
-    def _hear(self, message: Message, sender: NodeId, now: float) -> Actions:
+    def _handle_update(self, message: Message, sender: NodeId, now: float) -> Actions:
         id = message.id
         done: list[Action] = [*self.learn(message, now)]
         if self.options.feedback:
@@ -190,8 +194,8 @@ class Mongering(Protocol):
             done.append(Send(sender, self.FEEDBACK(*id, message.hop, self.round, body)))
         return done
 
-    def _heed(self, message: Message) -> Actions:
-        """Takes feedback on an update that this node sent."""
+    def _handle_feedback(self, message: Message) -> Actions:
+        """Records whether the receiver needed an update that this node sent."""
         if len(message.body) != ANSWER.size:
             return [Note("short_body", len(message.body))]
         needed, counter = ANSWER.unpack(message.body)
@@ -204,7 +208,8 @@ class Mongering(Protocol):
         return ()
 
     def _test_interest(self) -> None:
-        """Ends a round: tests the interest in each hot rumor."""
+        """Updates the counter of each hot rumor at the end of a round, and drops the rumors in
+        which the node loses interest."""
         options = self.options
         for id, hot in list(self.hot.items()):
             if options.feedback and hot.useful:

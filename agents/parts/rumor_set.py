@@ -58,12 +58,12 @@ class Rumours:
         long."""
         if len(payload) > MAX_PAYLOAD:
             raise ValueError(f"payload of {len(payload)} bytes; choose at most {MAX_PAYLOAD}")
-        self._add(id, Held(self.retention.hold(), 0, payload))
+        self._add_rumor(id, Held(self.retention.hold(), 0, payload))
         return [Deliver(id)]
 
     def hear(self, message: Message) -> Actions:
-        """Takes a received copy. A new rumor is delivered and kept. Another copy of a known rumor
-        can only increase its age."""
+        """Handles a received copy of a rumor: delivers and keeps a new one. Another copy of a known
+        rumor can only increase its age."""
         body = message.body
         if len(body) < AGE.size:
             return [Note("short_body", len(body))]
@@ -75,13 +75,14 @@ class Rumours:
             held = self.hot.get(id)
             if held is not None:
                 held.hold.heard(age)
-                self._cool(id, held)
+                self._drop_if_cold(id, held)
             return ()
-        self._add(id, Held(self.retention.hold(age), message.next_hop, body[AGE.size :]))
+        self._add_rumor(id, Held(self.retention.hold(age), message.next_hop, body[AGE.size :]))
         return [Deliver(id)]
 
     def begin_round(self, k: int) -> Actions:
-        """The copies that the node sends in its k-th round, the oldest rumor first."""
+        """Ages the hot rumors, and returns the sends of the node's k-th round, the oldest rumor
+        first."""
         if not self.hot:  # half of all rounds, while one rumor spreads
             return []
         sends = []
@@ -93,14 +94,14 @@ class Rumours:
                 sends.append(Send(target, copy))
                 if self._by_copies and not held.hold.sent(self.rng):
                     break
-            self._cool(id, held)
+            self._drop_if_cold(id, held)
         return sends
 
-    def _add(self, id: MessageId, held: Held) -> None:
+    def _add_rumor(self, id: MessageId, held: Held) -> None:
         self.known.add(id)
         self.hot[id] = held
-        self._cool(id, held)
+        self._drop_if_cold(id, held)
 
-    def _cool(self, id: MessageId, held: Held) -> None:
+    def _drop_if_cold(self, id: MessageId, held: Held) -> None:
         if not held.hold.active:
             del self.hot[id]

@@ -56,7 +56,8 @@ class Sessions:
         arrived too early."""
 
     def take(self, sender: NodeId, body: bytes) -> list[Record]:
-        """Takes a datagram and returns the records that are now next in order.
+        """Adds a received datagram to its sender's session, and returns the records that are now
+        next in order.
 
         A datagram of another session ends the current one, even if it belongs to an older session
         and is late. Raises `ValueError` if the datagram is malformed.
@@ -71,13 +72,13 @@ class Sessions:
             early[number] = body[HEAD.size :]
         found: list[Record] = []
         while due in early:
-            found += _records(early.pop(due))
+            found += _decode_records(early.pop(due))
             due += 1
         self._open[sender] = session, due, early
         return found
 
 
-def _records(data: bytes) -> list[Record]:
+def _decode_records(data: bytes) -> list[Record]:
     found, at = [], 0
     while at < len(data):
         if len(data) < at + RECORD.size:

@@ -31,6 +31,6 @@ class SpatialSampler:
         self._weights = list(accumulate(weights))
 
     def pick(self, rng: Random) -> NodeId:
-        """Draws a partner."""
+        """Draws a partner, with a preference for near nodes."""
         (ring,) = rng.choices(self._rings, cum_weights=self._weights)
         return targets.pick(rng, *ring)

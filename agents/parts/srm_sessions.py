@@ -44,8 +44,8 @@ def pack(session: Session) -> bytes:
 
 
 def to_echo(peers: int) -> tuple[int, int]:
-    """The number of messages that it takes to echo `peers` timestamps, and the bytes of each
-    body."""
+    """Returns how many session messages it takes to echo the timestamps of `peers` members, and the
+    bytes of each body."""
     told = min(peers, ECHOES_TOLD)
     return -(-peers // ECHOES_TOLD), HEAD.size + told * ECHO.size
 
@@ -73,7 +73,8 @@ class Turns:
         self._next = 0
 
     def take(self, highest: Mapping[NodeId, int]) -> tuple[tuple[NodeId, int], ...]:
-        """The origins whose turn it is."""
+        """Returns the origins for the next session message, each with its highest sequence
+        number."""
         known: Sequence[tuple[NodeId, int]] = list(highest.items())
         start = self._next % len(known) if known else 0
         turn = (*known[start:], *known[:start])[:ORIGINS_TOLD]

@@ -50,7 +50,8 @@ class Window:
         self.width = width
 
     def draw(self, rng: Random, distance: float, backoffs: int = 0, spread: bool = True) -> float:
-        """Draws the seconds to wait. Without `spread` every timer is at the start of its window."""
+        """Draws the delay of a timer, in seconds. Without `spread` it is at the start of the
+        window."""
         into = self.width * rng.random() if spread else 0.0
         return self.BASE ** min(backoffs, MOST_BACKOFFS) * (self.start + into) * distance
 
@@ -58,15 +59,14 @@ class Window:
         """Begins the handling of a new loss."""
 
     def waited(self, delay: float) -> None:
-        """Notes when the first message about the loss was sent or heard: `delay` distances after
-        `begin`."""
+        """Records when the first request or repair for a loss was sent or heard: `delay` distances
+        after `begin`."""
 
     def sent(self) -> None:
-        """Notes that this member sent that message."""
+        """Records that this member has sent the first request or repair for a loss."""
 
     def duplicate(self, sent: bool, mine: float, theirs: float) -> None:
-        """Notes a duplicate of that message; `sent` says whether this member had sent the message
-        too.
+        """Records a duplicate request or repair. `sent` says whether this member has sent one, too.
 
         `mine` and `theirs` are distances in seconds, from this member and from the duplicate's
         sender. They lead to the origin of the missing multicast for a request, and to the
@@ -91,28 +91,28 @@ class AdaptiveWindow(Window):
         """Moving average in round trips (2 d); None before the first loss."""
         self._count = 0
         self._closest = False
-        self._clip()
+        self._clip_to_bounds()
 
     def begin(self) -> None:
         if self.delay is not None:
-            self.duplicates = _average(self.duplicates, self._count)
-            self._adapt(self.duplicates, self.delay)
+            self.duplicates = _update_average(self.duplicates, self._count)
+            self._adapt_window(self.duplicates, self.delay)
         self._count, self._closest = 0, False
 
     def waited(self, delay: float) -> None:
-        self.delay = _average(self.delay, delay / 2)
+        self.delay = _update_average(self.delay, delay / 2)
 
     def sent(self) -> None:
         self.start -= 0.1
         self._closest = True
-        self._clip()
+        self._clip_to_bounds()
 
     def duplicate(self, sent: bool, mine: float, theirs: float) -> None:
         self._count += 1
         if sent:
             self._closest = theirs > FURTHER * mine
 
-    def _adapt(self, duplicates: float, delay: float) -> None:
+    def _adapt_window(self, duplicates: float, delay: float) -> None:
         if self._closest:
             self.width -= 0.1
         elif duplicates >= 1.0:
@@ -125,15 +125,15 @@ class AdaptiveWindow(Window):
                 self.start -= 0.05
         else:
             self.start += 0.05
-        self._clip()
+        self._clip_to_bounds()
 
-    def _clip(self) -> None:
+    def _clip_to_bounds(self) -> None:
         self.start = min(max(self.start, self.starts[0]), self.starts[1])
         self.width = min(max(self.width, self.widths[0]), self.widths[1])
 
 
-def _average(before: float | None, sample: float) -> float:
-    """The moving average with one more sample. The first sample counts fully."""
+def _update_average(before: float | None, sample: float) -> float:
+    """Returns the moving average with one more sample. The first sample counts fully."""
     return sample if before is None else before + WEIGHT * (sample - before)
 
 
@@ -193,10 +193,10 @@ class SrmOptions:
                     "log_repair=true)"
                 )
         if self.timers == "adaptive":
-            self._check_adaptive(nodes)
+            self._check_adaptive_bounds(nodes)
 
-    def _check_adaptive(self, nodes: int) -> None:
-        requests, repairs = self._adaptive(nodes)
+    def _check_adaptive_bounds(self, nodes: int) -> None:
+        requests, repairs = self._make_adaptive_windows(nodes)
         within = {"c1": requests.starts, "c2": requests.widths}
         if not self.log_repair:
             within |= {"d1": repairs.starts, "d2": repairs.widths}
@@ -210,20 +210,22 @@ class SrmOptions:
                 )
 
     def period_s(self, nodes: int, size: int) -> float:
-        """The mean time between two session messages of a member, if each has `size` bytes."""
+        """Returns the mean time between two session messages of a member, if each has `size`
+        bytes."""
         if not self.session_kbit:
             return self.session_s
         return max(self.session_s, nodes * size * 8 / 1000 / self.session_kbit)
 
     def windows(self, nodes: int) -> tuple[Window, Window]:
-        """The windows of requests and of repairs in a group of `nodes` nodes."""
+        """Returns the windows of requests and of repairs in a group of `nodes` nodes."""
         if self.timers == "adaptive":
-            return self._adaptive(nodes)
-        return Window(self.c1, self.c2), Window(*self._repair(nodes))
+            return self._make_adaptive_windows(nodes)
+        return Window(self.c1, self.c2), Window(*self._choose_repair_window(nodes))
 
-    def _adaptive(self, nodes: int) -> tuple[AdaptiveWindow, AdaptiveWindow]:
+    def _make_adaptive_windows(self, nodes: int) -> tuple[AdaptiveWindow, AdaptiveWindow]:
         requests = AdaptiveWindow(self.c1, self.c2, 2.0, nodes)
-        return requests, AdaptiveWindow(*self._repair(nodes), log10(nodes), nodes)
+        return requests, AdaptiveWindow(*self._choose_repair_window(nodes), log10(nodes), nodes)
 
-    def _repair(self, nodes: int) -> tuple[float, float]:
+    def _choose_repair_window(self, nodes: int) -> tuple[float, float]:
+        """Returns D1 and D2, the start and the width of the window for repairs."""
         return (log10(nodes), log10(nodes)) if self.log_repair else (self.d1, self.d2)

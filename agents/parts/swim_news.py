@@ -39,27 +39,30 @@ class News(NamedTuple):
 
 
 def opinion(node: NodeId, held: Opinion) -> bytes:
+    """Encodes an opinion about a member as a piece of news."""
     return HEAD.pack(held.state, node, held.incarnation)
 
 
 def multicast(id: MessageId, hop: int, payload: bytes) -> bytes:
+    """Encodes a multicast as a piece of news."""
     return HEAD.pack(MULTICAST, *id) + REST.pack(hop, len(payload)) + payload
 
 
 def read(body: bytes) -> News:
-    """Decodes a body. Raises `ValueError` if it is malformed."""
+    """Decodes the body of a SWIM message. Raises `ValueError` if it is malformed."""
     if len(body) < ABOUT.size:
         raise ValueError(f"a body of {len(body)} bytes; it begins with {ABOUT.size} for a member")
     (about,) = ABOUT.unpack_from(body)
     news = News(about, [], [])
     at = ABOUT.size
     while at < len(body):
-        at = _read_one(body, at, news)
+        at = _decode_news_item(body, at, news)
     return news
 
 
-def _read_one(body: bytes, at: int, news: News) -> int:
-    """Adds one piece of news, and returns where the next one begins."""
+def _decode_news_item(body: bytes, at: int, news: News) -> int:
+    """Decodes the piece of news at the offset `at` into `news`, and returns the offset of the
+    next."""
     rest = at + HEAD.size
     if rest > len(body):
         raise ValueError(f"{len(body) - at} bytes are left; news take {HEAD.size}")

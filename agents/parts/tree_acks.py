@@ -47,32 +47,34 @@ class Acks:
     def handed_on(
         self, branch: TreeState, id: MessageId, everyone: range, now: float
     ) -> list[Action]:
-        """Handles a new multicast after it was sent to all children."""
+        """Begins to wait for the acknowledgements of a multicast that was just sent to all
+        children, and sends this node's own receipt or acknowledgement if one is due."""
         if self.gathers:
             done: list[Action] = [self.expect(branch, to, id, now) for to in branch.children]
             if branch.children and branch.parent is not None:
-                done.append(_receipt(branch, branch.parent, id))
-            return done + self._completed(branch, id)
+                done.append(_make_receipt(branch, branch.parent, id))
+            return done + self._ack_if_complete(branch, id)
         if branch.origin != self.me:
-            return [_ack(branch, branch.origin, id)]
+            return [_make_ack(branch, branch.origin, id)]
         return [self.expect(branch, to, id, now) for to in everyone if to != self.me]
 
     def expect(self, branch: TreeState, to: NodeId, id: MessageId, now: float) -> SetTimer:
         """Expects an acknowledgement for a multicast that is sent to a node now."""
         self.outstanding.expect(to, id)
-        return self.outstanding.sent(to, id, now, self._trips(branch, to))
+        return self.outstanding.sent(to, id, now, self._count_round_trips(branch, to))
 
     def again(self, branch: TreeState, id: MessageId, sender: NodeId) -> list[Action]:
-        """Answers if a multicast arrives again, or if a parent asks about it."""
+        """Returns the acknowledgement or receipt for a multicast that arrives again, or about which
+        a parent asks."""
         if not self.gathers:
-            return [_ack(branch, branch.origin, id)]
+            return [_make_ack(branch, branch.origin, id)]
         whole = branch.is_complete(id.sequence)
-        return [_ack(branch, sender, id) if whole else _receipt(branch, sender, id)]
+        return [_make_ack(branch, sender, id) if whole else _make_receipt(branch, sender, id)]
 
     def heard(
         self, branch: TreeState, message: TreeAck | TreeReceipt, sender: NodeId, now: float
     ) -> list[Action]:
-        """Takes an acknowledgement or a receipt."""
+        """Handles an acknowledgement or a receipt from another node of the tree."""
         if len(message.body) != BELOW.size:
             return [Note("short_body", len(message.body))]
         id = message.id
@@ -86,17 +88,18 @@ class Acks:
             if not settled and self.outstanding.expects(sender, id):
                 levels = self.trees.levels_below(branch.origin, sender)
                 done.append(self.outstanding.received(sender, id, now, levels))
-        return done + self._settle(branch, sender, settled, now)
+        return done + self._settle_acks(branch, sender, settled, now)
 
     def unanswered(self, branch: TreeState, name: str, now: float) -> list[Action]:
-        """Sends a multicast again after a time-out, or gives the receiver up."""
+        """Handles a retransmission timer: sends the multicast again, asks for its acknowledgement,
+        or gives the receiver up."""
         due = self.outstanding.due(name)
         if due is None:
             return []
         if due.over:
-            return [Note("gave_up", due.to), *self._lose(branch, due.to, due.id, now)]
+            return [Note("gave_up", due.to), *self._give_up_child(branch, due.to, due.id, now)]
         if due.id.sequence not in branch.items:  # it has left the full buffer
-            return self._settle(branch, due.to, [due.id], now)
+            return self._settle_acks(branch, due.to, [due.id], now)
         copy = Send(due.to, TreeQuery(*due.id))
         if not due.has_it:
             copy = self._repair(branch, due.to, due.id.sequence)
@@ -106,9 +109,11 @@ class Acks:
         """Forgets a child that has another parent now."""
         if not self.gathers:
             return []
-        return self._settle(branch, child, self._list_unacked(branch, child), now)
+        return self._settle_acks(branch, child, self._list_unacked(branch, child), now)
 
-    def _lose(self, branch: TreeState, child: NodeId, last: MessageId, now: float) -> list[Action]:
+    def _give_up_child(
+        self, branch: TreeState, child: NodeId, last: MessageId, now: float
+    ) -> list[Action]:
         """Gives up a child. Its own children get the multicasts that it did not acknowledge."""
         missed = sorted({last, *self._list_unacked(branch, child)})
         if not self.gathers or branch.children.pop(child, None) is None:
@@ -121,10 +126,10 @@ class Acks:
                     if id.sequence in branch.items:
                         done.append(self._repair(branch, grandchild, id.sequence))
                         done.append(self.expect(branch, grandchild, id, now))
-        done += self._settle(branch, child, missed, now)
-        return done + self._completed(branch, last)
+        done += self._settle_acks(branch, child, missed, now)
+        return done + self._ack_if_complete(branch, last)
 
-    def _settle(
+    def _settle_acks(
         self, branch: TreeState, to: NodeId, settled: list[MessageId], now: float
     ) -> list[Action]:
         """Stops waiting for these acknowledgements, and reports multicasts that are now
@@ -136,24 +141,24 @@ class Acks:
             if cancelled is not None:
                 done.append(cancelled)
                 if self.gathers:
-                    done += self._completed(branch, id)
+                    done += self._ack_if_complete(branch, id)
         return done
 
-    def _completed(self, branch: TreeState, id: MessageId) -> list[Action]:
-        """Tells the parent once the whole subtree has a multicast."""
+    def _ack_if_complete(self, branch: TreeState, id: MessageId) -> list[Action]:
+        """Acknowledges a multicast to the parent once the whole subtree has it."""
         if branch.is_complete(id.sequence) or id.sequence not in branch.items:
             return []
         if any(self.outstanding.expects(child, id) for child in branch.children):
             return []
         branch.complete(id.sequence)
         parent = branch.parent
-        return [] if parent is None else [_ack(branch, parent, id)]
+        return [] if parent is None else [_make_ack(branch, parent, id)]
 
     def _list_unacked(self, branch: TreeState, to: NodeId) -> list[MessageId]:
         return [id for id in self.outstanding.of(to) if id.origin == branch.origin]
 
-    def _trips(self, branch: TreeState, to: NodeId) -> float:
-        """Round trips until the first answer of that node arrives.
+    def _count_round_trips(self, branch: TreeState, to: NodeId) -> float:
+        """Returns the number of round trips until the first answer of the node `to` arrives.
 
         It is one for a gathered acknowledgement. Otherwise the copy goes down the tree, and the
         answer comes straight back.
@@ -163,9 +168,9 @@ class Acks:
         return (len(self.trees.ancestors(branch.origin, to)) + 1) / 2
 
 
-def _ack(branch: TreeState, to: NodeId, id: MessageId) -> Send:
+def _make_ack(branch: TreeState, to: NodeId, id: MessageId) -> Send:
     return Send(to, TreeAck(*id, 0, 0, BELOW.pack(branch.reported)))
 
 
-def _receipt(branch: TreeState, to: NodeId, id: MessageId) -> Send:
+def _make_receipt(branch: TreeState, to: NodeId, id: MessageId) -> Send:
     return Send(to, TreeReceipt(*id, 0, 0, BELOW.pack(branch.reported)))

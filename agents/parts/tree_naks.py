@@ -25,8 +25,8 @@ class Naks:
     retry_s: float
 
     def look(self, branch: TreeState, now: float) -> list[Action]:
-        """After a message arrived: plans a request for missing multicasts, or cancels it if none is
-        missing.
+        """Sets the timer for a repair request if multicasts are missing, or cancels it if none is.
+        Call it after a message has arrived.
 
         A repair helped in part if the next number to deliver has risen. The next request then is no
         repetition, so its wait is not doubled.
@@ -35,13 +35,13 @@ class Naks:
         missing = start <= branch.highest
         if branch.naks and missing and start > branch.asked:
             branch.asked, branch.naks = start, 0
-            return [SetTimer(_name(branch), now + self.retry_s)]
+            return [SetTimer(_format_timer_name(branch), now + self.retry_s)]
         if not missing and branch.asking:
             branch.asking, branch.naks = False, 0
-            return [CancelTimer(_name(branch))]
+            return [CancelTimer(_format_timer_name(branch))]
         if missing and not branch.asking:
             branch.asking = True
-            return [SetTimer(_name(branch), now + self.rng.uniform(0.0, self.delay_s))]
+            return [SetTimer(_format_timer_name(branch), now + self.rng.uniform(0.0, self.delay_s))]
         return []
 
     def ask(self, branch: TreeState, now: float) -> list[Action]:
@@ -60,8 +60,8 @@ class Naks:
         branch.naks += 1
         wait_s = self.retry_s * 2.0 ** min(branch.naks - 1, DOUBLINGS)
         request = TreeNak(branch.origin, missing[0], 0, 0, ranges(missing))
-        return [Send(to, request), SetTimer(_name(branch), now + wait_s)]
+        return [Send(to, request), SetTimer(_format_timer_name(branch), now + wait_s)]
 
 
-def _name(branch: TreeState) -> str:
+def _format_timer_name(branch: TreeState) -> str:
     return f"{ASK}/{branch.origin}"

@@ -38,7 +38,7 @@ class Head(NamedTuple):
     ancestors: tuple[NodeId, ...]
 
     def encode(self) -> bytes:
-        """The head as bytes, without the farthest ancestors if there are too many."""
+        """Encodes the head, without the farthest ancestors if there are too many."""
         told = self.ancestors[:ANCESTORS]
         milliseconds = min(round(self.beat_s * 1e3), 0xFFFFFFFF)
         return HEAD.pack(self.low, milliseconds, len(told)) + b"".join(map(NODE.pack, told))
@@ -121,7 +121,7 @@ class TreeState:
         return changed
 
     def awaits(self, child: NodeId) -> bool:
-        """Notes that a child must send a message. Returns false if a timer for it is running
+        """Marks a child as one that must send a message. Returns false if a timer for it is running
         already."""
         if child in self.awaited:
             return False
@@ -129,14 +129,14 @@ class TreeState:
         return True
 
     def next_parent(self) -> NodeId:
-        """The ancestor to ask for a new place. Each attempt asks another one, the grandparent
-        first."""
+        """Returns the ancestor to ask to become the new parent. Each attempt asks another one, the
+        grandparent first."""
         line = self.ancestors
         return line[(self.attempts + 1) % len(line)]
 
     def source(self) -> NodeId:
-        """The node to ask for a repair: twice the parent, then each ancestor, then the parent
-        again."""
+        """Returns the node to ask for a repair: twice the parent, then each ancestor, then the
+        parent again."""
         return self.ancestors[max(0, self.naks - 1) % len(self.ancestors)]
 
     def complete(self, sequence: int) -> None:
@@ -151,7 +151,8 @@ class TreeState:
 
 
 def early(fifo: Fifo, origin: NodeId, highest: int) -> list[int]:
-    """The numbers that have arrived but wait for an earlier one."""
+    """Returns the sequence numbers of an origin's multicasts that have arrived but wait for an
+    earlier one."""
     numbers = range(fifo.next(origin) + 1, highest + 1)
     return [number for number in numbers if fifo.has(MessageId(origin, number))]
 
@@ -171,8 +172,8 @@ def ranges(missing: Sequence[int]) -> bytes:
 
 
 def named(body: bytes, held: Sequence[int]) -> list[int]:
-    """The numbers in `held` that lie in the ranges of a body. Raises `ValueError` if it has
-    none."""
+    """Returns the sequence numbers in `held` that lie in the ranges encoded in `body`. Raises
+    `ValueError` if the body is malformed."""
     if len(body) % RANGE.size:
         raise ValueError(f"{len(body)} bytes; ranges take {RANGE.size} each")
     asked = list(RANGE.iter_unpack(body))

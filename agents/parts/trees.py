@@ -37,46 +37,49 @@ class Trees:
         self._starts = [subnet.start for subnet in self.subnets]
 
     def parent(self, root: NodeId, node: NodeId) -> NodeId | None:
-        """The parent of a node in the tree of an origin; None for the origin itself."""
+        """Returns the parent of a node in the tree of an origin; None for the origin itself."""
         if node == root:
             return None
         if self.kind == "kary":
             place = (node - root) % self.nodes
             return (root + (place - 1) // self.k) % self.nodes
-        home = self._home(node)
-        head = self._head(root, home)
+        home = self._find_subnet_index(node)
+        head = self._find_subnet_head(root, home)
         if node != head:
-            place = self._place(head, node)
+            place = self._find_position(head, node)
             above = 0 if self.kind == "bfs" else (place - 1) // self.k
-            return self._member(head, self.subnets[home], above)
+            return self._find_member_at(head, self.subnets[home], above)
         if self.kind == "bfs":
             return root
-        first = self._home(root)
+        first = self._find_subnet_index(root)
         turn = (home - first) % len(self.subnets)
-        return self._head(root, (first + (turn - 1) // self.k) % len(self.subnets))
+        return self._find_subnet_head(root, (first + (turn - 1) // self.k) % len(self.subnets))
 
     def children(self, root: NodeId, node: NodeId) -> list[NodeId]:
-        """The children of a node in the tree of an origin."""
+        """Returns the children of a node in the tree of an origin."""
         if self.kind == "kary":
             place = (node - root) % self.nodes
-            return [(root + below) % self.nodes for below in self._below(place, self.nodes)]
-        home = self._home(node)
-        subnet, head = self.subnets[home], self._head(root, home)
-        place = self._place(head, node)
+            return [
+                (root + below) % self.nodes
+                for below in self._list_child_positions(place, self.nodes)
+            ]
+        home = self._find_subnet_index(node)
+        subnet, head = self.subnets[home], self._find_subnet_head(root, home)
+        place = self._find_position(head, node)
         heads: list[NodeId] = []
         if node == head:
-            first, count = self._home(root), len(self.subnets)
-            turns = self._below((home - first) % count, count)
+            first, count = self._find_subnet_index(root), len(self.subnets)
+            turns = self._list_child_positions((home - first) % count, count)
             if self.kind == "bfs":
                 turns = range(1, count) if node == root else range(0)
-            heads = [self._head(root, (first + turn) % count) for turn in turns]
-        places = self._below(place, len(subnet))
+            heads = [self._find_subnet_head(root, (first + turn) % count) for turn in turns]
+        places = self._list_child_positions(place, len(subnet))
         if self.kind == "bfs":
             places = range(1, len(subnet)) if node == head else range(0)
-        return heads + [self._member(head, subnet, below) for below in places]
+        return heads + [self._find_member_at(head, subnet, below) for below in places]
 
     def ancestors(self, root: NodeId, node: NodeId) -> list[NodeId]:
-        """The nodes between a node and the origin, nearest first, the origin last."""
+        """Returns the nodes between a node and the origin, nearest first, the origin last."""
         found: list[NodeId] = []
         above = self.parent(root, node)
         while above is not None:
@@ -85,45 +88,46 @@ class Trees:
         return found
 
     def levels_below(self, root: NodeId, node: NodeId) -> int:
-        """The most levels that the tree can have below a node."""
-        return max(0, self._depth() - len(self.ancestors(root, node)))
+        """Returns an upper bound on the number of levels below a node in the tree of an origin."""
+        return max(0, self._compute_max_depth() - len(self.ancestors(root, node)))
 
-    def _depth(self) -> int:
-        """The depth of the deepest tree of this group."""
+    def _compute_max_depth(self) -> int:
+        """Returns the depth of the deepest tree of this group."""
         if self.kind == "kary":
-            return self._level(self.nodes - 1)
+            return self._compute_level(self.nodes - 1)
         largest = max(map(len, self.subnets))
         if self.kind == "bfs":
             return min(len(self.subnets) - 1, 1) + min(largest - 1, 1)
-        return self._level(len(self.subnets) - 1) + self._level(largest - 1)
+        return self._compute_level(len(self.subnets) - 1) + self._compute_level(largest - 1)
 
-    def _level(self, place: int) -> int:
+    def _compute_level(self, place: int) -> int:
         level = 0
         while place > 0:
             place = (place - 1) // self.k
             level += 1
         return level
 
-    def _below(self, place: int, count: int) -> range:
-        """The places of the children in a complete K-ary tree of so many."""
+    def _list_child_positions(self, place: int, count: int) -> range:
+        """Returns the positions of the children of position `place`, in a complete K-ary tree of
+        `count` nodes."""
         first = self.k * place + 1
         return range(min(first, count), min(first + self.k, count))
 
-    def _home(self, node: NodeId) -> int:
+    def _find_subnet_index(self, node: NodeId) -> int:
         return bisect_right(self._starts, node) - 1
 
-    def _head(self, root: NodeId, home: int) -> NodeId:
+    def _find_subnet_head(self, root: NodeId, home: int) -> NodeId:
         subnet = self.subnets[home]
         return root if root in subnet else subnet.start
 
-    def _place(self, head: NodeId, node: NodeId) -> int:
-        """A member's place below its head, which has place 0."""
-        start = self.subnets[self._home(node)].start
+    def _find_position(self, head: NodeId, node: NodeId) -> int:
+        """Returns a member's position in the tree of its subnet, where the head has position 0."""
+        start = self.subnets[self._find_subnet_index(node)].start
         if node == head:
             return 0
         return node - start + (node < head)
 
-    def _member(self, head: NodeId, subnet: range, place: int) -> NodeId:
+    def _find_member_at(self, head: NodeId, subnet: range, place: int) -> NodeId:
         if place == 0:
             return head
         node = subnet.start + place

@@ -54,11 +54,11 @@ class Write(NamedTuple):
 
     @property
     def place(self) -> tuple[int, int, int]:
-        """Sorts the writes of a ledger."""
+        """The key that sorts the writes of a log: by commit number, then by time and origin."""
         return self.number, self.stamp, self.origin
 
     def received(self) -> Write:
-        """Returns the write for the receiver, with one more hop."""
+        """Returns the write as its receiver keeps it, with one more hop."""
         return self._replace(hop=min(self.hop + 1, MAX_HOP))
 
     def encode(self) -> bytes:
@@ -75,7 +75,8 @@ def decode(data: bytes) -> Write:
 
 
 def wanted(database: Replica, write: Write) -> Operation | None:
-    """Returns what a write does to a database in its present state, or None if it does nothing."""
+    """Returns the operation that a write performs on the database in its present state, or None if
+    it does nothing."""
     if write.payload == RETIRE:
         return Operation(retirement(write.origin), b"")
     if not write.payload.startswith(BOOK):
@@ -86,13 +87,14 @@ def wanted(database: Replica, write: Write) -> Operation | None:
 
 
 def retirement(node: NodeId) -> bytes:
-    """The key that records in the database that a node has left the group. Its first byte is 0, so
-    it cannot clash with a key that a user types."""
+    """Returns the key that records in the database that a node has left the group. Its first byte
+    is 0, so it cannot clash with a key that a user types."""
     return b"\0retired %d" % node
 
 
 def execute(database: Replica, write: Write) -> tuple[bytes, Entry | None] | None:
-    """Executes a write. To undo it, restore the returned key to the returned entry."""
+    """Applies a write to a database. Returns the key and its former entry, for undoing it; None if
+    the write does nothing."""
     operation = wanted(database, write)
     if operation is None:
         return None
@@ -127,7 +129,7 @@ class WriteLog:
 
     def add(self, write: Write) -> None:
         """Inserts a write at its place. A committed write must have the next commit number."""
-        self._insert(bisect(self.writes, write.place, key=lambda each: each.place), write)
+        self._insert_and_redo(bisect(self.writes, write.place, key=lambda each: each.place), write)
 
     def commit(self, id: MessageId) -> Write | None:
         """Commits a tentative write under the next number. Returns None if there is no such
@@ -140,9 +142,9 @@ class WriteLog:
                     self.writes[at] = write
                     self.committed += 1
                 else:
-                    self._rewind(first)
+                    self._undo_from(first)
                     del self.writes[at]
-                    self._insert(first, write)
+                    self._insert_and_redo(first, write)
                 return write
         return None
 
@@ -157,7 +159,8 @@ class WriteLog:
         return gone
 
     def restart(self, base: Iterable[Entry], truncated: int, writes: Iterable[Write]) -> None:
-        """Starts again from a database and the writes that followed it."""
+        """Rebuilds the log from the entries of a truncated database and the writes that followed
+        it."""
         self.base, self.database = Replica(), Replica()
         for entry in base:
             self.base.put(entry)
@@ -167,8 +170,8 @@ class WriteLog:
         for write in sorted(writes, key=lambda write: write.place):
             self.add(write)
 
-    def _insert(self, at: int, write: Write) -> None:
-        self._rewind(at)
+    def _insert_and_redo(self, at: int, write: Write) -> None:
+        self._undo_from(at)
         self.writes.insert(at, write)
         if write.number != TENTATIVE:
             self.committed = write.number
@@ -176,8 +179,8 @@ class WriteLog:
             self._undo.append(execute(self.database, each))
         self.redone += len(self.writes) - at - 1
 
-    def _rewind(self, at: int) -> None:
-        """Undoes all writes from a place on, the latest first."""
+    def _undo_from(self, at: int) -> None:
+        """Undoes all writes from the index `at` on, the latest first."""
         while len(self._undo) > at:
             if (undo := self._undo.pop()) is not None:
                 key, before = undo

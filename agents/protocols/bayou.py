@@ -147,7 +147,7 @@ class Bayou(Protocol):
         return not options.founders
 
     def serves(self, node: NodeId) -> bool:
-        """Whether a node is a server, as far as this node knows."""
+        """Returns whether a node is a server, as far as this node knows."""
         joined = node < (self.options.founders or self.view.nodes) or self.vector[node][1] > 0
         return joined and write_log.retirement(node) not in self.ledger.database.entries
 
@@ -158,8 +158,8 @@ class Bayou(Protocol):
             self.found.append(write_log.decode(value))
         elif key == STORED_BASE:
             vector, entries = value[: self._vector_bytes], value[self._vector_bytes :]
-            self.base_vector = self._read(vector)
-            self.ledger.restart(replicas.decode(entries), _total(self.base_vector), ())
+            self.base_vector = self._decode_vector(vector)
+            self.ledger.restart(replicas.decode(entries), _count_writes(self.base_vector), ())
         else:
             super().on_stored(key, value)
 
@@ -172,7 +172,7 @@ class Bayou(Protocol):
             self.vector[write.origin] = write.stamp, write.sequence
         self.created = max(self.created, self.vector[self.view.me][1])
         known = sorted(writes, key=lambda write: (write.origin, write.sequence))
-        return [*(Deliver(write.id, write.hop or None) for write in known), *self._state()]
+        return [*(Deliver(write.id, write.hop or None) for write in known), *self._report_state()]
 
     # Writes
 
@@ -187,41 +187,41 @@ class Bayou(Protocol):
         write = Write(min(max(milliseconds(now), latest + 1), LAST), *id, payload)
         if (size := len(write.encode())) > MAX_ENTRY:
             raise ValueError(f"a write of {size} bytes; choose at most {MAX_ENTRY}")
-        return [*self._accept(write), count, *self._state()]
+        return [*self._accept_write(write), count, *self._report_state()]
 
     def hold(self, id: MessageId, payload: bytes, now: float) -> Actions:
         execute = write_log.execute
         for database in (self.ledger.base, self.ledger.database):
             execute(database, Write(0, *id, payload))
-        return [Deliver(id), self._base(), *self._state()]
+        return [Deliver(id), self._store_base(), *self._report_state()]
 
-    def _accept(self, write: Write) -> list[Action]:
-        """Accepts the next write of an origin."""
+    def _accept_write(self, write: Write) -> list[Action]:
+        """Logs, stores and delivers the next write of an origin. The primary also commits it."""
         if self.view.me == self.options.primary:
             write = write._replace(number=self.ledger.committed + 1)
         self.vector[write.origin] = write.stamp, write.sequence
         self.ledger.add(write)
-        return [_stored(write), Deliver(write.id, write.hop or None)]
+        return [_store_write(write), Deliver(write.id, write.hop or None)]
 
-    def _truncate(self) -> list[Action]:
-        """Truncates the log if it holds too many committed writes. Half of them go at once."""
+    def _truncate_log(self) -> list[Action]:
+        """Truncates the log to half of `log_limit` committed writes if it holds more than that
+        limit."""
         limit = self.options.log_limit
         if self.ledger.committed - self.ledger.truncated <= limit:
             return []
         gone = self.ledger.truncate(limit // 2)
         for write in gone:
             self.base_vector[write.origin] = write.stamp, write.sequence
-        return [self._base(), *(_stored(write, b"") for write in gone)]
+        return [self._store_base(), *(_store_write(write, b"") for write in gone)]
 
-    def _base(self) -> Store:
-        """Stores the database before the writes in one piece."""
+    def _store_base(self) -> Store:
+        """Stores the database that the truncated writes have made, with its version vector."""
         entries = b"".join(entry.encode() for entry in self.ledger.base.entries.values())
-        return Store(STORED_BASE, self._write(self.base_vector) + entries)
+        return Store(STORED_BASE, self._encode_vector(self.base_vector) + entries)
 
-    def _state(self) -> list[Action]:
-        """Reports the contents of the database if they have changed. A node that is not a server
-        does not take part in the agreement.
-        """
+    def _report_state(self) -> list[Action]:
+        """Notes the checksum of the database if it has changed. A node that is not a server notes
+        NaN, because it does not take part in the agreement."""
         state = self.ledger.database.state if self.serves(self.view.me) else None
         if state == self.noted:
             return []
@@ -235,45 +235,45 @@ class Bayou(Protocol):
         if not self.serves(self.view.me):
             return ()
         ledger = self.ledger
-        done: list[Action] = [*self._truncate(), Note(LOG, len(ledger.writes))]
+        done: list[Action] = [*self._truncate_log(), Note(LOG, len(ledger.writes))]
         done.append(Note(TENTATIVES, len(ledger.tentative)))
         others = [node for node in self.view.everyone if node != self.view.me and self.serves(node)]
-        return [*done, self._call(self.rng.choice(others))] if others else done
+        return [*done, self._request_writes(self.rng.choice(others))] if others else done
 
-    def _call(self, partner: NodeId) -> Send:
+    def _request_writes(self, partner: NodeId) -> Send:
         """Asks a server for the writes that this node lacks."""
         head = CALL.pack(self.rng.getrandbits(32), self.ledger.committed)
-        body = head + self._write(self.vector)
+        body = head + self._encode_vector(self.vector)
         return Send(partner, BayouCall(self.view.me, UNNAMED, 0, self.round, body))
 
     def on_message(self, message: Message, sender: NodeId, now: float) -> Actions:
         try:
             if isinstance(message, BayouCall):
-                return self._answer(message.body, sender)
+                return self._answer_call(message.body, sender)
             records = self.sessions.take(sender, message.body)
-            done = [action for record in records for action in self._hear(record, sender)]
+            done = [action for record in records for action in self._handle_record(record, sender)]
         except (ValueError, StructError):
             return [Note("bad_body", len(message.body))]
-        return [*done, *self._state()]
+        return [*done, *self._report_state()]
 
-    def _answer(self, body: bytes, caller: NodeId) -> Actions:
+    def _answer_call(self, body: bytes, caller: NodeId) -> Actions:
         """Sends a caller the writes that it lacks, and calls back a server that is new to this
         node."""
         session, committed = CALL.unpack_from(body)
-        records = self._lacking(committed, self._read(body[CALL.size :]))
+        records = self._list_missing_records(committed, self._decode_vector(body[CALL.size :]))
         done = [
             Send(caller, BayouWrites(self.view.me, UNNAMED, 0, self.round, each))
             for each in sessions.pack(session, records)
         ]
-        return done if self.serves(caller) else [*done, self._call(caller)]
+        return done if self.serves(caller) else [*done, self._request_writes(caller)]
 
-    def _lacking(self, committed: int, vector: Vector) -> list[Record]:
+    def _list_missing_records(self, committed: int, vector: Vector) -> list[Record]:
         """Returns the records that a server lacks, given its commit number and version vector."""
         records, ledger = list[Record](), self.ledger
         if committed < ledger.truncated:
             entries = ledger.base.entries.values()
             records = [Record(BEGIN, b""), *(Record(ITEM, entry.encode()) for entry in entries)]
-            records.append(Record(BASE, self._write(self.base_vector)))
+            records.append(Record(BASE, self._encode_vector(self.base_vector)))
             committed = ledger.truncated
             vector = [max(pair) for pair in zip(vector, self.base_vector, strict=True)]
         left = ANSWERS * MAX_BODY
@@ -290,41 +290,41 @@ class Bayou(Protocol):
             records.append(record)
         return records
 
-    def _hear(self, record: Record, sender: NodeId) -> list[Action]:
+    def _handle_record(self, record: Record, sender: NodeId) -> list[Action]:
         kind, data = record
         if kind == WRITE:
-            return self._hear_write(write_log.decode(data).received())
+            return self._handle_write(write_log.decode(data).received())
         if kind == COMMIT:
             origin, sequence = CALL.unpack_from(data)
             (number,) = NUMBER.unpack_from(data, CALL.size)
-            return self._commit(MessageId(origin, sequence), number)
+            return self._apply_commit(MessageId(origin, sequence), number)
         if kind == BEGIN:
             self.arriving[sender] = []
         elif kind == ITEM:
             self.arriving.setdefault(sender, []).extend(replicas.decode(data))
         elif kind == BASE:
-            return self._replace(self.arriving.pop(sender, []), self._read(data))
+            return self._replace_database(self.arriving.pop(sender, []), self._decode_vector(data))
         return []
 
-    def _hear_write(self, write: Write) -> list[Action]:
+    def _handle_write(self, write: Write) -> list[Action]:
         if write.origin not in self.view.everyone:
             raise ValueError(f"a write of node {write.origin}")
         known = self.vector[write.origin][1]
         if write.sequence <= known:
-            return self._commit(write.id, write.number)
+            return self._apply_commit(write.id, write.number)
         next_one = write.number in (self.ledger.committed + 1, TENTATIVE)
-        return self._accept(write) if write.sequence == known + 1 and next_one else []
+        return self._accept_write(write) if write.sequence == known + 1 and next_one else []
 
-    def _commit(self, id: MessageId, number: int) -> list[Action]:
+    def _apply_commit(self, id: MessageId, number: int) -> list[Action]:
         """Applies the next commit of the primary."""
         if number != self.ledger.committed + 1 or self.view.me == self.options.primary:
             return []
         write = self.ledger.commit(id)
-        return [] if write is None else [_stored(write)]
+        return [] if write is None else [_store_write(write)]
 
-    def _replace(self, entries: Sequence[Entry], vector: Vector) -> list[Action]:
+    def _replace_database(self, entries: Sequence[Entry], vector: Vector) -> list[Action]:
         """Replaces this server's database by a received one that has more committed writes."""
-        covered, ledger = _total(vector), self.ledger
+        covered, ledger = _count_writes(vector), self.ledger
         if covered <= ledger.committed:
             return []
         if covered > MOST_COVERED:
@@ -339,7 +339,7 @@ class Bayou(Protocol):
         self.base_vector = list(vector)
         self.vector = [max(pair) for pair in zip(self.vector, vector, strict=True)]
         ledger.restart(entries, covered, kept)
-        return [self._base(), *(_stored(write, b"") for write in gone), *news]
+        return [self._store_base(), *(_store_write(write, b"") for write in gone), *news]
 
     # Version vectors
 
@@ -347,21 +347,21 @@ class Bayou(Protocol):
     def _vector_bytes(self) -> int:
         return self.view.nodes * COUNT.size
 
-    def _write(self, vector: Vector) -> bytes:
+    def _encode_vector(self, vector: Vector) -> bytes:
         return b"".join(COUNT.pack(*pair) for pair in vector)
 
-    def _read(self, data: bytes) -> Vector:
+    def _decode_vector(self, data: bytes) -> Vector:
         """Decodes a version vector. Raises `ValueError` if it does not fit this group."""
         if len(data) != self._vector_bytes:
             raise ValueError(f"{len(data)} bytes; a version vector takes {self._vector_bytes}")
         return [(stamp, sequence) for stamp, sequence in COUNT.iter_unpack(data)]
 
 
-def _total(vector: Vector) -> int:
-    """The number of writes that a vector stands for."""
+def _count_writes(vector: Vector) -> int:
+    """Returns the number of writes that a vector stands for."""
     return sum(sequence for _, sequence in vector)
 
 
-def _stored(write: Write, value: bytes | None = None) -> Store:
+def _store_write(write: Write, value: bytes | None = None) -> Store:
     key = f"{LOGGED}{write.origin}.{write.sequence}"
     return Store(key, write.encode() if value is None else value)

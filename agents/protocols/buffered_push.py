@@ -51,7 +51,7 @@ class BufferedPush(Protocol):
         options.check(nodes)
 
     def draw(self) -> list[NodeId]:
-        """The b targets of one round."""
+        """Draws `fan_out` random targets for the packet of one round."""
         options = self.options
         return targets.others(self.rng, self.view, options.fan_out, options.replacement)
 

@@ -125,7 +125,8 @@ class Endpoint:
         self.arrivals = arrivals
 
     def above(self, node: NodeId, version: int) -> Iterator[State]:
-        """The states with a higher version, in their order."""
+        """Yields the endpoint's states that are newer than `version`, in the order of their
+        versions."""
         beat = State(node, self.generation, 0, self.heartbeat, HEARTBEAT, 0, b"")
         newer = [state for state in (*self.states.values(), beat) if state.version > version]
         for state in sorted(newer, key=lambda state: state.version):
@@ -177,7 +178,7 @@ class Cassandra(Protocol):
         self.mine.heartbeat = self.mine.version = LAST
         goodbye = [*cassandra_messages.pack((), self.mine.above(self.view.me, 0))]
         live = [node for node in self.endpoints if node not in (self.view.me, *self.dead)]
-        return [self._to(node, CassandraAck2, body) for node in live for body in goodbye]
+        return [self._make_send(node, CassandraAck2, body) for node in live for body in goodbye]
 
     def multicast(self, payload: bytes, now: float) -> Actions:
         id, kept = self.new_id()
@@ -188,7 +189,7 @@ class Cassandra(Protocol):
             raise ValueError(f"payload of {len(payload)} bytes; choose at most {MAX_VALUE}")
         self.heard.add(id)
         if id.origin == self.view.me:
-            self._grow()
+            self._increment_version()
             here = self.mine.generation, 0, self.mine.version
             self.mine.states[id.sequence % KEPT] = State(id.origin, *here, id.sequence, 0, payload)
         return [Deliver(id)]
@@ -200,36 +201,37 @@ class Cassandra(Protocol):
         if now - self.last_s > self.pause_s:
             self.mild_until = now + self.pause_s
         self.last_s = now
-        self._grow()
+        self._increment_version()
         self.mine.heartbeat = self.mine.version
         told = [Digest(node, at.generation, at.version) for node, at in self.endpoints.items()]
         self.rng.shuffle(told)
         bodies = [*cassandra_messages.digests(told)]
-        partners = self._partners()
-        sends = [self._to(node, CassandraSyn, body) for node in partners for body in bodies]
-        return [*sends, *self._judge(now)]
+        partners = self._draw_partners()
+        sends = [self._make_send(node, CassandraSyn, body) for node in partners for body in bodies]
+        return [*sends, *self._convict_silent_nodes(now)]
 
     def on_message(self, message: Message, sender: NodeId, now: float) -> Actions:
         try:
             if isinstance(message, CassandraSyn):
-                return self._compare(cassandra_messages.read_digests(message.body), sender)
+                return self._answer_digests(cassandra_messages.read_digests(message.body), sender)
             requests, states = cassandra_messages.unpack(message.body)
         except ValueError:
             return [Note("bad_body", len(message.body))]
-        done = [action for state in states for action in self._learn(state, now)]
+        done = [action for state in states for action in self._apply_state(state, now)]
         if isinstance(message, CassandraAck):
-            answers = [state for each in requests for state in self._newer(each)]
+            answers = [state for each in requests for state in self._list_newer_states(each)]
             done += [
-                self._to(sender, CassandraAck2, body)
+                self._make_send(sender, CassandraAck2, body)
                 for body in cassandra_messages.pack((), answers)
             ]
         return done
 
-    def _grow(self) -> None:
+    def _increment_version(self) -> None:
         self.mine.version = min(self.mine.version + 1, LAST - 1)
 
-    def _partners(self) -> Iterator[NodeId]:
-        """The receivers of this round's digests."""
+    def _draw_partners(self) -> Iterator[NodeId]:
+        """Yields the receivers of this round's digests: a live node, and by chance a dead node and
+        a seed."""
         chance = self.rng.random
         others = [node for node in self.endpoints if node != self.view.me]
         live = [node for node in others if node not in self.dead]
@@ -242,11 +244,12 @@ class Cassandra(Protocol):
         if wanted and (not live or chance() < len(self.seeds) / len(others)):
             yield self.rng.choice(self.seeds)
 
-    def _to(self, node: NodeId, kind: type[Message], body: bytes) -> Send:
+    def _make_send(self, node: NodeId, kind: type[Message], body: bytes) -> Send:
         return Send(node, kind(self.view.me, UNNAMED, 0, self.round, body))
 
-    def _compare(self, told: list[Digest], sender: NodeId) -> Actions:
-        """Answers digests."""
+    def _answer_digests(self, told: list[Digest], sender: NodeId) -> Actions:
+        """Answers digests with the states that are newer here, and with requests for those that are
+        newer at the sender."""
         requests: list[Digest] = []
         states: list[State] = []
         for each in told:
@@ -258,14 +261,14 @@ class Cassandra(Protocol):
                 same = each.generation == here.generation
                 requests.append(Digest(each.node, each.generation, here.version if same else 0))
             elif each[1:] < mine:
-                states += self._newer(each)
+                states += self._list_newer_states(each)
         return [
-            self._to(sender, CassandraAck, body)
+            self._make_send(sender, CassandraAck, body)
             for body in cassandra_messages.pack(requests, states)
         ]
 
-    def _newer(self, digest: Digest) -> Iterator[State]:
-        """The states of an endpoint that are newer than this digest."""
+    def _list_newer_states(self, digest: Digest) -> Iterator[State]:
+        """Returns the states of an endpoint that are newer than this digest."""
         here = self.endpoints.get(digest.node)
         if here is None or here.generation < digest.generation:
             return iter(())
@@ -274,8 +277,8 @@ class Cassandra(Protocol):
 
     # States of other endpoints
 
-    def _learn(self, state: State, now: float) -> list[Action]:
-        """Takes over a state if it is the next one of its endpoint."""
+    def _apply_state(self, state: State, now: float) -> list[Action]:
+        """Applies a received state if it is the next one of its endpoint."""
         node = state.node
         if node == self.view.me or node not in self.view.everyone:
             return []
@@ -295,21 +298,23 @@ class Cassandra(Protocol):
             return done
         here.version = state.version
         if state.version == LAST:
-            return [*done, *self._part(node, now)]
+            return [*done, *self._mark_as_left(node, now)]
         here.arrivals.arrive(now)
         if self.dead.pop(node, None) is not None:
             done.append(Note(JOINED, node))
-        return [*done, *self._take(here, state)]
+        return [*done, *self._store_state(here, state)]
 
-    def _part(self, node: NodeId, now: float) -> list[Action]:
-        """Takes leave of an endpoint that has said goodbye."""
+    def _mark_as_left(self, node: NodeId, now: float) -> list[Action]:
+        """Marks an endpoint that has said goodbye as dead, and notes that it has left unless it was
+        dead already."""
         known = node in self.dead
         self.dead.setdefault(node, now)
         self.endpoints[node].heartbeat = LAST
         return [] if known else [Note(LEFT, node)]
 
-    def _take(self, here: Endpoint, state: State) -> list[Action]:
-        """Keeps a state, and delivers it if it is a multicast."""
+    def _store_state(self, here: Endpoint, state: State) -> list[Action]:
+        """Stores a heartbeat or a multicast of an endpoint, and delivers the multicast if it is
+        new."""
         if state.sequence == HEARTBEAT:
             here.heartbeat = state.version
             return []
@@ -321,7 +326,7 @@ class Cassandra(Protocol):
         self.heard.add(id)
         return [Deliver(id, hop)]
 
-    def _judge(self, now: float) -> list[Action]:
+    def _convict_silent_nodes(self, now: float) -> list[Action]:
         """Convicts silent nodes, and forgets nodes that have been dead for a long time."""
         done: list[Action] = []
         for node, here in self.endpoints.items() if now >= self.mild_until else ():

@@ -130,8 +130,8 @@ class Centralized(Protocol):
             self.missing[id.sequence] = len(others)
         for to in others:
             self.outstanding.expect(to, id)
-            self._enqueue(to, id.sequence, now)
-        return [Deliver(id), kept, *self._serve(now)]
+            self._enqueue_copy(to, id.sequence, now)
+        return [Deliver(id), kept, *self._send_queued_copies(now)]
 
     def hold(self, id: MessageId, payload: bytes, now: float) -> Actions:
         self.fifo.add(id)
@@ -139,28 +139,28 @@ class Centralized(Protocol):
 
     def on_message(self, message: Message, sender: NodeId, now: float) -> Actions:
         if isinstance(message, CentralizedAck):
-            return self._answered(message.id, sender, now)
+            return self._handle_ack(message.id, sender, now)
         if len(message.body) < LOW.size:
             return [Note("short_body", len(message.body))]
         if sender != message.origin or sender == self.view.me:
             return [Note("not_from_origin", sender)]
-        return self._hear(message)
+        return self._handle_copy(message)
 
     def on_timer(self, name: str, now: float) -> Actions:
         if name == PACE:
-            return self._serve(now)
+            return self._send_queued_copies(now)
         due = self.outstanding.due(name)
         if due is None:
             return ()
         if due.over:
-            self._settle(due.id.sequence)
+            self._count_settled_receiver(due.id.sequence)
             return [Note("gave_up", due.to)]
-        self._enqueue(due.to, due.id.sequence, now)
-        return self._serve(now)
+        self._enqueue_copy(due.to, due.id.sequence, now)
+        return self._send_queued_copies(now)
 
-    def _hear(self, message: Message) -> Actions:
-        """Takes a copy and delivers what can be delivered. Each copy is acknowledged, repeated ones
-        too."""
+    def _handle_copy(self, message: Message) -> Actions:
+        """Handles a copy of a multicast, and delivers the multicasts that are next in order. With
+        `mode=ack` it acknowledges the copy, also a repeated one."""
         id = message.id
         (low,) = LOW.unpack_from(message.body)
         done: list[Action] = [*self.fifo.give_up_below(id.origin, min(low, id.sequence))]
@@ -171,27 +171,28 @@ class Centralized(Protocol):
             done.append(Send(id.origin, CentralizedAck(*id, message.next_hop, message.round)))
         return done
 
-    def _answered(self, id: MessageId, sender: NodeId, now: float) -> Actions:
+    def _handle_ack(self, id: MessageId, sender: NodeId, now: float) -> Actions:
         cancelled = self.outstanding.answered(sender, id, now)
         if cancelled is None:
             return ()
-        self._settle(id.sequence)
+        self._count_settled_receiver(id.sequence)
         return [cancelled]
 
-    def _settle(self, sequence: int) -> None:
-        """Notes that a receiver is settled. The payload is kept until the last one is."""
+    def _count_settled_receiver(self, sequence: int) -> None:
+        """Counts a receiver that needs no further copy of a multicast. The payload is dropped after
+        the last one."""
         self.missing[sequence] -= 1
         if not self.missing[sequence]:
             del self.missing[sequence], self.payloads[sequence]
 
-    def _enqueue(self, to: NodeId, sequence: int, now: float) -> None:
-        """Adds a copy to the queue. A late timer is made up for while there is a queue, a pause is
-        not."""
+    def _enqueue_copy(self, to: NodeId, sequence: int, now: float) -> None:
+        """Adds a copy to the send queue. The pace makes up for a late timer, but not for a time in
+        which the queue was empty."""
         if not self.queue:
             self.free_at = max(self.free_at, now)
         self.queue.append((to, sequence))
 
-    def _serve(self, now: float) -> list[Action]:
+    def _send_queued_copies(self, now: float) -> list[Action]:
         """Sends the copies that the pace allows, without those that were acknowledged meanwhile."""
         done: list[Action] = []
         while self.queue and self.free_at <= now + CLOCK_S:
@@ -206,7 +207,7 @@ class Centralized(Protocol):
             if self.reliable:
                 done.append(self.outstanding.sent(to, id, now))
             else:
-                self._answered(id, to, now)
+                self._handle_ack(id, to, now)
             if self.options.rate_mbit:
                 bits = 8 * (IP_UDP_BYTES + HEADER_BYTES + len(copy.body))
                 self.free_at += bits / (self.options.rate_mbit * 1e6)

@@ -204,7 +204,7 @@ class Clearinghouse(Mongering):
             if entry.origin == self.view.me:
                 self.stamp = max(self.stamp, entry.stamp)
         done: list[Action] = [Deliver(entry.id, entry.hop or None) for entry in entries]
-        return [*done, *self._expire(now), Note(STATE, self.replica.state)]
+        return [*done, *self._expire_certificates(now), Note(STATE, self.replica.state)]
 
     @classmethod
     def stops_by_itself(cls, options: ClearinghouseOptions) -> bool:
@@ -223,7 +223,7 @@ class Clearinghouse(Mongering):
         if value is None:
             value = appoint(self.rng, self.view, self.options.keepers)
         entry = Entry(key, self.stamp, *id, value, dead)
-        done = [count, *self._write(entry, now)]
+        done = [count, *self._write_own_entry(entry, now)]
         if self.options.spread == "mail":
             mail = ClearinghouseMail(*id, 0, self.round, entry.encode())
             done += [Send(node, mail) for node in self.view.everyone if node != self.view.me]
@@ -231,57 +231,58 @@ class Clearinghouse(Mongering):
 
     def hold(self, id: MessageId, payload: bytes, now: float) -> Actions:
         key, value = database_operations.read(id, payload)
-        return self._write(Entry(key, 0, *id, value or b"", value is None), now)
+        return self._write_own_entry(Entry(key, 0, *id, value or b"", value is None), now)
 
     def on_round(self, k: int, now: float) -> Actions:
         options = self.options
         self.round = k
-        done = self._expire(now)
+        done = self._expire_certificates(now)
         if options.spread == "rumor":
             done += super().on_round(k, now)
         if options.anti_entropy != "none" and k % options.anti_entropy_rounds == 0:
-            done.append(self._compare(self.partner(), self.comparison.call(milliseconds(now))))
+            done.append(self._send_page(self.partner(), self.comparison.call(milliseconds(now))))
         return done
 
     def on_message(self, message: Message, sender: NodeId, now: float) -> Actions:
         if isinstance(message, ClearinghouseCompare | ClearinghouseEntries):
-            return self._go_on(message.body, sender, now)
+            return self._continue_anti_entropy(message.body, sender, now)
         if isinstance(message, ClearinghouseMail):
             return self.learn(message, now)
         return super().on_message(message, sender, now)
 
     def learn(self, message: Message, now: float) -> Actions:
-        """Takes an update that arrived as mail or as a rumor."""
+        """Applies an update that arrived as mail or as a rumor."""
         try:
             (entry,) = decode(message.body)
         except ValueError:
             return [Note("bad_body", len(message.body))]
         if entry.id != message.id:
             return [Note("bad_body", len(message.body))]
-        return self._take(entry._replace(hop=message.hop).received(), now)
+        return self._apply_entry(entry._replace(hop=message.hop).received(), now)
 
-    def _write(self, entry: Entry, now: float) -> list[Action]:
+    def _write_own_entry(self, entry: Entry, now: float) -> list[Action]:
         if (size := len(entry.encode())) > MAX_ENTRY:
             raise ValueError(f"an update of {size} bytes; choose at most {MAX_ENTRY}")
-        return self._take(entry, now, since=-inf)
+        return self._apply_entry(entry, now, since=-inf)
 
-    def _compare(self, partner: NodeId, page: Page) -> Send:
+    def _send_page(self, partner: NodeId, page: Page) -> Send:
         kind = ClearinghouseEntries if page.entries else ClearinghouseCompare
         return Send(partner, kind(self.view.me, UNNAMED, 0, self.round, page.encode()))
 
-    def _go_on(self, body: bytes, sender: NodeId, now: float) -> Actions:
-        """Takes the entries of a partner, and answers."""
+    def _continue_anti_entropy(self, body: bytes, sender: NodeId, now: float) -> Actions:
+        """Applies the entries in a partner's anti-entropy datagram, and sends the next datagram
+        unless the conversation is over."""
         try:
             page = read(body)
         except ValueError:
             return [Note("bad_body", len(body))]
         done: list[Action] = []
         for entry in page.entries:
-            done += self._take(entry.received(), now)
+            done += self._apply_entry(entry.received(), now)
         answer = self.comparison.answer(page, lambda id: self.known[id] < now)
-        return done if answer is None else [*done, self._compare(sender, answer)]
+        return done if answer is None else [*done, self._send_page(sender, answer)]
 
-    def _take(self, entry: Entry, now: float, since: float | None = None) -> list[Action]:
+    def _apply_entry(self, entry: Entry, now: float, since: float | None = None) -> list[Action]:
         """Puts a new entry into the replica. `since` is the time when this node learnt of it, or
         None for now.
         """
@@ -300,16 +301,16 @@ class Clearinghouse(Mongering):
         done: list[Action] = [Store(ITEM + entry.key.hex(), entry.encode())]
         if not known:
             done.append(Deliver(entry.id, entry.hop or None))
-        self._tell(entry, older, now if since is None else since)
+        self._spread_entry(entry, older, now if since is None else since)
         self.active.pop(entry.key, None)
         if entry.dead:
             self.active[entry.key] = None
-            done += self._expire(now)
+            done += self._expire_certificates(now)
         if replica.state != before:
             done.append(Note(STATE, replica.state))
         return done
 
-    def _tell(self, entry: Entry, older: Entry | None, since: float) -> None:
+    def _spread_entry(self, entry: Entry, older: Entry | None, since: float) -> None:
         """Makes a new entry a hot rumor if updates spread as rumors, and stops spreading the entry
         that it replaces."""
         if older is not None:
@@ -319,7 +320,7 @@ class Clearinghouse(Mongering):
         else:
             self.known[entry.id] = since
 
-    def _expire(self, now: float) -> list[Action]:
+    def _expire_certificates(self, now: float) -> list[Action]:
         """Makes death certificates dormant when their time is over, or removes them."""
         now_ms, over = milliseconds(now), list[bytes]()
         for key in list(self.active):

@@ -182,7 +182,7 @@ class Gossipsub(Protocol):
             super().on_stored(key, value)
 
     def on_start(self, now: float) -> Actions:
-        return [Store(MET, b""), *self._tend()]
+        return [Store(MET, b""), *self._maintain_mesh()]
 
     def multicast(self, payload: bytes, now: float) -> Actions:
         id, kept = self.new_id()
@@ -191,29 +191,29 @@ class Gossipsub(Protocol):
     def hold(self, id: MessageId, payload: bytes, now: float) -> Actions:
         if len(payload) > MAX_BODY:
             raise ValueError(f"payload of {len(payload)} bytes; choose at most {MAX_BODY}")
-        return self._spread(GossipsubData(*id, 0, self.round, payload), self.view.me)
+        return self._deliver_and_forward(GossipsubData(*id, 0, self.round, payload), self.view.me)
 
     def on_round(self, k: int, now: float) -> Actions:
         self.round = k
         for node in [node for node, heard in self.mesh.items() if k - heard > SILENCE]:
             del self.mesh[node]
             self.gone.add(node)
-        done = self._tend()
-        done += [self._tell(node, GossipsubGraft) for node in self.mesh]
+        done = self._maintain_mesh()
+        done += [self._make_send(node, GossipsubGraft) for node in self.mesh]
         names = self.history.recent(TOLD_ROUNDS)[:MOST_NAMED]
         if names:
             body = digests.pack_names(names)
             others = len(self._peers) - (self.view.me in self._peers) - len(self.mesh)
             share = int(self.options.gossip_factor * others)
-            outside = self._outside(max(self.options.degree, share))
-            done += [self._tell(node, GossipsubHave, body) for node in outside]
+            outside = self._draw_non_mesh_peers(max(self.options.degree, share))
+            done += [self._make_send(node, GossipsubHave, body) for node in outside]
         self.history.begin_round()
         for id in [id for id, (since, _) in self._unwanted.items() if k - since > KEPT_ROUNDS]:
             del self._unwanted[id]
         return done
 
     def on_arrival(self, message: Message, sender: NodeId, now: float) -> Actions:
-        if not self._lacks(message.id):
+        if not self._lacks_multicast(message.id):
             return ()
         self._checking.add(message.id)
         if not self.options.idontwant:
@@ -226,7 +226,7 @@ class Gossipsub(Protocol):
         if sender in self.mesh:
             self.mesh[sender] = self.round
         if isinstance(message, GossipsubGraft):
-            return self._graft(sender)
+            return self._handle_graft(sender)
         if isinstance(message, GossipsubPrune):
             self.mesh.pop(sender, None)
             return ()
@@ -236,7 +236,7 @@ class Gossipsub(Protocol):
             copy = GossipsubData(*message.id, message.next_hop, self.round, message.body)
             named = self.on_arrival(message, sender, now)  # without a check, no driver calls it
             self._checking.discard(message.id)
-            return self._spread(copy, sender, named)
+            return self._deliver_and_forward(copy, sender, named)
         if isinstance(message, GossipsubDontWant):
             if message.id not in self.heard:
                 self._unwanted.setdefault(message.id, (self.round, set()))[1].add(sender)
@@ -246,41 +246,42 @@ class Gossipsub(Protocol):
         except ValueError:
             return [Note("bad_body", len(message.body))]
         if isinstance(message, GossipsubHave):
-            wanted = [id for id in names if self._lacks(id)]
+            wanted = [id for id in names if self._lacks_multicast(id)]
             body = digests.pack_names(wanted)
-            return [self._tell(sender, GossipsubWant, body)] if wanted else ()
+            return [self._make_send(sender, GossipsubWant, body)] if wanted else ()
         held = {id: self.history.held[id] for id in names if id in self.history.held}
         return [
             Send(sender, GossipsubData(*id, each.hop, self.round, each.payload))
             for id, each in held.items()
         ]
 
-    def _lacks(self, id: MessageId) -> bool:
+    def _lacks_multicast(self, id: MessageId) -> bool:
         return id not in self.heard and id not in self._checking and id.origin != self.view.me
 
-    def _graft(self, node: NodeId) -> Actions:
+    def _handle_graft(self, node: NodeId) -> Actions:
         """Handles a node that has added this one to its mesh."""
         if node == self.view.me or node in self.mesh:
             return ()
         self.mesh[node] = self.round
-        return [self._tell(node, GossipsubGraft)]
+        return [self._make_send(node, GossipsubGraft)]
 
-    def _tend(self) -> list[Action]:
-        """Fills the mesh, or reduces it."""
+    def _maintain_mesh(self) -> list[Action]:
+        """Grafts or prunes peers to bring the mesh to `degree` nodes, if its size is outside `low`
+        and `high`."""
         size, options = len(self.mesh), self.options
         done: list[Action] = []
         if size < options.low:
-            for node in self._outside(options.degree - size):
+            for node in self._draw_non_mesh_peers(options.degree - size):
                 # A node that does not answer by the next round but one is dropped.
                 self.mesh[node] = self.round + 1 - SILENCE
-                done.append(self._tell(node, GossipsubGraft))
+                done.append(self._make_send(node, GossipsubGraft))
         elif size > options.high:
             for node in self.rng.sample([*self.mesh], size - options.degree):
                 del self.mesh[node]
-                done.append(self._tell(node, GossipsubPrune))
+                done.append(self._make_send(node, GossipsubPrune))
         return done
 
-    def _outside(self, number: int) -> list[NodeId]:
+    def _draw_non_mesh_peers(self, number: int) -> list[NodeId]:
         """Returns random peers outside the mesh. Silent peers are drawn only if there are too few
         others."""
         away = {*self.mesh, self.view.me}
@@ -290,15 +291,17 @@ class Gossipsub(Protocol):
         live = [node for node in others if node not in self.gone]
         return (live if len(live) >= number else others)[:number]
 
-    def _tell(self, node: NodeId, kind: type[Message], body: bytes = b"") -> Send:
+    def _make_send(self, node: NodeId, kind: type[Message], body: bytes = b"") -> Send:
         return Send(node, kind(self.view.me, UNNAMED, 0, self.round, body))
 
-    def _spread(self, copy: GossipsubData, sender: NodeId, first: Actions = ()) -> Actions:
+    def _deliver_and_forward(
+        self, copy: GossipsubData, sender: NodeId, first: Actions = ()
+    ) -> Actions:
         self.heard.add(copy.id)
         self.history.put(copy.id, copy.hop, copy.body)
         targets = [node for node in self.mesh if node != sender]
         if sender == self.view.me and self.options.flood_publish:
-            targets += self._outside(len(self._peers))
+            targets += self._draw_non_mesh_peers(len(self._peers))
             self.rng.shuffle(targets)
         _, served = self._unwanted.pop(copy.id, (0, ()))
         sends = [*first, *(Send(node, copy) for node in targets if node not in served)]

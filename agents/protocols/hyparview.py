@@ -58,7 +58,7 @@ class Hyparview(Overlay):
     def hold(self, id: MessageId, payload: bytes, now: float) -> Actions:
         if len(payload) > MAX_BODY:
             raise ValueError(f"payload of {len(payload)} bytes; choose at most {MAX_BODY}")
-        return self._flood(HyparviewData(*id, 0, self.round, payload), self.view.me)
+        return self._deliver_and_flood(HyparviewData(*id, 0, self.round, payload), self.view.me)
 
     def on_message(self, message: Message, sender: NodeId, now: float) -> Actions:
         if isinstance(message, HyparviewLinks):
@@ -66,9 +66,9 @@ class Hyparview(Overlay):
         if message.id in self.heard or message.origin == self.view.me:
             return ()
         copy = HyparviewData(*message.id, message.next_hop, self.round, message.body)
-        return self._flood(copy, sender)
+        return self._deliver_and_flood(copy, sender)
 
-    def _flood(self, copy: HyparviewData, sender: NodeId) -> Actions:
+    def _deliver_and_flood(self, copy: HyparviewData, sender: NodeId) -> Actions:
         self.heard.add(copy.id)
         sends = (Send(node, copy) for node in self.active if node != sender)
         return [Deliver(copy.id), *sends]

@@ -115,7 +115,7 @@ class Lpbcast(Protocol):
     def hold(self, id: MessageId, payload: bytes, now: float) -> Actions:
         if len(payload) > MAX_PAYLOAD:
             raise ValueError(f"payload of {len(payload)} bytes; choose at most {MAX_PAYLOAD}")
-        return self._take(Entry(id, 0, 0, 0, payload))
+        return self._accept_multicast(Entry(id, 0, 0, 0, payload))
 
     def on_round(self, k: int, now: float) -> Actions:
         self.round = k
@@ -131,31 +131,31 @@ class Lpbcast(Protocol):
         self.newcomers = {}
         done: list[Action] = []
         for node in chosen:
-            done += [self._to(node, LpbcastEvents, body) for body in events]
-            done.append(self._to(node, LpbcastNames, names))
+            done += [self._make_send(node, LpbcastEvents, body) for body in events]
+            done.append(self._make_send(node, LpbcastNames, names))
         return done
 
     def on_message(self, message: Message, sender: NodeId, now: float) -> Actions:
         try:
             if isinstance(message, LpbcastEvents):
-                return self._hear(bundles.unpack(message.body))
+                return self._handle_multicasts(bundles.unpack(message.body))
             if isinstance(message, LpbcastAsk):
                 wanted = digests.unpack_names(message.body)
                 events = bundles.pack(self.kept[id] for id in wanted if id in self.kept)
-                return [self._to(sender, LpbcastEvents, body) for body in events]
-            nodes, names = _read(message.body)
+                return [self._make_send(sender, LpbcastEvents, body) for body in events]
+            nodes, names = _decode_names(message.body)
         except ValueError:
             return [Note("bad_body", len(message.body))]
         for node in nodes:
-            self._meet(node)
+            self._add_to_view(node)
         missing = [id for id in names if id not in self.heard and id.origin != self.view.me]
         body = digests.pack_names(missing)
-        return [self._to(sender, LpbcastAsk, body)] if missing else ()
+        return [self._make_send(sender, LpbcastAsk, body)] if missing else ()
 
-    def _to(self, node: NodeId, kind: type[Message], body: bytes) -> Send:
+    def _make_send(self, node: NodeId, kind: type[Message], body: bytes) -> Send:
         return Send(node, kind(self.view.me, UNNAMED, 0, self.round, body))
 
-    def _meet(self, node: NodeId) -> None:
+    def _add_to_view(self, node: NodeId) -> None:
         """Adds a node to the view, and drops a random one if the view is full."""
         if node == self.view.me or node in self.known or node not in self.view.everyone:
             return
@@ -166,17 +166,17 @@ class Lpbcast(Protocol):
             del self.known[left]
             self.newcomers[left] = None
 
-    def _hear(self, entries: list[Entry]) -> Actions:
+    def _handle_multicasts(self, entries: list[Entry]) -> Actions:
         done: list[Action] = []
         again = 0
         for entry in entries:
             if entry.id in self.heard or entry.id.origin == self.view.me:
                 again += 1
             else:
-                done += self._take(entry._replace(hop=min(entry.hop + 1, MAX_HOP)))
+                done += self._accept_multicast(entry._replace(hop=min(entry.hop + 1, MAX_HOP)))
         return [*done, Note(DUPLICATES, again)] if again else done
 
-    def _take(self, entry: Entry) -> list[Action]:
+    def _accept_multicast(self, entry: Entry) -> list[Action]:
         self.heard.add(entry.id)
         self.fresh.append(entry)
         self.kept[entry.id] = entry
@@ -185,7 +185,7 @@ class Lpbcast(Protocol):
         return [Deliver(entry.id, entry.hop or None)]
 
 
-def _read(body: bytes) -> tuple[list[NodeId], list[MessageId]]:
+def _decode_names(body: bytes) -> tuple[list[NodeId], list[MessageId]]:
     """Decodes the names of nodes and multicasts. Raises `ValueError` if the datagram is
     malformed."""
     if not body or len(body) < COUNT.size + body[0] * NODE.size:

@@ -95,7 +95,7 @@ class Pbbf(Protocol):
             )
 
     def on_start(self, now: float) -> Actions:
-        return self._begin(floor(now / self.options.frame_s) * self.options.frame_s)
+        return self._schedule_frame(floor(now / self.options.frame_s) * self.options.frame_s)
 
     def multicast(self, payload: bytes, now: float) -> Actions:
         id, kept = self.new_id()
@@ -128,12 +128,13 @@ class Pbbf(Protocol):
             waiting, self.waiting = self.waiting, []
             return [Broadcast(copy) for copy in waiting]
         if name == "sleep":
-            return self._rest()
+            return self._sleep_or_stay_awake()
         frame_s = self.options.frame_s
-        return [Radio(True), *self._begin(round(now / frame_s) * frame_s)]
+        return [Radio(True), *self._schedule_frame(round(now / frame_s) * frame_s)]
 
-    def _begin(self, start_s: float) -> list[Action]:
-        """Begins a frame."""
+    def _schedule_frame(self, start_s: float) -> list[Action]:
+        """Sets the timers of a frame: for its broadcasts, for going to sleep, and for the next
+        frame."""
         frame_s, awake_s = self.options.frame_s, self.options.awake_s
         return [
             SetTimer("send", start_s + awake_s * self.rng.uniform(0.3, 0.7)),
@@ -141,8 +142,8 @@ class Pbbf(Protocol):
             SetTimer("frame", start_s + frame_s),
         ]
 
-    def _rest(self) -> Actions:
-        """All have been awake: sleeps for the rest of the frame, or stays awake."""
+    def _sleep_or_stay_awake(self) -> Actions:
+        """Switches the radio off for the rest of the frame, or with probability `q` stays awake."""
         if self.rng.random() < self.options.q:
             return [Note(AWAKE, 1.0)]
         return [Radio(False), Note(AWAKE, self.options.awake_s / self.options.frame_s)]

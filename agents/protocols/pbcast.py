@@ -162,7 +162,7 @@ class Pbcast(Protocol):
         """For each multicast: the members that asked for it in this round."""
         self.graph: list[NodeId] = []
         if options.neighbours:
-            self.graph = self._others(options.neighbours)
+            self.graph = self._draw_other_nodes(options.neighbours)
 
     @classmethod
     def check(cls, options: PbcastOptions, nodes: int) -> None:
@@ -209,10 +209,10 @@ class Pbcast(Protocol):
         self.asked = {}
         oldest = k - self.options.buffer_rounds
         self.kept = {id: kept for id, kept in self.kept.items() if kept.since >= oldest}
-        done = self._give_up(oldest)
+        done = self._give_up_old_gaps(oldest)
         told = digests.spans(self.kept)
         if told:
-            for target in self._targets():
+            for target in self._draw_targets():
                 body = digests.pack(told, self.rng, MAX_BODY)
                 done.append(Send(target, PbcastDigest(self.view.me, UNNAMED, 0, k, body)))
         return done
@@ -221,17 +221,18 @@ class Pbcast(Protocol):
         if message.origin not in self.view.everyone:
             return [Note("unknown_origin", message.origin)]
         if isinstance(message, PbcastDigest):
-            return self._ask(message, sender)
+            return self._solicit_missing(message, sender)
         if isinstance(message, PbcastSolicit):
-            return self._answer(message.body, sender)
-        return self._take(message)
+            return self._answer_solicitation(message.body, sender)
+        return self._handle_copy(message)
 
-    def _take(self, message: Message) -> list[Action]:
-        """A copy of a multicast arrived."""
+    def _handle_copy(self, message: Message) -> list[Action]:
+        """Buffers a received copy of a multicast, and delivers the multicasts that are next in
+        order."""
         id = message.id
         if id.origin == self.view.me:  # a node needs no copies of its own multicasts
             return []
-        self._learn(id)
+        self._note_existence(id)
         if self.fifo.has(id):
             return []
         if not self.fifo.reaches(id):
@@ -247,17 +248,17 @@ class Pbcast(Protocol):
 
     # Gossip
 
-    def _targets(self) -> list[NodeId]:
-        """The members that get this round's digest."""
+    def _draw_targets(self) -> list[NodeId]:
+        """Returns the members that get this round's digest."""
         options = self.options
         if self.graph:
             return self.rng.sample(self.graph, options.fan_out)
-        return self._others(options.fan_out)
+        return self._draw_other_nodes(options.fan_out)
 
-    def _others(self, number: int) -> list[NodeId]:
+    def _draw_other_nodes(self, number: int) -> list[NodeId]:
         return targets.others(self.rng, self.view, number, replacement=False)
 
-    def _ask(self, digest: Message, sender: NodeId) -> Actions:
+    def _solicit_missing(self, digest: Message, sender: NodeId) -> Actions:
         """Asks the sender of a digest for the multicasts that are missing here."""
         try:
             told = digests.unpack(digest.body)
@@ -266,16 +267,16 @@ class Pbcast(Protocol):
         wanted: dict[NodeId, list[MessageId]] = {}
         for origin, first, last in reversed(told) if self.options.most_recent_first else told:
             if origin in self.view.everyone and first <= last:
-                self._learn(MessageId(origin, last))
+                self._note_existence(MessageId(origin, last))
                 mine = wanted.setdefault(origin, [])
-                mine += self._missing(Span(origin, first, last), MOST_ASKED - len(mine))
-        missing = self._in_turn([*wanted.values()])
+                mine += self._list_missing(Span(origin, first, last), MOST_ASKED - len(mine))
+        missing = self._interleave_origins([*wanted.values()])
         if not missing:
             return ()
         body = ROUND.pack(digest.round) + digests.pack_names(missing)
         return [Send(sender, PbcastSolicit(self.view.me, UNNAMED, 0, self.round, body))]
 
-    def _in_turn(self, lists: list[list[MessageId]]) -> list[MessageId]:
+    def _interleave_origins(self, lists: list[list[MessageId]]) -> list[MessageId]:
         """Merges the lists, one multicast of each origin in turn. Chance decides which origin
         begins.
 
@@ -286,8 +287,8 @@ class Pbcast(Protocol):
         turns = zip_longest(*lists)
         return [id for turn in turns for id in turn if id is not None][:MOST_ASKED]
 
-    def _missing(self, span: Span, most: int) -> list[MessageId]:
-        """The multicasts of a range that are missing here, at most `most`."""
+    def _list_missing(self, span: Span, most: int) -> list[MessageId]:
+        """Returns the multicasts of a range that are missing here, at most `most`."""
         numbers = range(max(span.first, self.fifo.next(span.origin)), span.last + 1)
         order = reversed(numbers) if self.options.most_recent_first else numbers
         found: list[MessageId] = []
@@ -299,7 +300,7 @@ class Pbcast(Protocol):
                 found.append(id)
         return found
 
-    def _answer(self, body: bytes, sender: NodeId) -> Actions:
+    def _answer_solicitation(self, body: bytes, sender: NodeId) -> Actions:
         """Sends the requested copies again, within this round's limits."""
         if len(body) < ROUND.size:
             return [Note("bad_body", len(body))]
@@ -310,9 +311,9 @@ class Pbcast(Protocol):
             return [Note("bad_body", len(body))]
         if self.options.soft_failure_detection and round_ != self.round:
             return [Note("late_solicitation", self.round - round_)]
-        return [*self._copies(names, sender)]
+        return [*self._retransmit_copies(names, sender)]
 
-    def _copies(self, names: list[MessageId], sender: NodeId) -> Iterator[Action]:
+    def _retransmit_copies(self, names: list[MessageId], sender: NodeId) -> Iterator[Action]:
         for id in dict.fromkeys(names):
             kept = self.kept.get(id)
             if kept is None or (self.options.cyclic and (sender, id) in self.sent_before):
@@ -321,16 +322,16 @@ class Pbcast(Protocol):
             if size > self.left:
                 yield Note("over_limit", size)
                 return
-            to = self._whereto(id, sender)
+            to = self._choose_receiver(id, sender)
             if to is not None:
                 self.left -= size
                 self.sent.add((sender, id))
                 copy = PbcastRetransmit(*id, kept.hop, kept.born, kept.payload)
                 yield Send(to, copy)
 
-    def _whereto(self, id: MessageId, sender: NodeId) -> NodeId | str | None:
-        """The receiver of a copy: the member that asks, or all if many ask. None if all have been
-        sent it."""
+    def _choose_receiver(self, id: MessageId, sender: NodeId) -> NodeId | str | None:
+        """Counts a request for a multicast, and returns the receiver of the copy: the member that
+        asks, or "all" if many ask. Returns None if it was sent to all already."""
         asked = self.asked.setdefault(id, set())
         asked.add(sender)
         after = self.options.multicast_after
@@ -340,15 +341,15 @@ class Pbcast(Protocol):
 
     # Gaps
 
-    def _learn(self, id: MessageId) -> None:
+    def _note_existence(self, id: MessageId) -> None:
         """Notes that a multicast exists, and so all earlier ones of its origin."""
         heard = self.known.setdefault(id.origin, deque())
         highest = heard[-1][1] if heard else self.fifo.next(id.origin) - 1
         if id.sequence > highest:
             heard.append((self.round, id.sequence))
 
-    def _give_up(self, oldest: int) -> list[Action]:
-        """Reports gaps as lost that were known before a round."""
+    def _give_up_old_gaps(self, oldest: int) -> list[Action]:
+        """Reports missing multicasts as lost if they were known before the round `oldest`."""
         done: list[Action] = []
         for origin, heard in self.known.items():
             while heard and heard[0][0] < oldest:

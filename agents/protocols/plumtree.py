@@ -125,7 +125,7 @@ class Plumtree(Overlay):
     def hold(self, id: MessageId, payload: bytes, now: float) -> Actions:
         if len(payload) > MAX_BODY:
             raise ValueError(f"payload of {len(payload)} bytes; choose at most {MAX_BODY}")
-        return self._spread(PlumtreeData(*id, 0, self.round, payload), self.view.me)
+        return self._deliver_and_forward(PlumtreeData(*id, 0, self.round, payload), self.view.me)
 
     def on_round(self, k: int, now: float) -> Actions:
         self.history.begin_round()
@@ -141,22 +141,26 @@ class Plumtree(Overlay):
         if isinstance(message, PlumtreeLinks):
             return self.on_link(message.body, sender)
         if isinstance(message, PlumtreeHave):
-            return self._note(message.body, sender, now)
+            return self._handle_announcement(message.body, sender, now)
         if isinstance(message, PlumtreeGraft):
             self.lazy.pop(sender, None)
             held = self.history.held.get(message.id)
-            return [] if held is None else [Send(sender, self._copy(message.id, *held))]
+            return [] if held is None else [Send(sender, self._make_copy(message.id, *held))]
         if isinstance(message, PlumtreePrune):
-            self._shun(sender)
+            self._make_lazy(sender)
             return ()
         if message.id not in self.heard and message.origin != self.view.me:
             self.lazy.pop(sender, None)
-            cancel = [CancelTimer(_timer(message.id))] if self.missing.pop(message.id, []) else []
-            copy = self._copy(message.id, message.next_hop, message.body)
-            return [*cancel, *self._spread(copy, sender)]
+            cancel = (
+                [CancelTimer(_format_timer_name(message.id))]
+                if self.missing.pop(message.id, [])
+                else []
+            )
+            copy = self._make_copy(message.id, message.next_hop, message.body)
+            return [*cancel, *self._deliver_and_forward(copy, sender)]
         if sender in self.lazy or sender not in self.active:
             return ()
-        self._shun(sender)
+        self._make_lazy(sender)
         return [Send(sender, PlumtreePrune(self.view.me, UNNAMED, 0, self.round))]
 
     def on_timer(self, name: str, now: float) -> Actions:
@@ -171,15 +175,15 @@ class Plumtree(Overlay):
         again = SetTimer(name, now + self.options.graft_s / 2)
         return [Send(node, PlumtreeGraft(*id, 0, self.round)), again]
 
-    def _copy(self, id: MessageId, hop: int, payload: bytes) -> PlumtreeData:
+    def _make_copy(self, id: MessageId, hop: int, payload: bytes) -> PlumtreeData:
         return PlumtreeData(*id, hop, self.round, payload)
 
-    def _shun(self, node: NodeId) -> None:
-        """Makes a neighbour lazy."""
+    def _make_lazy(self, node: NodeId) -> None:
+        """Makes the link to a neighbour lazy, so that the neighbour gets only names."""
         if node in self.active:
             self.lazy.setdefault(node, [])
 
-    def _spread(self, copy: PlumtreeData, sender: NodeId) -> Actions:
+    def _deliver_and_forward(self, copy: PlumtreeData, sender: NodeId) -> Actions:
         self.heard.add(copy.id)
         self.history.put(copy.id, copy.hop, copy.body)
         for names in self.lazy.values():
@@ -187,7 +191,7 @@ class Plumtree(Overlay):
         eager = [node for node in self.active if node != sender and node not in self.lazy]
         return [Deliver(copy.id), *(Send(node, copy) for node in eager)]
 
-    def _note(self, body: bytes, sender: NodeId, now: float) -> Actions:
+    def _handle_announcement(self, body: bytes, sender: NodeId, now: float) -> Actions:
         """Records the multicasts that a neighbour has announced."""
         try:
             names = digests.unpack_names(body)
@@ -199,10 +203,10 @@ class Plumtree(Overlay):
                 continue
             if id not in self.missing:
                 self.missing[id] = []
-                done.append(SetTimer(_timer(id), now + self.options.graft_s))
+                done.append(SetTimer(_format_timer_name(id), now + self.options.graft_s))
             self.missing[id].append(sender)
         return done
 
 
-def _timer(id: MessageId) -> str:
+def _format_timer_name(id: MessageId) -> str:
     return f"{id.origin} {id.sequence}"

@@ -67,7 +67,7 @@ class Pull(Protocol):
         check_fan_out(options.fan_out, nodes, PullOptions.fan_out)
 
     def draw(self) -> list[NodeId]:
-        """The nodes asked in one round."""
+        """Draws the `fan_out` nodes to ask in one round."""
         options = self.options
         return targets.others(self.rng, self.view, options.fan_out, options.replacement)
 
@@ -83,7 +83,7 @@ class Pull(Protocol):
 
     def on_message(self, message: Message, sender: NodeId, now: float) -> Actions:
         if isinstance(message, PullRequest):
-            return self._answer(message.body, sender, now)
+            return self._answer_request(message.body, sender, now)
         if self.store.add(message.id, message.next_hop, message.body, now):
             return [Deliver(message.id)]
         return ()
@@ -94,13 +94,13 @@ class Pull(Protocol):
         request = PullRequest(self.view.me, UNNAMED, 0, k, digest)
         return [Send(target, request) for target in self.draw()]
 
-    def _answer(self, digest: bytes, sender: NodeId, now: float) -> Actions:
+    def _answer_request(self, digest: bytes, sender: NodeId, now: float) -> Actions:
         try:
             missing = self.store.missing(digest, now)
         except ValueError:
             return [Note("bad_digest", len(digest))]
-        return [Send(sender, self._copy(id)) for id in missing]
+        return [Send(sender, self._make_answer(id)) for id in missing]
 
-    def _copy(self, id: MessageId) -> PullAnswer:
+    def _make_answer(self, id: MessageId) -> PullAnswer:
         item = self.store.items[id]
         return PullAnswer(id.origin, id.sequence, item.hop, self.round, item.payload)

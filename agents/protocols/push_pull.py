@@ -141,7 +141,7 @@ class PushPull(Protocol):
             )
 
     def draw(self) -> list[NodeId]:
-        """The partners of one round."""
+        """Draws the `fan_out` partners to call in one round."""
         options = self.options
         return targets.others(self.rng, self.view, options.fan_out, options.replacement)
 
@@ -161,7 +161,7 @@ class PushPull(Protocol):
 
     def on_message(self, message: Message, sender: NodeId, now: float) -> Actions:
         if isinstance(message, PushPullPoll | PushPullReply):
-            return self._polled(message, sender, now)
+            return self._answer_poll(message, sender, now)
         size = len(message.body)
         try:
             age, digest, payload = push_pull_bodies.unpack(message.body)
@@ -172,20 +172,20 @@ class PushPull(Protocol):
         done: list[Action] = []
         if self.medians:
             if isinstance(message, PushPullCall):
-                done += self._spread(self.medians, sender, now)
+                done += self._answer_with_hot_rumors(self.medians, sender, now)
         elif isinstance(message, PushPullCall):
             try:
                 missing = self.store.missing(digest, now)
             except ValueError:
                 return [Note("bad_digest", len(digest))]
-            done += [Send(sender, self._item(id)) for id in missing]
-        return [*done, *self._hear(message, age, payload, now)]
+            done += [Send(sender, self._make_item(id)) for id in missing]
+        return [*done, *self._handle_copy(message, age, payload, now)]
 
     def on_round(self, k: int, now: float) -> Actions:
         self.round = k
         if self.medians:
             self.medians.begin_round()
-            return self._spread_round(self.medians)
+            return self._call_with_hot_rumors(self.medians)
         if self.options.exchange == "three_way":
             digest = self.store.digest(self.rng, MAX_BODY)
             poll = PushPullPoll(self.view.me, UNNAMED, 0, k, digest)
@@ -196,15 +196,15 @@ class PushPull(Protocol):
         digest = self.store.digest(self.rng, DIGEST_BYTES if fresh else MAX_BODY)
         sends: list[Send] = []
         for target in self.draw():
-            sends.append(Send(target, self._call(fresh, digest)))
-            sends += [Send(target, self._item(id)) for id in fresh[1:]]
+            sends.append(Send(target, self._make_call(fresh, digest)))
+            sends += [Send(target, self._make_item(id)) for id in fresh[1:]]
             fresh = [id for id in fresh if self.fresh[id].sent(self.rng)]
         self.fresh = {id: hold for id, hold in self.fresh.items() if hold.active}
         return sends
 
-    def _hear(self, message: Message, age: int, payload: bytes, now: float) -> list[Deliver]:
-        """Takes a multicast. A new one is delivered and kept. Another copy can only increase its
-        age."""
+    def _handle_copy(self, message: Message, age: int, payload: bytes, now: float) -> list[Deliver]:
+        """Handles a received copy of a multicast: delivers and keeps a new one. Another copy only
+        updates its age or its median counter."""
         id = message.id
         new = self.store.add(id, message.next_hop, payload, now)
         if self.medians:
@@ -214,21 +214,24 @@ class PushPull(Protocol):
                 self.medians.heard(id, age)
             return [Deliver(id)] if new else []
         if new:
-            self._keep_fresh(id, self.retention.hold(age))
+            self._update_fresh_set(id, self.retention.hold(age))
             return [Deliver(id)]
         hold = self.fresh.get(id)
         if hold is not None:
             hold.heard(age)
-            self._keep_fresh(id, hold)
+            self._update_fresh_set(id, hold)
         return []
 
-    def _polled(self, message: Message, sender: NodeId, now: float) -> Actions:
-        """Answers a digest, or the call of a node that spreads nothing."""
+    def _answer_poll(self, message: Message, sender: NodeId, now: float) -> Actions:
+        """Answers a poll or a reply with the multicasts that its digest lacks; with the median
+        counter, with all hot multicasts."""
         if self.medians:
-            return self._spread(self.medians, sender, now)
+            return self._answer_with_hot_rumors(self.medians, sender, now)
         replies = self.options.exchange == "three_way" and isinstance(message, PushPullPoll)
         try:
-            done = [Send(sender, self._item(id)) for id in self.store.missing(message.body, now)]
+            done = [
+                Send(sender, self._make_item(id)) for id in self.store.missing(message.body, now)
+            ]
             replies = replies and self.store.lacks(message.body)
         except ValueError:
             return [Note("bad_digest", len(message.body))]
@@ -237,7 +240,7 @@ class PushPull(Protocol):
             done.append(Send(sender, PushPullReply(self.view.me, UNNAMED, 0, self.round, digest)))
         return done
 
-    def _spread_round(self, medians: MedianCounter) -> list[Action]:
+    def _call_with_hot_rumors(self, medians: MedianCounter) -> list[Action]:
         """Calls the partners of a round with every multicast that this node spreads."""
         done: list[Action] = []
         for target in self.draw():
@@ -245,34 +248,36 @@ class PushPull(Protocol):
             first = True
             for id, heat in medians.hot.items():
                 kind = PushPullCall if first else PushPullItem
-                done.append(Send(target, self._copy(kind, id, heat.counter)))
+                done.append(Send(target, self._make_counter_copy(kind, id, heat.counter)))
                 first = False
             if first:
                 done.append(Send(target, PushPullPoll(self.view.me, UNNAMED, 0, self.round)))
         return done
 
-    def _spread(self, medians: MedianCounter, caller: NodeId, now: float) -> list[Action]:
+    def _answer_with_hot_rumors(
+        self, medians: MedianCounter, caller: NodeId, now: float
+    ) -> list[Action]:
         """Answers a call with every multicast that this node was spreading before it, needed or
         not."""
         medians.met()
         return [
-            Send(caller, self._copy(PushPullItem, id, heat.counter))
+            Send(caller, self._make_counter_copy(PushPullItem, id, heat.counter))
             for id, heat in medians.hot.items()
             if self.store.items[id].since < now
         ]
 
-    def _copy(self, kind: type[Message], id: MessageId, counter: int) -> Message:
+    def _make_counter_copy(self, kind: type[Message], id: MessageId, counter: int) -> Message:
         item = self.store.items[id]
         body = push_pull_bodies.pack(PushPullBody(counter, b"", item.payload))
         return kind(id.origin, id.sequence, item.hop, self.round, body)
 
-    def _keep_fresh(self, id: MessageId, hold: RetentionState) -> None:
+    def _update_fresh_set(self, id: MessageId, hold: RetentionState) -> None:
         if hold.active:
             self.fresh[id] = hold
         else:
             self.fresh.pop(id, None)
 
-    def _call(self, fresh: list[MessageId], digest: bytes) -> PushPullCall | PushPullPoll:
+    def _make_call(self, fresh: list[MessageId], digest: bytes) -> PushPullCall | PushPullPoll:
         if not fresh:
             return PushPullPoll(self.view.me, UNNAMED, 0, self.round, digest)
         id = fresh[0]
@@ -280,7 +285,7 @@ class PushPull(Protocol):
         body = push_pull_bodies.pack(PushPullBody(self.fresh[id].age, digest, item.payload))
         return PushPullCall(id.origin, id.sequence, item.hop, self.round, body)
 
-    def _item(self, id: MessageId) -> PushPullItem:
+    def _make_item(self, id: MessageId) -> PushPullItem:
         item = self.store.items[id]
         hold = self.fresh.get(id)
         age = hold.age if hold else MAX_AGE

@@ -130,20 +130,20 @@ class Refdbms(Protocol):
         elif key == CLOCK:
             (self.summary[self.view.me],) = SESSION.unpack(value)
         elif key == KNOWN:
-            self._learn(value)
+            self._merge_vectors(value)
         elif key == APPLIED:
             (self.applied,) = SESSION.unpack(value)
         else:
             super().on_stored(key, value)
 
     def on_start(self, now: float) -> Actions:
-        logged = sorted(self.log.values(), key=_order)
+        logged = sorted(self.log.values(), key=_make_order_key)
         for entry in logged:
             if entry.origin == self.view.me:
                 self.created = max(self.created, entry.sequence)
                 self.summary[entry.origin] = max(self.summary[entry.origin], entry.stamp)
         done = [Deliver(entry.id, entry.hop or None) for entry in logged]
-        return [*done, *self._settle(), Note(STATE, self.database.state)]
+        return [*done, *self._apply_and_purge(), Note(STATE, self.database.state)]
 
     # Updates
 
@@ -154,22 +154,22 @@ class Refdbms(Protocol):
         entry = Entry(key, stamp, *id, value or b"", value is None)
         if (size := len(entry.encode())) > MAX_ENTRY:
             raise ValueError(f"an update of {size} bytes; choose at most {MAX_ENTRY}")
-        done = self._take(entry)
+        done = self._log_update(entry)
         self.summary[id.origin] = stamp
         return [*done, count]
 
     def hold(self, id: MessageId, payload: bytes, now: float) -> Actions:
         key, value = database_operations.read(id, payload)
-        return [Deliver(id), *self._apply(Entry(key, 0, *id, value or b"", value is None))]
+        return [Deliver(id), *self._apply_update(Entry(key, 0, *id, value or b"", value is None))]
 
-    def _take(self, entry: Entry) -> list[Action]:
-        """Adds an update to the log, unless the node had it already."""
+    def _log_update(self, entry: Entry) -> list[Action]:
+        """Logs, stores and delivers an update, unless the node had it already."""
         if entry.stamp <= self.summary[entry.origin] or entry.id in self.log:
             return []
         self.log[entry.id] = entry
         return [_store_logged(entry.id, entry.encode()), Deliver(entry.id, entry.hop or None)]
 
-    def _apply(self, entry: Entry) -> list[Action]:
+    def _apply_update(self, entry: Entry) -> list[Action]:
         """Applies an update to the database."""
         before = self.database.state
         if entry.dead:
@@ -180,12 +180,16 @@ class Refdbms(Protocol):
         state = self.database.state
         return done if state == before else [*done, Note(STATE, state)]
 
-    def _settle(self) -> list[Action]:
+    def _apply_and_purge(self) -> list[Action]:
         """Applies the updates that no missing update can precede, and purges the updates that
         everybody has."""
         self.acknowledged[self.view.me] = until = min(self.summary)
         ready = [entry for entry in self.log.values() if self.applied < entry.stamp <= until]
-        done = [action for entry in sorted(ready, key=_order) for action in self._apply(entry)]
+        done = [
+            action
+            for entry in sorted(ready, key=_make_order_key)
+            for action in self._apply_update(entry)
+        ]
         self.applied = until
         if ready:
             done.append(Store(APPLIED, SESSION.pack(until)))
@@ -200,22 +204,26 @@ class Refdbms(Protocol):
     def on_round(self, k: int, now: float) -> Actions:
         self.round = k
         (partner,) = targets.others(self.rng, self.view, 1, replacement=False)
-        body = SESSION.pack(self.rng.getrandbits(32)) + self._vectors()
+        body = SESSION.pack(self.rng.getrandbits(32)) + self._encode_vectors()
         call = RefdbmsCall(self.view.me, UNNAMED, 0, k, body)
-        return [Note(LOG, len(self.log)), self._tick(now), Send(partner, call)]
+        return [Note(LOG, len(self.log)), self._advance_clock(now), Send(partner, call)]
 
     def on_message(self, message: Message, sender: NodeId, now: float) -> Actions:
         try:
             if isinstance(message, RefdbmsCall):
                 (session,) = SESSION.unpack_from(message.body)
-                theirs = self._summary_of(message.body[SESSION.size :])
-                return [self._tick(now), *self._tell(sender, session, theirs, VECTORS)]
-            return self._hear(message.body, sender, now)
+                theirs = self._decode_summary(message.body[SESSION.size :])
+                return [
+                    self._advance_clock(now),
+                    *self._send_missing_updates(sender, session, theirs, VECTORS),
+                ]
+            return self._handle_session_datagram(message.body, sender, now)
         except (ValueError, StructError):
             return [Note("bad_body", len(message.body))]
 
-    def _hear(self, body: bytes, sender: NodeId, now: float) -> Actions:
-        """Takes the next datagram of a session. The last record holds the partner's vectors."""
+    def _handle_session_datagram(self, body: bytes, sender: NodeId, now: float) -> Actions:
+        """Handles the records in a datagram of a session: updates, and at the end the partner's
+        vectors."""
         done: list[Action] = []
         (session,) = SESSION.unpack_from(body)
         for kind, data in self.sessions.take(sender, body):
@@ -223,31 +231,31 @@ class Refdbms(Protocol):
                 (entry,) = decode(data)
                 if entry.origin not in self.view.everyone:
                     raise ValueError(f"an update of node {entry.origin}")
-                done += self._take(entry.received())
+                done += self._log_update(entry.received())
                 continue
-            theirs = self._summary_of(data)
-            self._learn(data)
-            done.append(Store(KNOWN, self._vectors()))
-            done += self._settle()
+            theirs = self._decode_summary(data)
+            self._merge_vectors(data)
+            done.append(Store(KNOWN, self._encode_vectors()))
+            done += self._apply_and_purge()
             if kind == VECTORS:
-                done += self._tell(sender, session, theirs, LAST_VECTORS)
+                done += self._send_missing_updates(sender, session, theirs, LAST_VECTORS)
         return done
 
-    def _tell(
+    def _send_missing_updates(
         self, partner: NodeId, session: int, theirs: Sequence[int], last: int
     ) -> list[Action]:
         """Sends the updates that the partner lacks according to its summary, and then this node's
         vectors."""
         missing = [each for each in self.log.values() if each.stamp > theirs[each.origin]]
         records, left, latest, until = list[Record](), self.options.session_bytes, 0, LAST
-        for entry in sorted(missing, key=_order):
+        for entry in sorted(missing, key=_make_order_key):
             data = entry.encode()
             if len(data) > left and records and entry.stamp > latest:
                 until = latest
                 break
             left, latest = left - len(data), entry.stamp
             records.append(Record(UPDATE, data))
-        records.append(Record(last, self._vectors(until)))
+        records.append(Record(last, self._encode_vectors(until)))
         return [
             Send(partner, RefdbmsUpdates(self.view.me, UNNAMED, 0, self.round, body))
             for body in sessions.pack(session, records)
@@ -255,33 +263,36 @@ class Refdbms(Protocol):
 
     # Vectors
 
-    def _vectors(self, until: int = LAST) -> bytes:
-        """Encodes both vectors for a partner that has all updates up to a time."""
+    def _encode_vectors(self, until: int = LAST) -> bytes:
+        """Encodes the summary and the acknowledgement vector. Times in the summary are limited to
+        `until`."""
         pairs = zip(self.summary, self.acknowledged, strict=True)
         return b"".join(PLACE.pack(min(summary, until), ack) for summary, ack in pairs)
 
-    def _summary_of(self, data: bytes) -> list[int]:
-        """Decodes the summary. Raises `ValueError` if the vectors have the wrong size."""
+    def _decode_summary(self, data: bytes) -> list[int]:
+        """Decodes the summary from a partner's vectors. Raises `ValueError` if they have the wrong
+        size."""
         if len(data) != self.view.nodes * PLACE.size:
             raise ValueError(f"{len(data)} bytes; vectors take {self.view.nodes * PLACE.size}")
         return [summary for summary, _ in PLACE.iter_unpack(data)]
 
-    def _learn(self, data: bytes) -> None:
+    def _merge_vectors(self, data: bytes) -> None:
         """Takes over later times from the partner's vectors, except for this node's own times."""
         for node, (summary, acknowledged) in enumerate(PLACE.iter_unpack(data)):
             if node != self.view.me:
                 self.summary[node] = max(self.summary[node], summary)
                 self.acknowledged[node] = max(self.acknowledged[node], acknowledged)
 
-    def _tick(self, now: float) -> Store:
-        """Promises that no update of this node will be older than now, and stores the promise."""
+    def _advance_clock(self, now: float) -> Store:
+        """Advances this node's own time in the summary to now, and stores it. No later update of
+        the node will be older."""
         me = self.view.me
         self.summary[me] = max(self.summary[me], milliseconds(now))
         return Store(CLOCK, SESSION.pack(self.summary[me]))
 
 
-def _order(entry: Entry) -> tuple[int, int, int]:
-    """The order in which all replicas apply updates."""
+def _make_order_key(entry: Entry) -> tuple[int, int, int]:
+    """Returns the sort key of the order in which all replicas apply updates."""
     return entry.stamp, entry.origin, entry.sequence
 
 

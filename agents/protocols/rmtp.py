@@ -189,15 +189,15 @@ class Rmtp(Protocol):
         _check_size(payload)
         id, kept = self.new_id()
         self.sender.create(id.sequence)
-        session = self._session(id.origin)
+        session = self._get_or_create_session(id.origin)
         session.fifo.resume(id)
         done: list[Action] = [*session.add(id.sequence, 0, payload, now), kept]
         session.came[id.sequence] = inf  # no node can miss it before it is sent
-        return done if self.sender.running else [*done, *self._transmit(now)]
+        return done if self.sender.running else [*done, *self._send_new_multicasts(now)]
 
     def hold(self, id: MessageId, payload: bytes, now: float) -> Actions:
         _check_size(payload)
-        session = self._session(id.origin)
+        session = self._get_or_create_session(id.origin)
         session.cache[id.sequence] = 0, payload
         session.came[id.sequence] = now
         return [Deliver(id)]
@@ -207,13 +207,13 @@ class Rmtp(Protocol):
             return [Note("unknown_origin", message.origin)]
         self.alive[sender] = now
         if isinstance(message, RmtpData | RmtpRepair):
-            return self._take(message, now)
+            return self._handle_copy(message, now)
         if isinstance(message, RmtpStatus | RmtpAckTxNow):
-            return self._heed(message, sender, now)
+            return self._handle_status(message, sender, now)
         if isinstance(message, RmtpSndAckToMe):
-            return self._hear_of(message.body, now)
+            return self._handle_advertisement(message.body, now)
         if isinstance(message, RmtpLeave):
-            self._session(message.origin).children.pop(sender, None)
+            self._get_or_create_session(message.origin).children.pop(sender, None)
             return ()
         if len(message.body) != STAMP.size:
             return [Note("bad_body", len(message.body))]
@@ -227,17 +227,22 @@ class Rmtp(Protocol):
         kind, _, source = name.partition(":")
         if kind == SEND:
             self.sender.adapt()
-            return self._transmit(now)
+            return self._send_new_multicasts(now)
         if kind == ADVERTISE:
-            return self._advertise(now)
-        session = self._session(int(source))
-        return self._report(session, now) if kind == REPORT else self._resend(session, now)
+            return self._send_advertisements(now)
+        session = self._get_or_create_session(int(source))
+        return (
+            self._handle_status_timer(session, now)
+            if kind == REPORT
+            else self._send_repairs(session, now)
+        )
 
     # The source
 
-    def _transmit(self, now: float) -> list[Action]:
-        """Sends what the windows allow. Sets a timer for the rest, as long as something waits."""
-        sender, session = self.sender, self._session(self.view.me)
+    def _send_new_multicasts(self, now: float) -> list[Action]:
+        """Sends the waiting multicasts that the send and congestion windows allow, and sets the
+        timer for the next burst."""
+        sender, session = self.sender, self._get_or_create_session(self.view.me)
         sender.running = sender.waiting > 0
         if not sender.running:
             return []
@@ -254,43 +259,47 @@ class Rmtp(Protocol):
 
     # Receivers
 
-    def _session(self, source: NodeId) -> Session:
+    def _get_or_create_session(self, source: NodeId) -> Session:
         if source not in self.sessions:
             self.sessions[source] = Session(self.view, source)
         return self.sessions[source]
 
-    def _take(self, message: Message, now: float) -> list[Action]:
-        """Takes a copy of a multicast. A node ignores copies of its own."""
+    def _handle_copy(self, message: Message, now: float) -> list[Action]:
+        """Handles a received copy of a multicast, and begins to send status messages. A node
+        ignores copies of its own multicasts."""
         if message.origin == self.view.me:
             return []
-        session = self._session(message.origin)
+        session = self._get_or_create_session(message.origin)
         if message.sequence >= session.low + self.options.window:
             done: list[Action] = [Note("beyond_window", message.sequence - session.low)]
             session.exists(session.low + self.options.window - 1, now)
-            return [*done, *self._open(session, now)]
+            return [*done, *self._start_reporting(session, now)]
         done = [*session.add(message.sequence, message.next_hop, message.body, now)]
-        return [*done, *self._open(session, now)]
+        return [*done, *self._start_reporting(session, now)]
 
-    def _open(self, session: Session, now: float) -> list[Action]:
-        """Begins to report. If multicasts are missing already, it asks for them at once."""
+    def _start_reporting(self, session: Session, now: float) -> list[Action]:
+        """Sets the timer for a session's status messages unless it is running. If multicasts are
+        missing already, asks for them at once."""
         if session.reporting or session.source == self.view.me:
             return []
         session.reporting = True
-        delay = self.rng.random() * self._period(session, now)
+        delay = self.rng.random() * self._compute_status_period(session, now)
         timer = SetTimer(f"{REPORT}:{session.source}", now + delay)
         if session.whole:
             return [timer]
         return [*self._send_status(session, RmtpAckTxNow, now), timer]
 
-    def _report(self, session: Session, now: float) -> list[Action]:
+    def _handle_status_timer(self, session: Session, now: float) -> list[Action]:
         if session.whole and now - session.news > self.options.t_dally_s:
             session.reporting = False
             return []
-        again = SetTimer(f"{REPORT}:{session.source}", now + self._period(session, now))
+        again = SetTimer(
+            f"{REPORT}:{session.source}", now + self._compute_status_period(session, now)
+        )
         return [*self._send_status(session, RmtpStatus, now), again]
 
     def _send_status(self, session: Session, kind: type[Message], now: float) -> list[Action]:
-        to = self._above(session, now)
+        to = self._choose_designated_receiver(session, now)
         done: list[Action] = []
         if to == session.source:
             session.leaves = LEAVES
@@ -304,8 +313,9 @@ class Rmtp(Protocol):
         body = rmtp_status.pack(session.status())
         return [*done, Send(to, kind(session.source, UNNAMED, 0, 0, body))]
 
-    def _above(self, session: Session, now: float) -> NodeId:
-        """The nearest DR that is not known to be silent; if all are, the source."""
+    def _choose_designated_receiver(self, session: Session, now: float) -> NodeId:
+        """Returns the nearest designated receiver that is not known to be silent, or else the
+        source."""
         silent = SILENT_PERIODS * self.options.advertise_s
         near = session.way_up[:-1]
         return next(
@@ -313,56 +323,62 @@ class Rmtp(Protocol):
             session.way_up[-1],
         )
 
-    def _period(self, session: Session, now: float) -> float:
-        """T_ack."""
+    def _compute_status_period(self, session: Session, now: float) -> float:
+        """Returns T_ack: twice the round trip to the designated receiver, but at least
+        `t_ack_s`."""
         least: float = self.options.t_ack_s
-        return max(least, 2 * self.round_trips.get(self._above(session, now), 0.0))
+        return max(
+            least, 2 * self.round_trips.get(self._choose_designated_receiver(session, now), 0.0)
+        )
 
-    def _hear_of(self, body: bytes, now: float) -> Actions:
-        """Learns from a DR the highest number of each source."""
+    def _handle_advertisement(self, body: bytes, now: float) -> Actions:
+        """Learns the highest sequence number of each source from a designated receiver, and begins
+        to report if multicasts are missing."""
         if len(body) % SOURCE.size:
             return [Note("bad_body", len(body))]
         done: list[Action] = []
         for source, highest in SOURCE.iter_unpack(body):
             if source in self.view.everyone and source != self.view.me:
-                session = self._session(source)
+                session = self._get_or_create_session(source)
                 session.exists(highest, now)
                 if not session.whole:
-                    done += self._open(session, now)
+                    done += self._start_reporting(session, now)
         return done
 
     # Designated receivers
 
-    def _heed(self, message: Message, child: NodeId, now: float) -> Actions:
-        """Answers a status: sends the missing multicasts at once, or together with other
-        requests."""
+    def _handle_status(self, message: Message, child: NodeId, now: float) -> Actions:
+        """Answers a child's status message: sends the missing multicasts at once for ACK_TXNOW, and
+        otherwise collects the request for T_retx."""
         try:
             status = rmtp_status.unpack(message.body)
         except ValueError:
             return [Note("bad_body", len(message.body))]
-        options, session = self.options, self._session(message.origin)
+        options, session = self.options, self._get_or_create_session(message.origin)
         session.report(child, status.low, now)
         numbers = session.lacks(status, options.window, now - options.t_ack_s)
         if message.origin == self.view.me:
             self.sender.requests += len(numbers)
         if isinstance(message, RmtpAckTxNow):
-            return [Send(child, self._copy(session, number, now)) for number in numbers]
+            return [Send(child, self._make_repair(session, number, now)) for number in numbers]
         waits = bool(session.asked)
         session.ask(child, numbers, now - options.t_retx_s)
         if waits or not session.asked:
             return ()
         return [SetTimer(f"{RESEND}:{session.source}", now + options.t_retx_s)]
 
-    def _resend(self, session: Session, now: float) -> Actions:
-        """T_retx is over."""
+    def _send_repairs(self, session: Session, now: float) -> Actions:
+        """Sends the multicasts that children have asked for during T_retx."""
         asked, session.asked = session.asked, {}
         return [
-            Send(to, self._copy(session, number, now))
+            Send(to, self._make_repair(session, number, now))
             for number, children in sorted(asked.items())
-            for to in self._whereto(session, children)
+            for to in self._choose_repair_receivers(session, children)
         ]
 
-    def _whereto(self, session: Session, children: Iterable[NodeId]) -> tuple[NodeId | str, ...]:
+    def _choose_repair_receivers(
+        self, session: Session, children: Iterable[NodeId]
+    ) -> tuple[NodeId | str, ...]:
         nodes = tuple(children)
         if len(nodes) > self.options.multicast_threshold:
             group = rmtp_tree.smallest(session.served, nodes)
@@ -370,12 +386,12 @@ class Rmtp(Protocol):
                 return rmtp_tree.addresses(self.view, group) or nodes
         return nodes
 
-    def _copy(self, session: Session, number: int, now: float) -> RmtpRepair:
+    def _make_repair(self, session: Session, number: int, now: float) -> RmtpRepair:
         session.resent[number] = now
         hop, payload = session.cache[number]
         return RmtpRepair(session.source, number, hop, 0, payload)
 
-    def _advertise(self, now: float) -> Actions:
+    def _send_advertisements(self, now: float) -> Actions:
         """Tells all nodes that may report here the highest number of each source."""
         told: dict[str, list[bytes]] = {}
         for session in self.sessions.values():

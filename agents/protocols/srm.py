@@ -153,7 +153,8 @@ class Srm(Protocol):
 
     @classmethod
     def warm_up_s(cls, options: SrmOptions, nodes: int) -> float:
-        """The time until every member has had its timestamp echoed by every other one twice.
+        """Returns the time until every member has had its timestamp echoed by every other one
+        twice.
 
         Twice, because one echo may be lost.
         """
@@ -178,31 +179,31 @@ class Srm(Protocol):
     def on_message(self, message: Message, sender: NodeId, now: float) -> Actions:
         body = message.body
         if isinstance(message, SrmSession):
-            return self._hear_session(body, sender, now)
+            return self._handle_session_message(body, sender, now)
         if message.origin not in self.view.everyone:
             return [Note("unknown_origin", message.origin)]
         if isinstance(message, SrmData):
-            return self._take(message, body, now)
+            return self._handle_copy(message, body, now)
         if isinstance(message, SrmRequest):
             if len(body) != DISTANCE.size:
                 return [Note("bad_body", len(body))]
-            return self._heed(message, sender, DISTANCE.unpack(body)[0] / 1e6, now)
+            return self._handle_request(message, sender, DISTANCE.unpack(body)[0] / 1e6, now)
         if len(body) < REPAIR_HEAD.size:
             return [Note("bad_body", len(body))]
         requestor, distance = REPAIR_HEAD.unpack_from(body)
-        return self._hear_repair(message, body, requestor, distance / 1e6, now)
+        return self._handle_repair(message, body, requestor, distance / 1e6, now)
 
     def on_timer(self, name: str, now: float) -> Actions:
         if name == SESSION:
-            return self._tell(now)
+            return self._send_session_message(now)
         kind, origin, sequence = name.split(":")
         id = MessageId(int(origin), int(sequence))
-        return self._ask(id, now) if kind == REQUEST else self._repair(id, now)
+        return self._send_request(id, now) if kind == REQUEST else self._send_repair(id, now)
 
     # What is missing
 
-    def _take(self, message: Message, payload: bytes, now: float) -> list[Action]:
-        """Takes a copy of a multicast. All earlier ones of its origin must exist too."""
+    def _handle_copy(self, message: Message, payload: bytes, now: float) -> list[Action]:
+        """Delivers a received copy of a multicast if it is new, and detects gaps before it."""
         id = message.id
         done: list[Action] = []
         if len(payload) > MAX_PAYLOAD:  # a repair could not carry it
@@ -212,13 +213,13 @@ class Srm(Protocol):
             done.append(Deliver(id))
             missing = self.missing.pop(id, None)
             if missing is not None:
-                done.append(CancelTimer(_name(REQUEST, id)))
+                done.append(CancelTimer(_format_timer_name(REQUEST, id)))
                 done.append(Note("recovery_s", now - missing.since))
-        return done + self._reveal(id.origin, id.sequence, now)
+        return done + self._detect_losses(id.origin, id.sequence, now)
 
-    def _reveal(self, origin: NodeId, sequence: int, now: float) -> list[Action]:
-        """Notes that a multicast exists. All earlier ones of its origin are either here or
-        missing."""
+    def _detect_losses(self, origin: NodeId, sequence: int, now: float) -> list[Action]:
+        """Marks an origin's multicasts up to `sequence` as missing unless they are here, and sets a
+        request timer for each newly missing one."""
         known = self.highest.get(origin, 0)
         if origin == self.view.me or sequence <= known:
             return []
@@ -229,26 +230,27 @@ class Srm(Protocol):
             if id not in self.held:
                 self.missing[id] = Missing(now)
                 self.requests.begin()
-                done.append(self._wait(id, now)[1])
+                done.append(self._draw_request_timer(id, now)[1])
         return done
 
-    def _wait(self, id: MessageId, now: float) -> tuple[float, SetTimer]:
-        """Draws the time until this node's next request. It ends when the node gives up."""
+    def _draw_request_timer(self, id: MessageId, now: float) -> tuple[float, SetTimer]:
+        """Draws the delay of this node's next request, and returns it with its timer. The timer
+        fires at the latest when the node gives up."""
         options, missing = self.options, self.missing[id]
         backoffs = missing.round if options.backoff else 0
         distance = self.distances.to(id.origin)
         delay = self.requests.draw(self.rng, distance, backoffs, options.randomness)
         end = missing.since + options.give_up_s if options.give_up_s else inf
-        return delay, SetTimer(_name(REQUEST, id), min(now + delay, end))
+        return delay, SetTimer(_format_timer_name(REQUEST, id), min(now + delay, end))
 
     def _back_off(self, id: MessageId, now: float) -> SetTimer:
         missing = self.missing[id]
         missing.round += 1
-        delay, timer = self._wait(id, now)
+        delay, timer = self._draw_request_timer(id, now)
         missing.ignore_until = now + delay / 2
         return timer
 
-    def _ask(self, id: MessageId, now: float) -> Actions:
+    def _send_request(self, id: MessageId, now: float) -> Actions:
         missing = self.missing.get(id)
         if missing is None:
             return ()
@@ -263,9 +265,9 @@ class Srm(Protocol):
         if missing.round == 0:
             self.requests.sent()
         missing.asked = True
-        return [*done, *self._hear_of(id, now), self._back_off(id, now)]
+        return [*done, *self._note_request(id, now), self._back_off(id, now)]
 
-    def _hear_of(self, id: MessageId, now: float) -> list[Action]:
+    def _note_request(self, id: MessageId, now: float) -> list[Action]:
         """Notes that a request was sent or heard, and records the delay of the first one in
         distances."""
         missing = self.missing[id]
@@ -276,14 +278,16 @@ class Srm(Protocol):
         self.requests.waited(delay)
         return [Note("request_delay", delay)]
 
-    def _heed(self, message: Message, sender: NodeId, distance: float, now: float) -> Actions:
-        """Takes a request: backs off this node's own request, or plans a repair."""
+    def _handle_request(
+        self, message: Message, sender: NodeId, distance: float, now: float
+    ) -> Actions:
+        """Handles another node's request: backs off this node's own request, or plans a repair."""
         id = message.id
-        done = self._reveal(id.origin, id.sequence, now)
+        done = self._detect_losses(id.origin, id.sequence, now)
         missing = self.missing.get(id)
         if missing is None:
-            return [*done, *self._plan(id, sender, now)]
-        done += self._hear_of(id, now)
+            return [*done, *self._plan_repair(id, sender, now)]
+        done += self._note_request(id, now)
         # Requests of later rounds repeat a request without an answer. They are not duplicates.
         if message.round == 0 and missing.round == 1 and now <= missing.ignore_until:
             self.requests.duplicate(missing.asked, self.distances.to(id.origin), distance)
@@ -293,7 +297,7 @@ class Srm(Protocol):
 
     # Repairs
 
-    def _plan(self, id: MessageId, requestor: NodeId, now: float) -> list[Action]:
+    def _plan_repair(self, id: MessageId, requestor: NodeId, now: float) -> list[Action]:
         """Plans a repair if this node has the multicast and does not ignore requests for it."""
         if id not in self.held or id in self.planned or now < self.deaf_until.get(id, -inf):
             return []
@@ -302,9 +306,9 @@ class Srm(Protocol):
         self.planned[id] = Planned(requestor, now)
         distance = self.distances.to(requestor)
         delay = self.repairs.draw(self.rng, distance, 0, self.options.randomness)
-        return [SetTimer(_name(REPAIR, id), now + delay)]
+        return [SetTimer(_format_timer_name(REPAIR, id), now + delay)]
 
-    def _repair(self, id: MessageId, now: float) -> Actions:
+    def _send_repair(self, id: MessageId, now: float) -> Actions:
         planned = self.planned.pop(id, None)
         if planned is None:
             return ()
@@ -313,20 +317,20 @@ class Srm(Protocol):
             self.repairs.sent()
             self.repairs.waited((now - planned.since) / distance)
         self.repaired[id] = True
-        self._turn_deaf(id, distance, now)
+        self._start_hold_down(id, distance, now)
         hop, payload = self.held[id]
         head = REPAIR_HEAD.pack(planned.requestor, as_stamp(distance))
         return [Send(ALL, SrmRepair(*id, hop, 0, head + payload))]
 
-    def _hear_repair(
+    def _handle_repair(
         self, message: Message, body: bytes, requestor: NodeId, theirs: float, now: float
     ) -> Actions:
         id = message.id
         if id not in self.held:
-            self._turn_deaf(id, self.distances.to(id.origin), now)
-            return self._take(message, body[REPAIR_HEAD.size :], now)
+            self._start_hold_down(id, self.distances.to(id.origin), now)
+            return self._handle_copy(message, body[REPAIR_HEAD.size :], now)
         mine = self.distances.to(requestor)
-        self._turn_deaf(id, mine, now)
+        self._start_hold_down(id, mine, now)
         planned = self.planned.get(id)
         if id in self.repaired:
             self.repairs.duplicate(self.repaired[id], mine, theirs)
@@ -336,14 +340,14 @@ class Srm(Protocol):
         if planned is None or not self.options.suppression:
             return ()
         del self.planned[id]
-        return [CancelTimer(_name(REPAIR, id))]
+        return [CancelTimer(_format_timer_name(REPAIR, id))]
 
-    def _turn_deaf(self, id: MessageId, distance: float, now: float) -> None:
+    def _start_hold_down(self, id: MessageId, distance: float, now: float) -> None:
         self.deaf_until[id] = now + self.options.hold_down * distance
 
     # Session messages
 
-    def _tell(self, now: float) -> Actions:
+    def _send_session_message(self, now: float) -> Actions:
         """Sends a session message and sets the timer for the next one."""
         options = self.options
         echoes = self.distances.echoes(now, srm_sessions.ECHOES_TOLD)
@@ -353,7 +357,7 @@ class Srm(Protocol):
         again = SetTimer(SESSION, now + period * self.rng.uniform(1 - JITTER, 1 + JITTER))
         return [Send(ALL, SrmSession(self.view.me, UNNAMED, 0, 0, body)), again]
 
-    def _hear_session(self, body: bytes, sender: NodeId, now: float) -> Actions:
+    def _handle_session_message(self, body: bytes, sender: NodeId, now: float) -> Actions:
         try:
             session = srm_sessions.unpack(body)
         except ValueError:
@@ -365,10 +369,10 @@ class Srm(Protocol):
         done: list[Action] = []
         for origin, highest in session.highest:
             if origin in self.view.everyone:
-                done += self._reveal(origin, highest, now)
+                done += self._detect_losses(origin, highest, now)
         return done
 
 
-def _name(kind: str, id: MessageId) -> str:
-    """The name of a multicast's timer."""
+def _format_timer_name(kind: str, id: MessageId) -> str:
+    """Returns the name of a multicast's request or repair timer."""
     return f"{kind}:{id.origin}:{id.sequence}"

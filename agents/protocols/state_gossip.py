@@ -141,17 +141,20 @@ class StateGossip(Protocol):
             super().on_stored(key, value)
 
     def on_start(self, now: float) -> Actions:
-        done = [] if self.mine is None else self._take(self.mine, now)
+        done = [] if self.mine is None else self._accept_state(self.mine, now)
         return [*done, Note(STATE, self.table.state)]
 
     def multicast(self, payload: bytes, now: float) -> Actions:
         id, count = self.new_id()
         here = self.table.entries.get(NUMBER.pack(id.origin))
         stamp = here.stamp + 1 if here else 1
-        return [count, *self._say(Entry(NUMBER.pack(id.origin), stamp, *id, payload), now)]
+        return [
+            count,
+            *self._publish_state(Entry(NUMBER.pack(id.origin), stamp, *id, payload), now),
+        ]
 
     def hold(self, id: MessageId, payload: bytes, now: float) -> Actions:
-        entry = self._sealed(Entry(NUMBER.pack(id.origin), 0, *id, payload))
+        entry = self._append_checksum(Entry(NUMBER.pack(id.origin), 0, *id, payload))
         if id.origin == self.view.me:
             self.mine = entry
         self.known[id] = -inf
@@ -169,66 +172,71 @@ class StateGossip(Protocol):
     def on_round(self, k: int, now: float) -> Actions:
         self.round = k
         self.left = self.options.news_limit or inf
-        done = self._look_after_mine(now)
+        done = self._repair_own_state(now)
         (partner,) = targets.others(self.rng, self.view, 1, replacement=False)
-        return [*done, self._compare(partner, self.comparison.call(0))]
+        return [*done, self._send_page(partner, self.comparison.call(0))]
 
     def on_message(self, message: Message, sender: NodeId, now: float) -> Actions:
         try:
             if isinstance(message, StateGossipNews):
                 (entry,) = decode(message.body)
-                return self._hear(entry.received(), now)
+                return self._handle_state(entry.received(), now)
             page = anti_entropy.read(message.body)
         except ValueError:
             return [Note("bad_body", len(message.body))]
-        done = [action for entry in page.entries for action in self._hear(entry.received(), now)]
+        done = [
+            action for entry in page.entries for action in self._handle_state(entry.received(), now)
+        ]
         answer = self.comparison.answer(page, lambda id: self.known[id] < now)
-        return done if answer is None else [*done, self._compare(sender, answer)]
+        return done if answer is None else [*done, self._send_page(sender, answer)]
 
-    def _compare(self, partner: NodeId, page: Page) -> Send:
+    def _send_page(self, partner: NodeId, page: Page) -> Send:
         kind = StateGossipStates if page.entries else StateGossipCompare
         return Send(partner, kind(self.view.me, UNNAMED, 0, self.round, page.encode()))
 
     # The own state
 
-    def _say(self, entry: Entry, now: float) -> list[Action]:
+    def _publish_state(self, entry: Entry, now: float) -> list[Action]:
         """Publishes a state as this server's own."""
-        self.mine = self._sealed(entry)
+        self.mine = self._append_checksum(entry)
         if (size := len(self.mine.encode())) > MAX_ENTRY:
             raise ValueError(f"a state of {size} bytes; choose at most {MAX_ENTRY}")
-        return [Store(MINE, self.mine.encode()), *self._take(self.mine, now)]
+        return [Store(MINE, self.mine.encode()), *self._accept_state(self.mine, now)]
 
-    def _look_after_mine(self, now: float) -> list[Action]:
+    def _repair_own_state(self, now: float) -> list[Action]:
         """Publishes this server's state again if the table has a different one under its name."""
-        if self.mine is not None and not self._intact(self.mine):
+        if self.mine is not None and not self._is_intact(self.mine):
             self.mine = self.table.entries.get(NUMBER.pack(self.view.me))
         if self.mine is None:
             return []
         here = self.table.entries.get(self.mine.key)
         if here == self.mine:
             return []
-        return self._contradict(here, now)
+        return self._refute_state(here, now)
 
-    def _contradict(self, other: Entry | None, now: float) -> list[Action]:
-        """Publishes this server's state with a higher version than the wrong one."""
+    def _refute_state(self, other: Entry | None, now: float) -> list[Action]:
+        """Publishes this server's state again, with a higher version than the wrong state
+        `other`."""
         assert self.mine is not None
         heard = max(self.mine.stamp, other.stamp if other else 0)
         value = self.mine.value[: len(self.mine.value) - self.tail]
-        return self._say(self.mine._replace(stamp=min(heard + 1, LAST), value=value, hop=0), now)
+        return self._publish_state(
+            self.mine._replace(stamp=min(heard + 1, LAST), value=value, hop=0), now
+        )
 
     # All states
 
-    def _hear(self, entry: Entry, now: float) -> list[Action]:
-        if not self._intact(entry):
+    def _handle_state(self, entry: Entry, now: float) -> list[Action]:
+        if not self._is_intact(entry):
             return [Note(REFUSED, entry.origin)]
         if not self.table.lacks(entry):
             return []
-        done = self._take(entry, now)
+        done = self._accept_state(entry, now)
         if self.mine is not None and entry.key == self.mine.key:
-            done += self._contradict(entry, now)
+            done += self._refute_state(entry, now)
         return done
 
-    def _take(self, entry: Entry, now: float) -> list[Action]:
+    def _accept_state(self, entry: Entry, now: float) -> list[Action]:
         """Puts a new state into the table, and passes it on."""
         if not self.table.lacks(entry):
             return []
@@ -246,15 +254,17 @@ class StateGossip(Protocol):
         self.left -= len(others)
         return [*done, *(Send(node, news) for node in others)]
 
-    def _sealed(self, entry: Entry) -> Entry:
-        """The entry with its checksum at the end of its value."""
-        return entry._replace(value=entry.value + self.checksum(_said(entry, entry.value)))
+    def _append_checksum(self, entry: Entry) -> Entry:
+        """Returns the entry with its checksum at the end of its value."""
+        return entry._replace(value=entry.value + self.checksum(_pack_state(entry, entry.value)))
 
-    def _intact(self, entry: Entry) -> bool:
-        """Whether name, version and value are still what the origin sent."""
+    def _is_intact(self, entry: Entry) -> bool:
+        """Returns whether a state's checksum matches its name, version and value."""
         end = len(entry.value) - self.tail
-        return end >= 0 and self.checksum(_said(entry, entry.value[:end])) == entry.value[end:]
+        return (
+            end >= 0 and self.checksum(_pack_state(entry, entry.value[:end])) == entry.value[end:]
+        )
 
 
-def _said(entry: Entry, value: bytes) -> bytes:
+def _pack_state(entry: Entry, value: bytes) -> bytes:
     return entry.key + NUMBER.pack(entry.stamp) + value

@@ -100,8 +100,9 @@ class SwimOptions:
     )
 
 
-def _timeout_s(options: SwimOptions, round_s: float) -> float:
-    """The helpers need the rest of the round: two thirds by the paper, half in memberlist."""
+def _choose_timeout_s(options: SwimOptions, round_s: float) -> float:
+    """Returns how long a node waits for the answer to a ping. The helpers need the rest of the
+    round: two thirds by the paper, half in memberlist."""
     if not options.timeout_s:
         return round_s / 5
     return options.timeout_s if options.timeout_s < round_s else round_s / 2
@@ -142,7 +143,7 @@ class Swim(Protocol):
         super().__init__(view, options, rng)
         self.patience = ceil(options.suspicion * max(1.0, log10(view.nodes)))
         self.news = Piggyback(RETRANSMIT * ceil(log10(view.nodes + 1)))
-        self.timeout_s = _timeout_s(options, view.round_s)
+        self.timeout_s = _choose_timeout_s(options, view.round_s)
         self.incarnation = 0
         self.opinions: dict[NodeId, Opinion] = {}
         """Opinions that differ from `WELL`."""
@@ -163,7 +164,7 @@ class Swim(Protocol):
 
     @classmethod
     def misfits(cls, options: SwimOptions, round_s: float) -> dict[str, str]:
-        used_s = _timeout_s(options, round_s)
+        used_s = _choose_timeout_s(options, round_s)
         return {} if options.timeout_s < round_s else {"timeout_s": f"waits {used_s:g} s"}
 
     def on_stored(self, key: str, value: bytes) -> None:
@@ -173,7 +174,7 @@ class Swim(Protocol):
             super().on_stored(key, value)
 
     def on_start(self, now: float) -> Actions:
-        return self._say_alive()
+        return self._announce_alive()
 
     def on_leave(self, now: float) -> Actions:
         me = self.view.me
@@ -204,21 +205,27 @@ class Swim(Protocol):
         self.asked = {}
         done: list[Action] = []
         if self.target is not None:
-            done += self._doubt(self.target)
-        for node in [node for node, since in self.suspects.items() if self._over(since)]:
-            done += self._think(node, self.opinions[node]._replace(state=DEAD))
-        self.target = self._next()
+            done += self._suspect_member(self.target)
+        for node in [
+            node for node, since in self.suspects.items() if self._has_suspicion_expired(since)
+        ]:
+            done += self._merge_opinion(node, self.opinions[node]._replace(state=DEAD))
+        self.target = self._choose_next_target()
         if self.target is not None:
-            ping = self._to(self.target, SwimPing, self.target, k)
+            ping = self._send_with_news(self.target, SwimPing, self.target, k)
             done += [SetTimer("silent", self.due), ping]
         return done
 
     def on_timer(self, name: str, now: float) -> Actions:
         if self.target is None:
             return ()
-        others = [node for node in self._others(self.options.helpers + 1) if node != self.target]
+        others = [
+            node for node in self._draw_other_nodes(self.options.helpers + 1) if node != self.target
+        ]
         helpers = others[: self.options.helpers]
-        return [self._to(node, SwimPingRequest, self.target, self.round) for node in helpers]
+        return [
+            self._send_with_news(node, SwimPingRequest, self.target, self.round) for node in helpers
+        ]
 
     def on_message(self, message: Message, sender: NodeId, now: float) -> Actions:
         try:
@@ -228,67 +235,70 @@ class Swim(Protocol):
         done: list[Action] = []
         for node, opinion in news.opinions:
             if node in self.view.everyone:
-                done += self._think(node, opinion)
-        done += self._hear(news.multicasts)
+                done += self._merge_opinion(node, opinion)
+        done += self._handle_multicasts(news.multicasts)
         if isinstance(message, SwimPing):
-            return [*done, self._to(sender, SwimAck, self.view.me, message.round)]
+            return [*done, self._send_with_news(sender, SwimAck, self.view.me, message.round)]
         if news.about not in self.view.everyone or news.about == self.view.me:
             return done
         if isinstance(message, SwimPingRequest):
             self.asked.setdefault(news.about, {})[sender] = message.round
-            return [*done, self._to(news.about, SwimPing, news.about, message.round)]
+            return [*done, self._send_with_news(news.about, SwimPing, news.about, message.round)]
         if news.about == self.target and message.round == self.round:
             self.target = None
         for node, round_ in self.asked.pop(news.about, {}).items():
-            done.append(self._to(node, SwimAck, news.about, round_))
+            done.append(self._send_with_news(node, SwimAck, news.about, round_))
         return done
 
-    def _next(self) -> NodeId | None:
+    def _choose_next_target(self) -> NodeId | None:
         """Returns the next member to ping. After all living members, it is a dead one, if there is
         any."""
         while self.turn:
             node = self.turn.pop()
-            if self._opinion(node).state < DEAD:
+            if self._get_opinion(node).state < DEAD:
                 return node
-        self.turn = self._others(self.view.nodes - 1)
-        dead = [node for node in self.turn if self._opinion(node).state >= DEAD]
+        self.turn = self._draw_other_nodes(self.view.nodes - 1)
+        dead = [node for node in self.turn if self._get_opinion(node).state >= DEAD]
         return dead[0] if dead else self.turn.pop() if self.turn else None
 
-    def _others(self, number: int) -> list[NodeId]:
+    def _draw_other_nodes(self, number: int) -> list[NodeId]:
         most = min(number, self.view.nodes - 1)
         return targets.others(self.rng, self.view, most, replacement=False)
 
-    def _to(self, node: NodeId, kind: type[Message], about: NodeId, round_: int) -> Send:
-        """Returns a message with as much news as fits."""
-        held = self._opinion(node)
+    def _send_with_news(
+        self, node: NodeId, kind: type[Message], about: NodeId, round_: int
+    ) -> Send:
+        """Returns the send of a message that carries as much news as fits."""
+        held = self._get_opinion(node)
         first = b"" if held.state == ALIVE else swim_news.opinion(node, held)
         news = first + self.news.take(ROOM - len(first))
         return Send(node, kind(self.view.me, UNNAMED, 0, round_, ABOUT.pack(about) + news))
 
     # Opinions
 
-    def _opinion(self, node: NodeId) -> Opinion:
+    def _get_opinion(self, node: NodeId) -> Opinion:
         return self.opinions.get(node, WELL)
 
-    def _over(self, since: int) -> bool:
+    def _has_suspicion_expired(self, since: int) -> bool:
         return self.period - since >= self.patience
 
-    def _doubt(self, node: NodeId) -> Actions:
-        """Suspects a member that has not answered."""
-        held = self._opinion(node)
+    def _suspect_member(self, node: NodeId) -> Actions:
+        """Suspects a member that has not answered; with `suspicion=0`, declares it dead."""
+        held = self._get_opinion(node)
         state = SUSPECT if self.patience else DEAD
-        return self._think(node, held._replace(state=max(state, held.state)))
+        return self._merge_opinion(node, held._replace(state=max(state, held.state)))
 
-    def _think(self, node: NodeId, opinion: Opinion) -> Actions:
-        """Takes over an opinion if it wins against this node's own."""
+    def _merge_opinion(self, node: NodeId, opinion: Opinion) -> Actions:
+        """Adopts an opinion about a member if it overrides the present one. If it doubts this node
+        itself, the node denies it."""
         if node == self.view.me:
             if opinion.state == ALIVE:
                 return ()
             if opinion.incarnation < self.incarnation:  # the sender has missed the denial
-                return self._say_alive() if opinion.state >= DEAD else ()
+                return self._announce_alive() if opinion.state >= DEAD else ()
             self.incarnation = min(opinion.incarnation + 1, LAST)
-            return self._say_alive()
-        before = self._opinion(node)
+            return self._announce_alive()
+        before = self._get_opinion(node)
         if opinion <= before:
             return ()
         self.opinions[node] = opinion
@@ -301,7 +311,7 @@ class Swim(Protocol):
             return ()
         return [Note(SAID.get(opinion.state, JOINED), node)]
 
-    def _say_alive(self) -> Actions:
+    def _announce_alive(self) -> Actions:
         """Tells the others that this node is alive, and stores its incarnation number for the next
         start."""
         me = self.view.me
@@ -311,7 +321,7 @@ class Swim(Protocol):
 
     # Multicasts
 
-    def _hear(self, multicasts: list[tuple[MessageId, int, bytes]]) -> list[Action]:
+    def _handle_multicasts(self, multicasts: list[tuple[MessageId, int, bytes]]) -> list[Action]:
         done: list[Action] = []
         again = 0
         for id, hop, payload in multicasts:

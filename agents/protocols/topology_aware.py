@@ -51,7 +51,7 @@ class TopologyAware(Protocol):
         options.check(nodes)
 
     def draw(self) -> list[NodeId]:
-        """The b targets of one rumor in one round."""
+        """Draws `fan_out` targets for one rumor in one round."""
         chosen: list[NodeId] = []
         while len(chosen) < self.options.fan_out:
             target = self.draw_one()
@@ -90,8 +90,8 @@ class TopologyAware(Protocol):
 
 
 def shells(view: View) -> list[tuple[range, range]]:
-    """Each nested group with the group inside it, beginning with the node alone. Equal groups count
-    once."""
+    """Returns each of the node's nested groups with the next smaller group inside it, beginning
+    with the node alone. Equal groups count once."""
     nested: list[tuple[range, range]] = []
     inner = range(view.me, view.me + 1)
     for group in view.groups:

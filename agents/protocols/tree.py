@@ -113,7 +113,7 @@ class Tree(Protocol):
         self.acks: Acks | None = None
         self.naks: Naks | None = None
         if options.repair == "ack":
-            self.acks = Acks(view.me, self.trees, options, options.aggregate, self._repair)
+            self.acks = Acks(view.me, self.trees, options, options.aggregate, self._make_repair)
         elif options.repair == "nak":
             delay_s, retry_s = options.nak_delay_ms / 1e3, options.nak_retry_ms / 1e3
             self.naks = Naks(self.fifo, rng, delay_s, retry_s)
@@ -137,17 +137,17 @@ class Tree(Protocol):
             self.stored[int(origin)] = tuple(node for (node,) in NODE.iter_unpack(value))
 
     def on_start(self, now: float) -> Actions:
-        """After a crash: joins the former ancestors, and tells the children which own multicasts
-        are lost."""
+        """Rejoins the former parents after a crash, and tells the children which of this node's own
+        multicasts are lost."""
         done: list[Action] = []
         for origin, ancestors in self.stored.items():
-            branch = self._branch(origin)
+            branch = self._get_or_create_tree(origin)
             branch.ancestors = ancestors
-            done += self._attach(branch, ancestors[0], now)
+            done += self._attach_to_ancestor(branch, ancestors[0], now)
         if self.created and self.mends:
-            branch = self._branch(self.view.me)
+            branch = self._get_or_create_tree(self.view.me)
             branch.highest, branch.low = self.created, self.created + 1
-            done += self._beat(branch, now)
+            done += self._send_heartbeats(branch, now)
         return done
 
     @classmethod
@@ -158,11 +158,11 @@ class Tree(Protocol):
         if len(payload) > MAX_PAYLOAD:
             raise ValueError(f"payload of {len(payload)} bytes; choose at most {MAX_PAYLOAD}")
         id, kept = self.new_id()
-        branch = self._branch(id.origin)
+        branch = self._get_or_create_tree(id.origin)
         self.fifo.resume(id)
         branch.keep(id, 0, payload)
         delivered = self.fifo.add(id)
-        return [*delivered, kept, *self._hand_on(branch, id, now)]
+        return [*delivered, kept, *self._forward_to_children(branch, id, now)]
 
     def hold(self, id: MessageId, payload: bytes, now: float) -> Actions:
         return [Deliver(id)]
@@ -178,20 +178,20 @@ class Tree(Protocol):
                 head, payload = read(message.body, everyone)
             except ValueError:
                 return [Note("bad_head", len(message.body))]
-            return self._hear(message, head, payload, sender, now)
+            return self._handle_from_parent(message, head, payload, sender, now)
         if not self.mends:
             return [Note("no_repair", message.TYPE)]
-        branch = self._branch(origin)
+        branch = self._get_or_create_tree(origin)
         if sender in branch.children:
             branch.children[sender] = True
         if isinstance(message, TreeAck | TreeReceipt):
             return self.acks.heard(branch, message, sender, now) if self.acks else ()
         if isinstance(message, TreeQuery):
-            return self._queried(branch, message.id, sender)
+            return self._answer_query(branch, message.id, sender)
         if isinstance(message, TreeNak):
-            return self._asked(branch, message, sender)
+            return self._answer_nak(branch, message, sender)
         if isinstance(message, TreeAttach):
-            return self._joined(branch, message, sender, now)
+            return self._accept_child(branch, message, sender, now)
         if branch.children.pop(sender, None) is None or self.acks is None:
             return ()
         return self.acks.drop(branch, sender, now)
@@ -200,116 +200,120 @@ class Tree(Protocol):
         kind, _, rest = name.partition("/")
         if kind == PREFIX and self.acks is not None:
             _, origin, _ = rest.split("/")
-            return self.acks.unanswered(self._branch(int(origin)), name, now)
+            return self.acks.unanswered(self._get_or_create_tree(int(origin)), name, now)
         origin, _, child = rest.partition("/")
-        branch = self._branch(int(origin))
+        branch = self._get_or_create_tree(int(origin))
         if kind == BEAT:
-            return self._beat(branch, now)
+            return self._send_heartbeats(branch, now)
         if kind == SILENCE:
-            return self._attach(branch, branch.next_parent(), now)
+            return self._attach_to_ancestor(branch, branch.next_parent(), now)
         if kind == ASK and self.naks is not None:
             return self.naks.ask(branch, now)
-        return self._silent(branch, int(child), now)
+        return self._handle_silent_child(branch, int(child), now)
 
     # Down the tree
 
-    def _branch(self, origin: NodeId) -> TreeState:
+    def _get_or_create_tree(self, origin: NodeId) -> TreeState:
         if origin not in self.branches:
             me = self.view.me
             ancestors = self.trees.ancestors(origin, me)
             self.branches[origin] = TreeState(origin, ancestors, self.trees.children(origin, me))
         return self.branches[origin]
 
-    def _head(self, branch: TreeState) -> Head:
+    def _make_head(self, branch: TreeState) -> Head:
         return Head(branch.low, branch.beat_s or self.options.heartbeat_s, branch.ancestors)
 
-    def _hear(
+    def _handle_from_parent(
         self, message: Message, head: Head, payload: bytes, sender: NodeId, now: float
     ) -> Actions:
-        """Takes a copy or a heartbeat from a node that regards this node as its child."""
+        """Handles a copy or a heartbeat from a node that regards this node as its child."""
         new = message.origin not in self.branches
-        branch = self._branch(message.origin)
+        branch = self._get_or_create_tree(message.origin)
         id = message.id
         beat = isinstance(message, TreeHeartbeat)
         if not self.fifo.reaches(id) or len(payload) > MAX_PAYLOAD:
             return [Note("out_of_reach", id.sequence)]
-        done = self._parentage(branch, message, head, sender, new, now) if self.mends else []
+        done = self._update_parent(branch, message, head, sender, new, now) if self.mends else []
         branch.low = max(branch.low, min(head.low, id.sequence + beat))
         branch.highest = max(branch.highest, id.sequence)
         done += self.fifo.give_up_below(id.origin, branch.low)
         if beat:
             if branch.children and not branch.beat_s:
-                done += self._schedule_beat(branch, now)
+                done += self._schedule_heartbeat(branch, now)
         elif self.fifo.has(id):
             done += self.acks.again(branch, id, sender) if self.acks else []
         else:
             done += self.fifo.add(id)
             branch.keep(id, message.next_hop, payload)
-            done += self._hand_on(branch, id, now)
+            done += self._forward_to_children(branch, id, now)
         return [*done, *self.naks.look(branch, now)] if self.naks else done
 
-    def _hand_on(self, branch: TreeState, id: MessageId, now: float) -> list[Action]:
+    def _forward_to_children(self, branch: TreeState, id: MessageId, now: float) -> list[Action]:
         """Sends a new multicast to all children."""
         item = branch.items[id.sequence]
-        copy = TreeData(*id, item.hop, 0, self._head(branch).encode() + item.payload)
+        copy = TreeData(*id, item.hop, 0, self._make_head(branch).encode() + item.payload)
         done: list[Action] = [Send(child, copy) for child in branch.children]
         if self.naks:
             silent = [child for child, heard in branch.children.items() if not heard]
-            done += [self._await(branch, child, now) for child in silent if branch.awaits(child)]
+            done += [
+                self._set_child_timer(branch, child, now)
+                for child in silent
+                if branch.awaits(child)
+            ]
         if self.mends and branch.children:
-            done += self._schedule_beat(branch, now)
+            done += self._schedule_heartbeat(branch, now)
         if self.acks:
             done += self.acks.handed_on(branch, id, self.view.everyone, now)
         return done
 
-    def _repair(self, branch: TreeState, to: NodeId, sequence: int) -> Send:
-        """Makes a copy of a multicast that is sent again."""
+    def _make_repair(self, branch: TreeState, to: NodeId, sequence: int) -> Send:
+        """Returns the send of a multicast that is repeated for the node `to`."""
         item = branch.items[sequence]
-        body = self._head(branch).encode() + item.payload
+        body = self._make_head(branch).encode() + item.payload
         return Send(to, TreeRepair(branch.origin, sequence, item.hop, 0, body))
 
-    def _asked(self, branch: TreeState, message: Message, sender: NodeId) -> list[Action]:
+    def _answer_nak(self, branch: TreeState, message: Message, sender: NodeId) -> list[Action]:
         """Sends the requested multicasts that this node has."""
         try:
             numbers = named(message.body, list(branch.items))
         except ValueError:
             return [Note("bad_ranges", len(message.body))]
-        return [self._repair(branch, sender, number) for number in numbers]
+        return [self._make_repair(branch, sender, number) for number in numbers]
 
-    def _queried(self, branch: TreeState, id: MessageId, sender: NodeId) -> list[Action]:
+    def _answer_query(self, branch: TreeState, id: MessageId, sender: NodeId) -> list[Action]:
         """Answers the query of a parent. A node that was down may lack the multicast."""
         if self.acks is None or id.origin == self.view.me:
             return []
         if sender != branch.parent and branch.joined:
             return [Send(sender, TreeDetach(*id))]
         if not self.fifo.has(id):
-            return [self._request(branch, sender)]
+            return [self._make_attach_request(branch, sender)]
         return self.acks.again(branch, id, sender)
 
     # The tree itself
 
-    def _schedule_beat(self, branch: TreeState, now: float) -> list[Action]:
+    def _schedule_heartbeat(self, branch: TreeState, now: float) -> list[Action]:
         """Sets the timer for the first heartbeat after a multicast."""
         branch.beat_s = self.options.heartbeat_s
         return [SetTimer(f"{BEAT}/{branch.origin}", now + branch.beat_s)]
 
-    def _beat(self, branch: TreeState, now: float) -> list[Action]:
-        """Tells the children that this node is alive, and the highest number. The next interval is
-        twice as long."""
+    def _send_heartbeats(self, branch: TreeState, now: float) -> list[Action]:
+        """Sends the children a heartbeat with the highest sequence number, and sets the timer for
+        the next one. The interval doubles up to `heartbeat_max_s`."""
         if not branch.children:
             branch.beat_s = 0.0
             return []
         longest_s = self.options.heartbeat_max_s
         branch.beat_s = min(2 * branch.beat_s or self.options.heartbeat_s, longest_s)
-        beat = self._heartbeat(branch)
+        beat = self._make_heartbeat(branch)
         done: list[Action] = [Send(child, beat) for child in branch.children]
         return [*done, SetTimer(f"{BEAT}/{branch.origin}", now + branch.beat_s)]
 
-    def _heartbeat(self, branch: TreeState) -> TreeHeartbeat:
-        head = self._head(branch).encode()
+    def _make_heartbeat(self, branch: TreeState) -> TreeHeartbeat:
+        head = self._make_head(branch).encode()
         return TreeHeartbeat(branch.origin, branch.highest, 0, 0, head)
 
-    def _parentage(
+    def _update_parent(
         self,
         branch: TreeState,
         message: Message,
@@ -318,8 +322,8 @@ class Tree(Protocol):
         new: bool,
         now: float,
     ) -> list[Action]:
-        """Decides whether the sender is the parent or becomes it, and how long it may then be
-        silent."""
+        """Accepts or rejects the sender of a message as the parent, and restarts the timer for an
+        accepted parent's silence."""
         done: list[Action] = []
         if sender != branch.parent:
             if isinstance(message, TreeRepair) and branch.parent is not None:
@@ -331,17 +335,19 @@ class Tree(Protocol):
             told = b"".join(map(NODE.pack, branch.ancestors))
             done.append(Store(f"{ANCESTORS}/{branch.origin}", told))
         if new and (self.naks or message.sequence > max(head.low, FIRST)):
-            done.append(self._request(branch, sender))  # so that the parent knows this child
+            done.append(
+                self._make_attach_request(branch, sender)
+            )  # so that the parent knows this child
         branch.joined, branch.attempts = True, 0
         silence_s = BEATS * max(head.beat_s, self.options.heartbeat_s)
         return [*done, SetTimer(f"{SILENCE}/{branch.origin}", now + silence_s)]
 
-    def _request(self, branch: TreeState, to: NodeId) -> Send:
+    def _make_attach_request(self, branch: TreeState, to: NodeId) -> Send:
         start = self.fifo.next(branch.origin)
         body = ranges(early(self.fifo, branch.origin, branch.highest))
         return Send(to, TreeAttach(branch.origin, start, 0, 0, body))
 
-    def _attach(self, branch: TreeState, to: NodeId, now: float) -> list[Action]:
+    def _attach_to_ancestor(self, branch: TreeState, to: NodeId, now: float) -> list[Action]:
         """Asks another ancestor to become the parent. Each attempt asks the next one and waits
         longer."""
         branch.joined = False
@@ -349,15 +355,15 @@ class Tree(Protocol):
         wait_s = self.options.heartbeat_s * 2.0 ** min(branch.attempts - 1, 3)
         return [
             Note("orphan", branch.attempts),
-            self._request(branch, to),
+            self._make_attach_request(branch, to),
             SetTimer(f"{SILENCE}/{branch.origin}", now + wait_s),
         ]
 
-    def _joined(
+    def _accept_child(
         self, branch: TreeState, message: Message, sender: NodeId, now: float
     ) -> list[Action]:
-        """Takes a child and sends it the multicasts that it lacks. A heartbeat confirms that it is
-        accepted."""
+        """Accepts a child, and confirms that with a heartbeat. With `repair=ack`, it also sends the
+        multicasts that the child lacks."""
         if sender in branch.ancestors:
             return [Note("ancestor_joins", sender)]
         try:
@@ -365,32 +371,33 @@ class Tree(Protocol):
         except ValueError:
             return [Note("bad_ranges", len(message.body))]
         branch.children[sender] = True
-        done: list[Action] = [Send(sender, self._heartbeat(branch))]
+        done: list[Action] = [Send(sender, self._make_heartbeat(branch))]
         if not branch.beat_s:
-            done += self._schedule_beat(branch, now)
+            done += self._schedule_heartbeat(branch, now)
         for number in sorted(branch.items) if self.acks else ():
             id = MessageId(branch.origin, number)
             if number >= message.sequence and number not in held:
-                done.append(self._repair(branch, sender, number))
+                done.append(self._make_repair(branch, sender, number))
                 if self.acks and self.acks.gathers:
                     done.append(self.acks.expect(branch, sender, id, now))
         return done
 
-    def _await(self, branch: TreeState, child: NodeId, now: float) -> SetTimer:
+    def _set_child_timer(self, branch: TreeState, child: NodeId, now: float) -> SetTimer:
         """Sets the time by which a new child must have sent a message."""
         wait_s = BEATS * self.options.heartbeat_s
         return SetTimer(f"{CHILD}/{branch.origin}/{child}", now + wait_s)
 
-    def _silent(self, branch: TreeState, child: NodeId, now: float) -> list[Action]:
-        """Handles a child that never sent a message. Its children may have heard nothing either."""
+    def _handle_silent_child(self, branch: TreeState, child: NodeId, now: float) -> list[Action]:
+        """Adopts the children of a child that never sent a message, because they may have heard
+        nothing either."""
         branch.awaited.discard(child)
         if branch.children.get(child, True):
             return []
         done: list[Action] = [Note("silent_child", child)]
-        beat = self._heartbeat(branch)
+        beat = self._make_heartbeat(branch)
         for grandchild in self.trees.children(branch.origin, child):
             if grandchild != self.view.me and grandchild not in branch.children:
                 branch.children[grandchild] = False
                 branch.awaits(grandchild)
-                done += [Send(grandchild, beat), self._await(branch, grandchild, now)]
+                done += [Send(grandchild, beat), self._set_child_timer(branch, grandchild, now)]
         return done

@@ -60,10 +60,10 @@ class Outgoing:
         self._body, self._body_bytes = encoded[HEADER_BYTES:], body_bytes
         self._header = encoded[:HEADER_BYTES]
         if body_bytes > len(self._body):
-            self._header = _with_version(self._header, PIECE if self.count > 1 else FILLED)
+            self._header = _replace_version(self._header, PIECE if self.count > 1 else FILLED)
 
     def datagram(self, number: int, waited_ns: int) -> bytes:
-        """The datagram with the present `index`."""
+        """Returns the message's next datagram, which is the piece at `index`."""
         if self.count == 1:
             return self._header + self._body.ljust(self._body_bytes, b"\0")
         start = self.index * PIECE_BYTES
@@ -137,10 +137,10 @@ class Reassembly:
         self._messages: dict[bytes, _Incomplete] = {}
 
     def add(self, datagram: bytes) -> Joined | Reason | None:
-        """Takes a datagram with a whole header of the version `PIECE` or `FILLED`. Returns the
-        message that it completes, or the reason why it is refused."""
+        """Adds a received datagram, which has a whole header of the version `PIECE` or `FILLED`.
+        Returns the message that it completes, the reason why it is refused, or None."""
         if datagram[1] == FILLED:
-            encoded = _encoded(datagram, datagram[HEADER_BYTES:])
+            encoded = _restore_datagram(datagram, datagram[HEADER_BYTES:])
             damaged = any(datagram[len(encoded) :])
             return Reason.corrupt if damaged else Joined(encoded, len(datagram), 0)
         part = datagram[_BODY_AT:]
@@ -160,7 +160,7 @@ class Reassembly:
         if message.missing:
             return None
         del self._messages[name]
-        encoded = _encoded(datagram, b"".join(message.start))
+        encoded = _restore_datagram(datagram, b"".join(message.start))
         return Joined(encoded, message.wire_bytes, waited_ms * 1_000_000)
 
     def forget(self, run: int) -> None:
@@ -169,10 +169,10 @@ class Reassembly:
             del self._messages[name]
 
 
-def _with_version(header: bytes, version: int) -> bytes:
+def _replace_version(header: bytes, version: int) -> bytes:
     return bytes([header[0], version]) + header[2:HEADER_BYTES]
 
 
-def _encoded(header: bytes, filled: bytes) -> bytes:
-    """The datagram of a message before its body was filled up."""
-    return _with_version(header, VERSION) + filled[: ENVELOPE.unpack_from(header)[-1]]
+def _restore_datagram(header: bytes, filled: bytes) -> bytes:
+    """Returns the datagram of a message as it was before its body was padded with zeros."""
+    return _replace_version(header, VERSION) + filled[: ENVELOPE.unpack_from(header)[-1]]

@@ -9,7 +9,8 @@ import sys
 
 
 def describe_error(error: BaseException, protocol: object) -> str:
-    """`ZeroDivisionError: division by zero (mine.py, line 12)`; one line."""
+    """Describes a protocol's exception in one line:
+    `ZeroDivisionError: division by zero (mine.py, line 12)`."""
     module = sys.modules.get(type(protocol).__module__)
     text = describe_error_in(error, getattr(module, "__file__", None))
     if isinstance(error, TypeError) and text.endswith("object is not iterable"):
@@ -19,7 +20,8 @@ def describe_error(error: BaseException, protocol: object) -> str:
 
 
 def describe_error_in(error: BaseException, file: str | None) -> str:
-    """The same for any file. Without a line if the error did not come from there."""
+    """Describes an exception in one line, with the last line of `file` in its traceback, if there
+    is one."""
     # The text of an error may be empty.
     text = f"{type(error).__name__}: {error}".splitlines()[0].removesuffix(": ")
     line = 0

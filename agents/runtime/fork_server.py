@@ -40,13 +40,13 @@ class Child:
         """Commands that found the channel full."""
 
     def order(self, command: bytes) -> None:
-        """Sends a command, later if the node is busy or paused."""
+        """Sends a command to the node's process; later if its channel is full."""
         self.unsent.append(command)
-        self._flush()
+        self._flush_commands()
 
     def receive(self) -> None:
-        """Passes on a report, or notes that the process has ended."""
-        self._flush()
+        """Passes a report of the node on to the runner, or reports that its process has ended."""
+        self._flush_commands()
         try:
             data = self.channel.recv(COMMAND_BYTES)
         except BlockingIOError:
@@ -58,7 +58,7 @@ class Child:
         else:
             self.crew.bury(self)
 
-    def _flush(self) -> None:
+    def _flush_commands(self) -> None:
         try:
             while self.unsent:
                 self.channel.send(self.unsent[0])
@@ -87,7 +87,7 @@ class ForkServer(SharedProcess):
         parent = os.getpid()
         pid = os.fork()
         if pid == 0:
-            self._become(UdpDriver(node, self.hosts, udp, theirs), parent)
+            self._run_forked_node(UdpDriver(node, self.hosts, udp, theirs), parent)
         theirs.close()
         udp.close()
         child = self.children[node] = Child(self, node, pid, ours)
@@ -95,7 +95,7 @@ class ForkServer(SharedProcess):
         self.epoll.register(ours, EPOLLIN)
 
     def bury(self, child: Child) -> None:
-        """Reports the end of a node's process."""
+        """Reaps the ended process of a node, and reports its exit status to the runner."""
         del self.readers[child.channel.fileno()], self.children[child.node]
         child.channel.close()
         status = os.waitstatus_to_exitcode(os.waitpid(child.pid, 0)[1])
@@ -121,8 +121,8 @@ class ForkServer(SharedProcess):
                 else:
                     child.order(data)
 
-    def _become(self, driver: UdpDriver, parent: int) -> NoReturn:
-        """The life of a forked node. It never returns."""
+    def _run_forked_node(self, driver: UdpDriver, parent: int) -> NoReturn:
+        """Runs a node's event loop in the forked process, and then exits that process."""
         status = 1
         try:
             prctl(PR_SET_PDEATHSIG, signal.SIGKILL)

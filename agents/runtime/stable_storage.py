@@ -55,10 +55,10 @@ class StableStorage:
         if self._path is None:
             return
         if self._fd < 0:
-            self._mend()
+            self._repair_last_line()
             mode = os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC
             self._fd = os.open(self._path, mode, 0o644)
-        line = _encode(run, key, value)
+        line = _encode_line(run, key, value)
         if (written := os.write(self._fd, line)) < len(line):
             os.ftruncate(self._fd, os.fstat(self._fd).st_size - written)
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC), str(self._path))
@@ -66,17 +66,18 @@ class StableStorage:
             self._found.setdefault(run, {})[key] = value
 
     def of(self, run: int) -> Mapping[str, bytes]:
-        """The latest value of each key of a run, in the order in which the keys were first stored.
+        """Returns the latest stored value of each key of a run, in the order in which the keys were
+        first stored.
 
         Raises `StorageError` if a line is damaged.
         """
         if self._found is None:
-            self._found = self._read()
+            self._found = self._read_all_runs()
         return dict(self._found.get(run, {}))
 
-    def _read(self) -> dict[int, dict[str, bytes]]:
+    def _read_all_runs(self) -> dict[int, dict[str, bytes]]:
         stored: dict[int, dict[str, bytes]] = {}
-        for line in lines(self._mend()):
+        for line in lines(self._repair_last_line()):
             if line.damage:
                 raise StorageError(
                     f"{self._path}, byte {line.at}: {line.damage}; start with another file, or "
@@ -86,15 +87,15 @@ class StableStorage:
             stored.setdefault(line.run, {})[line.key] = line.value
         return stored
 
-    def _mend(self) -> bytes:
-        """Cuts off the last line if it is incomplete. Returns the rest of the file."""
+    def _repair_last_line(self) -> bytes:
+        """Cuts off the file's last line if it is incomplete, and returns the remaining contents."""
         if self._path is None or not os.path.exists(self._path):
             return b""
         data = Path(self._path).read_bytes()
         end = data.rfind(b"\n") + 1
         if end == len(data):
             return data
-        if _decode(end, data[end:]).damage:
+        if _decode_line(end, data[end:]).damage:
             self.torn_bytes = len(data) - end
             os.truncate(self._path, end)
             return data[:end]
@@ -105,20 +106,20 @@ class StableStorage:
 
 
 def lines(data: bytes) -> Iterator[Line]:
-    """All lines that are not empty."""
+    """Yields the decoded lines of a storage file, damaged ones included, but no empty ones."""
     at = 0
     for text in data.split(b"\n"):
         if text:
-            yield _decode(at, text)
+            yield _decode_line(at, text)
         at += len(text) + 1
 
 
-def _encode(run: int, key: str, value: bytes) -> bytes:
+def _encode_line(run: int, key: str, value: bytes) -> bytes:
     record = json.dumps([run, key, value.hex()]).encode()
     return record[:-1] + b", %d]\n" % crc32(record)
 
 
-def _decode(at: int, text: bytes) -> Line:
+def _decode_line(at: int, text: bytes) -> Line:
     try:
         run, key, value, *checksum = json.loads(text)
         record, _, _ = text.rpartition(b", ")
@@ -130,7 +131,7 @@ def _decode(at: int, text: bytes) -> Line:
 
 
 def main(arguments: Sequence[str]) -> int:
-    """Copies a file without its damaged lines, and prints them."""
+    """Copies a storage file without its damaged lines, and prints the damaged lines."""
     if len(arguments) != 2:
         print("usage: python -m agents.runtime.stable_storage FILE COPY", file=sys.stderr)
         return 2

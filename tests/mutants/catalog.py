@@ -186,7 +186,7 @@ PROTOCOLS = (
         "C12",
         put(protocol("topology_aware"), "draw_one", _stays),
     ),
-    ("pull never answers", "C9", put(protocol("pull"), "_answer", _silent)),
+    ("pull never answers", "C9", put(protocol("pull"), "_answer_request", _silent)),
     (
         "pull asks in every other round only",
         "pull chain",

@@ -60,7 +60,7 @@ def played(name: str, schedule: Schedule) -> Sandbox:
 
 
 def _at_the_end(self: Any, write: Any) -> None:
-    self._insert(len(self.writes), write)
+    self._insert_and_redo(len(self.writes), write)
 
 
 def _whatever_its_number(true: Any) -> Any:
@@ -88,17 +88,17 @@ DATABASES = (
     (
         "each server of bayou numbers the commits itself",
         "bayou",
-        wrapped(bayou.Bayou, "_commit", _whatever_its_number),
+        wrapped(bayou.Bayou, "_apply_commit", _whatever_its_number),
     ),
     (
         "refdbms applies updates as they arrive",
         "refdbms",
-        put(refdbms, "_order", lambda entry: 0),
+        put(refdbms, "_make_order_key", lambda entry: 0),
     ),
     (
         "refdbms purges an update when a single replica has it",
         "refdbms",
-        wrapped(refdbms.Refdbms, "_learn", _as_all_had_it),
+        wrapped(refdbms.Refdbms, "_merge_vectors", _as_all_had_it),
     ),
     (
         "clearinghouse does not remember deletions",

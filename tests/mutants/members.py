@@ -105,7 +105,7 @@ MEMBERS = (
     (
         "swim's members do not deny their death",
         "swim",
-        wrapped(Swim, "_think", _deaf_to_itself),
+        wrapped(Swim, "_merge_opinion", _deaf_to_itself),
     ),
     (
         "cassandra convicts after a third of the silence",
@@ -115,11 +115,11 @@ MEMBERS = (
     (
         "hyparview keeps its dead neighbours",
         "hyparview",
-        put(Hyparview, "_drop", _nothing),
+        put(Hyparview, "_drop_neighbour", _nothing),
     ),
     (
         "plumtree makes no neighbour lazy",
         "plumtree",
-        put(Plumtree, "_shun", _nothing),
+        put(Plumtree, "_make_lazy", _nothing),
     ),
 )

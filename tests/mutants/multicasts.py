@@ -105,7 +105,7 @@ def _a_round_longer(true: Any) -> Any:
 
 
 def _one_more(true: Any) -> Any:
-    return lambda self: [*true(self), *self._others(1)]
+    return lambda self: [*true(self), *self._draw_other_nodes(1)]
 
 
 def _to_the_next(true: Any) -> Any:
@@ -128,7 +128,7 @@ MULTICASTS = (
     (
         "SRM sends its repairs to one node",
         "C15, SRM",
-        wrapped(srm.Srm, "_repair", _to_the_next),
+        wrapped(srm.Srm, "_send_repair", _to_the_next),
     ),
     (
         "SRM draws its timers from half of the window",
@@ -163,12 +163,12 @@ MULTICASTS = (
     (
         "SRM counts repeated requests as duplicates",
         "SRM windows",
-        wrapped(srm.Srm, "_heed", _as_if_first),
+        wrapped(srm.Srm, "_handle_request", _as_if_first),
     ),
     (
         "SRM's averages start at zero",
         "SRM windows",
-        put(srm_timers, "_average", _from_zero),
+        put(srm_timers, "_update_average", _from_zero),
     ),
     (
         "pbcast keeps a multicast a round too long",
@@ -178,11 +178,11 @@ MULTICASTS = (
     (
         "pbcast sends its digest to one node too many",
         "pbcast",
-        wrapped(pbcast.Pbcast, "_targets", _one_more),
+        wrapped(pbcast.Pbcast, "_draw_targets", _one_more),
     ),
     (
         "pbcast never answers",
         "pbcast",
-        put(pbcast.Pbcast, "_copies", lambda self, names, sender: iter(())),
+        put(pbcast.Pbcast, "_retransmit_copies", lambda self, names, sender: iter(())),
     ),
 )

@@ -142,7 +142,7 @@ TOPOLOGY_AWARE = (
     ),
 )
 
-PULL_ANSWER = "        return [Send(sender, self._copy(id)) for id in missing]"
+PULL_ANSWER = "        return [Send(sender, self._make_answer(id)) for id in missing]"
 PULL_ASK = "        return [Send(target, request) for target in self.draw()]"
 PULL = (
     Slip("pull", "never answers", PULL_ANSWER, "        return []"),
@@ -175,8 +175,8 @@ PULL = (
     Slip(
         "pull",
         "delivers what a request only names",
-        "            return self._answer(message.body, sender, now)",
-        "            done = list(self._answer(message.body, sender, now))\n"
+        "            return self._answer_request(message.body, sender, now)",
+        "            done = list(self._answer_request(message.body, sender, now))\n"
         "            from agents.parts.message_store import RANGE\n"
         "            for origin, first, last in RANGE.iter_unpack(message.body):\n"
         "                if self.store.add(MessageId(origin, last), 1, b'', now):\n"
@@ -185,14 +185,14 @@ PULL = (
     ),
 )
 
-CALLED = "            done += [Send(sender, self._item(id)) for id in missing]\n"
+CALLED = "            done += [Send(sender, self._make_item(id)) for id in missing]\n"
 PUSH_PULL = (
     Slip("push_pull", "does not answer calls that bring a multicast", CALLED, ""),
     Slip(
         "push_pull",
         "does not answer polls",
-        "self.store.missing(message.body, now)]",
-        "[]]",
+        "self.store.missing(message.body, now)",
+        "[]",
     ),
     Slip(
         "push_pull",
@@ -239,7 +239,7 @@ RUMOR = (
     method(
         "rumor",
         "takes every contact for unnecessary",
-        "def _heed(self, message: Message) -> Actions:\n"
+        "def _handle_feedback(self, message: Message) -> Actions:\n"
         "    if message.id in self.hot:\n"
         "        self.hot[message.id].unneeded = True\n"
         "    return ()",
@@ -270,7 +270,8 @@ RUMOR = (
     method(
         "rumor",
         "contacts two partners in a round",
-        "def _contact(self) -> Actions:\n    return [*super()._contact(), *super()._contact()]",
+        "def _contact_partner(self) -> Actions:\n"
+        "    return [*super()._contact_partner(), *super()._contact_partner()]",
     ),
 )
 
@@ -381,7 +382,8 @@ SRM = (
     Slip(
         "srm",
         "repairs although another node did",
-        "        del self.planned[id]\n        return [CancelTimer(_name(REPAIR, id))]",
+        "        del self.planned[id]\n"
+        "        return [CancelTimer(_format_timer_name(REPAIR, id))]",
         "        return ()",
     ),
 )
@@ -448,7 +450,7 @@ BAYOU = (
     Slip(
         "bayou",
         "servers call nobody",
-        "        return [*done, self._call(self.rng.choice(others))] if others else done",
+        "        return [*done, self._request_writes(self.rng.choice(others))] if others else done",
         "        return done",
     ),
     Slip(
@@ -538,20 +540,19 @@ STATE_GOSSIP = (
     Slip(
         "state_gossip",
         "checks no checksum",
-        "        return end >= 0 and self.checksum(_said(entry, entry.value[:end])) == "
-        "entry.value[end:]",
-        "        return True",
+        "end >= 0 and self.checksum(_pack_state(entry, entry.value[:end])) == entry.value[end:]",
+        "True",
     ),
     Slip(
         "state_gossip",
         "takes no states of others",
-        "        if not self._intact(entry):\n            return [Note(REFUSED, entry.origin)]",
+        "        if not self._is_intact(entry):\n            return [Note(REFUSED, entry.origin)]",
         "        if True:\n            return [Note(REFUSED, entry.origin)]",
     ),
     Slip(
         "state_gossip",
         "does not pass states on, and compares no tables",
-        "        return [*done, self._compare(partner, self.comparison.call(0))]",
+        "        return [*done, self._send_page(partner, self.comparison.call(0))]",
         "        self.left = 0\n        return done",
     ),
     Slip(
@@ -576,12 +577,13 @@ SWIM = (
         "after a while declares everybody dead in each round",
         SWIM_PERIOD,
         SWIM_PERIOD + "        if self.period > 25:\n"
-        "            return [Note(SAID[DEAD], node) for node in self._others(self.view.nodes)]\n",
+        "            return [Note(SAID[DEAD], node) "
+        "for node in self._draw_other_nodes(self.view.nodes)]\n",
     ),
     Slip(
         "swim",
         "never suspects anybody",
-        "            done += self._doubt(self.target)\n",
+        "            done += self._suspect_member(self.target)\n",
         "            pass\n",
     ),
     Slip(
@@ -595,7 +597,8 @@ SWIM = (
         "pings everybody in each round",
         '            done += [SetTimer("silent", self.due), ping]\n',
         '            done += [SetTimer("silent", self.due), ping]\n'
-        "            done += [self._to(node, SwimPing, node, k) for node in self.view.everyone\n"
+        "            done += [self._send_with_news(node, SwimPing, node, k) "
+        "for node in self.view.everyone\n"
         "                     if node not in (self.view.me, self.target)]\n",
     ),
     Slip(
@@ -638,7 +641,7 @@ CASSANDRA = (
     Slip(
         "cassandra",
         "sends its digests to everybody",
-        "        partners = self._partners()\n",
+        "        partners = self._draw_partners()\n",
         "        partners = [node for node in self.view.everyone if node != self.view.me]\n",
     ),
 )
@@ -655,18 +658,18 @@ HYPARVIEW = (
     method(
         "hyparview",
         "looks for no new neighbours",
-        "def _look_for_links(self) -> list:\n    return []",
+        "def _fill_active_view(self) -> list:\n    return []",
     ),
     method(
         "hyparview",
         "keeps dead neighbours",
-        "def _drop(self, node: int) -> None:\n    pass",
+        "def _drop_neighbour(self, node: int) -> None:\n    pass",
     ),
     Slip(
         "hyparview",
         "delivers multicasts only from their source",
-        "        return self._flood(copy, sender)",
-        "        return self._flood(copy, sender) if sender == message.origin else ()",
+        "        return self._deliver_and_flood(copy, sender)",
+        "        return self._deliver_and_flood(copy, sender) if sender == message.origin else ()",
     ),
 )
 
@@ -737,7 +740,7 @@ PBBF_AWAKE = "self.rng.random() < self.options.q"
 PBBF = (
     Slip("pbbf", "never sleeps", PBBF_AWAKE, "True"),
     Slip("pbbf", "sleeps with probability q", PBBF_AWAKE, "self.rng.random() > self.options.q"),
-    Slip("pbbf", "never wakes up", "[Radio(True), *self._begin", "[*self._begin"),
+    Slip("pbbf", "never wakes up", "[Radio(True), *self._schedule_frame", "[*self._schedule_frame"),
     Slip("pbbf", "always waits for the next frame", "self.rng.random() >= self.options.p", "True"),
     Slip("pbbf", "forgets to broadcast at once", "[Broadcast(self.soon.pop(name))]", "()"),
 )
@@ -750,7 +753,7 @@ PBCAST = (
     Slip(
         "pbcast",
         "gossips with the next node only",
-        "return self._others(options.fan_out)",
+        "return self._draw_other_nodes(options.fan_out)",
         "return [(self.view.me + 1) % self.view.nodes]",
     ),
 )
@@ -787,9 +790,14 @@ GOSSIPSUB = (
 
 STILL_ARRIVES = {"overlays": "the other ways of lpbcast bring the multicasts; time is not judged"}
 LPBCAST = (
-    Slip("lpbcast", "ignores multicasts", "self._hear(bundles.unpack(message.body))", "()"),
+    Slip(
+        "lpbcast",
+        "ignores multicasts",
+        "self._handle_multicasts(bundles.unpack(message.body))",
+        "()",
+    ),
     Slip("lpbcast", "passes nothing on", "self.fresh.append(entry)", "return [Deliver(entry.id)]"),
-    Slip("lpbcast", "never changes its view", "self._meet(node)", "pass", STILL_ARRIVES),
+    Slip("lpbcast", "never changes its view", "self._add_to_view(node)", "pass", STILL_ARRIVES),
     Slip(
         "lpbcast",
         "never asks for missing multicasts",
@@ -824,7 +832,9 @@ HARMLESS: Mapping[str, Mapping[str, str]] = {
     "`0` became `1`": {"C19": "the first round replaces this initial value"}
     | dict.fromkeys(("C1", "C3", "C11"), "no claim judges the count of hops")
     | {"C8": "this initial value changes no time"},
-    "`self._cool(id, held)` is left out": dict.fromkeys(("C1", "C8", "C11", "C12"), NOTHING),
+    "`self._drop_if_cold(id, held)` is left out": dict.fromkeys(
+        ("C1", "C8", "C11", "C12"), NOTHING
+    ),
     "`held.hold.begin_round()` is left out": {"C12": "its nodes gossip forever, at any age"},
     "`held.hold.heard(age)` is left out": dict.fromkeys(
         ("C1", "C3", "C8", "C11"), 'only `retention = "age"` uses this code'

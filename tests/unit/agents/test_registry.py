@@ -128,7 +128,7 @@ def test_a_number_next_to_those_that_a_protocol_names_is_found(
     monkeypatch.setattr(registry, "OWN", range(0x80, 0x83))
     one, two, three = (type(name, (Message,), {}) for name in ("One", "Two", "Three"))
     two.TYPE = 0x81
-    registry._number([one, two, three], "mine")
+    registry._assign_message_types([one, two, three], "mine")
     assert {one.TYPE, two.TYPE, three.TYPE} == {0x80, 0x81, 0x82}
 
 
