@@ -94,7 +94,7 @@ def _push_and_pull(
             number = 2 * (node * fan_out + draw)
             top = nodes - 1 if replacement else nodes - fan_out + draw
             target = int(uniform(key, number) * top)
-            if not replacement:  # Floyd's algorithm, as in `rounds.draws`
+            if not replacement:  # Floyd's algorithm, as in `rounds.target_sampling`
                 for earlier in range(draw):
                     if picked[earlier] == target:
                         target = top - 1
