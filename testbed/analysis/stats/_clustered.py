@@ -15,33 +15,35 @@ from testbed.analysis.stats.estimates import Interval, Proportion
 
 @dataclass(frozen=True)
 class ClusteredProportion(Proportion):
-    """80 of 80 runs in 10 `clusters` give the 95% interval of 10 of 10: 0.69 to 1."""
+    """A share of runs whose interval and tests count each cluster as one trial. 80 of 80 runs in 10
+    `clusters` give the 95% interval of 10 of 10: 0.69 to 1."""
 
     clusters: int
 
     @property
-    def _counts(self) -> tuple[float, float]:
-        """The successes and the failures, in clusters."""
+    def _effective_counts(self) -> tuple[float, float]:
+        """The successes and the failures, scaled so that they add up to `clusters`."""
         return self.value * self.clusters, (1 - self.value) * self.clusters
 
     def interval(self, level: float) -> Interval:
-        (successes, failures), tail = self._counts, (1 - level) / 2
+        (successes, failures), tail = self._effective_counts, (1 - level) / 2
         return Interval(
             float(scipy.special.betaincinv(successes, failures + 1, tail)) if successes else 0.0,
             float(scipy.special.betainccinv(successes + 1, failures, tail)) if failures else 1.0,
         )
 
     def p_above(self, bound: float) -> float:
-        successes, failures = self._counts
+        successes, failures = self._effective_counts
         return float(scipy.special.betainc(successes, failures + 1, bound)) if successes else 1.0
 
     def p_below(self, bound: float) -> float:
-        successes, failures = self._counts
+        successes, failures = self._effective_counts
         return float(scipy.special.betaincc(successes + 1, failures, bound)) if failures else 1.0
 
 
 def estimate_share(successes: int, trials: int, clusters: int) -> Proportion:
-    """0 `clusters` means that the trials are independent."""
+    """Returns the share of successes, with an interval that allows for so many `clusters`. 0
+    clusters means that the trials are independent."""
     if clusters:
         return ClusteredProportion(successes, trials, clusters)
     return Proportion(successes, trials)

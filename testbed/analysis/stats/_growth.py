@@ -79,13 +79,13 @@ class Growth:
             return LINEAR
         if low > 0 and self.log_fits and self.log_lead(SQRT) > DELTA_AIC:
             return LOG
-        if ((low > 0 and self.surely_exceeds_log) or high < 0) and self._power_fits():
+        if ((low > 0 and self.surely_exceeds_log) or high < 0) and self._fits_power_law():
             return POWER
         return UNDECIDED
 
     @property
     def words(self) -> str:
-        """The predicate of a sentence, such as "grows like N" or "is constant"."""
+        """The growth in words that follow a subject, such as "grows like N" or "is constant"."""
         if self.law == CONSTANT:
             return "is constant"
         if self.is_only_bounded_by_log:
@@ -107,15 +107,15 @@ class Growth:
     @property
     def is_only_bounded_by_log(self) -> bool:
         """Whether log N bounds the means, but they may grow more slowly."""
-        return self.law == LOG and (self.may_level_off() or not self._fits(np.log))
+        return self.law == LOG and (self.may_level_off() or not self._fits_shape(np.log))
 
     def describe(self, subject: str) -> str:
-        """Such as "the load grows like N over 8 to 128 hosts"."""
+        """Returns a sentence such as "the load grows like N over 8 to 128 hosts"."""
         return f"{subject} {self.words} over {self.size_range}"
 
     @property
     def size_range(self) -> str:
-        """Such as "8 to 1,024 hosts"."""
+        """The smallest and the largest size in words, such as "8 to 1,024 hosts"."""
         ends = dict.fromkeys((min(self.means), max(self.means)))
         return f"{' to '.join(f'{nodes:,}' for nodes in ends)} hosts"
 
@@ -130,13 +130,13 @@ class Growth:
 
     @cached_property
     def exponent(self) -> Estimate:
-        """The slope in log-log axes."""
+        """The slope of the means over the number of hosts, in log-log axes."""
         return estimates.exponent([*self.means], [*self.means.values()])
 
     @property
     def max_flat_exponent(self) -> float:
-        """The highest exponent of a constant: half that of log N at these sizes, so 0.125 over
-        16..256 hosts."""
+        """The highest exponent that still counts as constant. It is half that of log N at these
+        sizes, so 0.125 over 16..256 hosts."""
         logs = [Estimate(math.log(nodes), 0.0) for nodes in self.means]
         return estimates.exponent([*self.means], logs).value / 2
 
@@ -165,12 +165,14 @@ class Growth:
 
     @property
     def exceeds_log(self) -> bool:
-        """Whether the `excess` is beyond chance and `TOLERANCE`."""
+        """Whether the mean at the largest size lies above `log_prediction`, beyond chance and
+        `TOLERANCE`."""
         return self.excess.value > TOLERANCE and self.excess.p_above(0) < MISFIT_ALPHA
 
     @property
     def surely_exceeds_log(self) -> bool:
-        """Whether the misfit of log N is too large for a rare chance."""
+        """Whether the means outgrow log N beyond doubt: sqrt N fits far better, or the excess over
+        log N has a p-value below `SURE_ALPHA`."""
         return self.sqrt_wins or (self.exceeds_log and self.excess.p_above(0) < SURE_ALPHA)
 
     @property
@@ -185,10 +187,10 @@ class Growth:
         return not self.exceeds_log and self.excess.p_below(MAX_EXCESS) < 1 - LEVEL
 
     def log_lead(self, rival: str) -> float:
-        """By how much log N fits better than one of `RIVALS`, in Akaike's criterion."""
+        """Returns how much better log N fits than one of `RIVALS`, as a difference in AIC."""
         sizes, values, errors = self._arrays
-        of_rival = _chi_square(RIVALS[rival](sizes), values, errors)
-        return of_rival - _chi_square(np.log(sizes), values, errors)
+        of_rival = _line_chi_square(RIVALS[rival](sizes), values, errors)
+        return of_rival - _line_chi_square(np.log(sizes), values, errors)
 
     @property
     def not_ruled_out(self) -> list[str]:
@@ -197,14 +199,14 @@ class Growth:
 
     @cached_property
     def _arrays(self) -> tuple[Floats, Floats, Floats]:
-        """Sizes, means and errors, from the smallest size. Runs that all take the same whole number
-        of rounds have no scatter, but their mean is not exact."""
+        """The sizes, means and standard errors as arrays, from the smallest size. Runs that all
+        take the same whole number of rounds have no scatter, but their mean is not exact."""
         rows = [(n, m.value, max(m.se, 1e-3 * m.value)) for n, m in sorted(self.means.items())]
         sizes, values, errors = np.array(rows, dtype=float).T
         return sizes, values, errors
 
     def larger_sizes(self) -> Growth:
-        """The growth without the smallest third of the sizes."""
+        """Returns the growth without the smallest third of the sizes."""
         return Growth({n: self.means[n] for n in sorted(self.means)[len(self.means) // 3 :]})
 
     def may_level_off(self) -> bool:
@@ -212,28 +214,29 @@ class Growth:
         log N as sqrt N bends up. The test of fit alone would accept 2 - 2/N over 4..32 hosts,
         because `TOLERANCE` is large beside so small a rise."""
         sizes, values, errors = self._arrays
-        of_limit = _chi_square(1 / np.sqrt(sizes), values, errors)
-        return of_limit < _chi_square(np.log(sizes), values, errors)
+        of_limit = _line_chi_square(1 / np.sqrt(sizes), values, errors)
+        return of_limit < _line_chi_square(np.log(sizes), values, errors)
 
     def _is_linear(self) -> bool:
         within = self.larger_sizes().exponent.p_within(*LINEAR_EXPONENTS) < 1 - LEVEL
-        return within and self._fits(lambda sizes: sizes)
+        return within and self._fits_shape(lambda sizes: sizes)
 
-    def _fits(self, shape: Callable[[Floats], Floats]) -> bool:
+    def _fits_shape(self, shape: Callable[[Floats], Floats]) -> bool:
+        """Whether a + b shape(N) fits the means, within their errors and `TOLERANCE`."""
         sizes, values, errors = self._arrays
-        return _is_line(shape(sizes), values, np.hypot(errors, TOLERANCE * values))
+        return _fits_line(shape(sizes), values, np.hypot(errors, TOLERANCE * values))
 
-    def _power_fits(self) -> bool:
+    def _fits_power_law(self) -> bool:
         sizes, values, errors = self._arrays
-        return _is_line(np.log(sizes), np.log(values), np.hypot(errors / values, TOLERANCE))
+        return _fits_line(np.log(sizes), np.log(values), np.hypot(errors / values, TOLERANCE))
 
 
-def _is_line(x: Floats, y: Floats, errors: Floats) -> bool:
+def _fits_line(x: Floats, y: Floats, errors: Floats) -> bool:
     """Whether points lie on a straight line, by the chi-square test of fit."""
-    return bool(scipy.special.chdtrc(len(x) - 2, _chi_square(x, y, errors)) > MISFIT_ALPHA)
+    return bool(scipy.special.chdtrc(len(x) - 2, _line_chi_square(x, y, errors)) > MISFIT_ALPHA)
 
 
-def _chi_square(x: Floats, y: Floats, errors: Floats) -> float:
-    """The squared residuals of the best straight line, in units of the errors."""
+def _line_chi_square(x: Floats, y: Floats, errors: Floats) -> float:
+    """Returns the chi-square of the weighted least-squares line through the points."""
     line = np.polyfit(x, y, 1, w=1 / errors)
     return float((((y - np.polyval(line, x)) / errors) ** 2).sum())

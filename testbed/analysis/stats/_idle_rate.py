@@ -20,7 +20,8 @@ _ROUNDING = 1 / 12
 
 @dataclass(frozen=True)
 class IdleRate:
-    """`rate` and `variance` are of the packets in one unit of `length`."""
+    """The mean `rate` and the `variance` of idle packets per unit of time, measured over a total
+    time of `length`."""
 
     rate: float
     variance: float
@@ -29,7 +30,8 @@ class IdleRate:
 
     @classmethod
     def from_counts(cls, packets: npt.ArrayLike, lengths: npt.ArrayLike) -> IdleRate:
-        """From the counts of some steps. A single count is taken for one of a Poisson process."""
+        """Estimates the rate from the packet counts and the lengths of some steps. A single count
+        is assumed to come from a Poisson process."""
         counts, times = np.asarray(packets, float), np.asarray(lengths, float)
         rate, df = counts.sum() / times.sum(), len(counts) - 1
         if not (df and rate):
@@ -38,10 +40,12 @@ class IdleRate:
         return cls(rate, max(variance, _ROUNDING / times.mean()), times.sum(), df)
 
     def expected(self, length: float) -> Estimate:
-        """The idle packets of another time. The error has their scatter, and that of the rate."""
+        """Returns the idle packets that are expected in a time of this length. The error includes
+        the scatter of the count, and the uncertainty of the rate."""
         variance = self.variance * length * (1 + length / self.length)
         return Estimate(self.rate * length, math.sqrt(variance), self.df)
 
     def shared_error(self, length: float) -> float:
-        """The standard error of `expected` that all counts share, so their scatter hides it."""
+        """Returns the part of the standard error of `expected` that comes from the uncertain rate.
+        All counts share it, so their scatter does not show it."""
         return length * math.sqrt(self.variance / self.length)

@@ -60,7 +60,8 @@ class Decision(NamedTuple):
 
 
 def judge(means: Means, law: str) -> Decision:
-    """Judges one of `LAWS` on finite means. It also holds if a slower law does."""
+    """Decides whether finite means grow no faster than `law`, which is one of `LAWS`. A law also
+    holds if a slower one does."""
     if not lacks_sizes(means) and not any(means[n].value for n in sorted(means)[-3:]):
         return Decision(HOLDS, 0.0)
     usable = _select_usable(means)
@@ -68,7 +69,7 @@ def judge(means: Means, law: str) -> Decision:
         return Decision(OPEN, reason="too few sizes have a mean above 0")
     spaced = _select_spaced(usable)
     for each in LAWS[: LAWS.index(law) + 1]:
-        decision = _test(spaced, each)
+        decision = _judge_single_law(spaced, each)
         if each == law == LOG and decision.word != REFUTED and max(means) < MIN_LOG_HOSTS:
             return Decision(OPEN, reason="too few hosts to rule out sqrt N", hosts=MIN_LOG_HOSTS)
         if decision.word == HOLDS:
@@ -86,7 +87,7 @@ def name_for_table(means: Means, *, is_claimed: bool) -> str:
     means can contradict it. Beside a verdict, it is the slowest law that holds."""
     growth = Growth(means)
     law = {_growth.CONSTANT: CONSTANT, _growth.LOG: LOG, _growth.LINEAR: LINEAR}.get(growth.law)
-    if law is None or _is_nearer_to_next(growth, law):
+    if law is None or _is_nearer_to_faster_law(growth, law):
         return ""
     if is_claimed:
         has_runs = all(mean.df + 1 >= MIN_RUNS for mean in means.values())
@@ -100,7 +101,7 @@ def fit_line(means: Means, law: str) -> Callable[[float], float] | None:
     usable = _select_spaced(_select_usable(means))
     if len(usable) < _growth.MIN_SIZES:
         return None
-    return lambda nodes: _predict(usable, law, nodes).value
+    return lambda nodes: _predict_mean(usable, law, nodes).value
 
 
 def _select_usable(means: Means) -> Means:
@@ -118,8 +119,8 @@ def _select_spaced(means: Means) -> Means:
     return {nodes: means[nodes] for nodes in _growth_laws.space_out(means)}
 
 
-def _test(means: Means, law: str) -> Decision:
-    """Judges one law, without regard to slower ones."""
+def _judge_single_law(means: Means, law: str) -> Decision:
+    """Decides whether the means keep one law, without trying slower laws first."""
     growth = Growth(means)
     if law == CONSTANT:
         slope, flat = growth.larger_sizes().exponent, growth.max_flat_exponent
@@ -133,7 +134,7 @@ def _test(means: Means, law: str) -> Decision:
         # A lesser term, as in N - sqrt N, also bends a curve upwards, but less than a faster law.
         p_refute = excess.p_above(TOLERANCE) if excess.value > of_rival / 2 else 1.0
         is_above = excess.value > TOLERANCE and excess.p_above(0) < MISFIT_ALPHA
-        is_above = is_above or _is_nearer_to_next(growth, law)
+        is_above = is_above or _is_nearer_to_faster_law(growth, law)
     if p_refute < _REFUTE_ALPHA:
         if _keeps_rising(means, law):
             return Decision(REFUTED, p_refute)
@@ -145,51 +146,55 @@ def _test(means: Means, law: str) -> Decision:
     return Decision(OPEN, reason="a faster law is not ruled out")
 
 
-def _evaluate(law: str, sizes: Any, *, next_faster: bool = False) -> Any:
+def _evaluate_law(law: str, sizes: Any, *, next_faster: bool = False) -> Any:
+    """Returns f(N) of a law at these sizes, or that of the next faster law."""
     return _SHAPES[LAWS.index(law) + next_faster](np.asarray(sizes, float))
 
 
-def _predict(means: Means, law: str, nodes: float) -> Estimate:
-    """Returns the line's value at a size. A line that would fall stays at the last of its means."""
+def _predict_mean(means: Means, law: str, nodes: float) -> Estimate:
+    """Returns the mean at `nodes` hosts by the line a + b f(N) through all sizes but the largest.
+    If that line falls, returns the last mean to which it was fitted."""
     sizes, smaller = [*means][:-1], [*means.values()][:-1]
     errors = np.array([max(mean.se, 1e-3 * mean.value) for mean in smaller])
-    scale = _evaluate(law, sizes[-1]) or 1.0  # N^2 would dwarf the column of ones
-    design = np.column_stack([np.ones(len(sizes)), _evaluate(law, sizes) / scale])
+    scale = _evaluate_law(law, sizes[-1]) or 1.0  # N^2 would dwarf the column of ones
+    design = np.column_stack([np.ones(len(sizes)), _evaluate_law(law, sizes) / scale])
     intercept, slope = np.linalg.pinv(design / errors[:, None]) / errors
     if estimates.combine([*slope], smaller).value < 0:
         return smaller[-1]
-    return estimates.combine([*(intercept + slope * _evaluate(law, nodes) / scale)], smaller)
+    return estimates.combine([*(intercept + slope * _evaluate_law(law, nodes) / scale)], smaller)
 
 
 def _find_excess(means: Means, law: str) -> Estimate:
-    """Returns the share by which the mean at the largest size lies above the line."""
-    predicted = _predict(means, law, max(means))
+    """Returns the share by which the mean at the largest size lies above the law's line through the
+    smaller sizes."""
+    predicted = _predict_mean(means, law, max(means))
     return estimates.combine([1, -1], [means[max(means)], predicted]).scaled(1 / predicted.value)
 
 
 def _find_rival_excess(means: Means, law: str) -> float:
-    """Returns the excess of the next faster law with the same means at both ends."""
-    faster = _evaluate(law, [*means], next_faster=True)
+    """Returns the excess over this law of a curve that follows the next faster law, and has the
+    same means at the smallest and the largest size."""
+    faster = _evaluate_law(law, [*means], next_faster=True)
     values = np.interp(faster, faster[[0, -1]], [means[min(means)].value, means[max(means)].value])
     rival = {n: replace(means[n], value=value) for n, value in zip(means, values, strict=True)}
     return _find_excess(rival, law).value
 
 
-def _is_nearer_to_next(growth: Growth, law: str) -> bool:
+def _is_nearer_to_faster_law(growth: Growth, law: str) -> bool:
     """Whether the slope in log-log axes is nearer to that of the next faster law. A line with a
     large negative intercept fits N log N over a few sizes. For log N, such lines are usual."""
     if law in (CONSTANT, LOG):
         return False
     growth = growth.larger_sizes() if len(growth.means) > _growth.MIN_SIZES else growth
     ends = [min(growth.means), max(growth.means)]
-    low, high = np.sqrt(_evaluate(law, ends) * _evaluate(law, ends, next_faster=True))
+    low, high = np.sqrt(_evaluate_law(law, ends) * _evaluate_law(law, ends, next_faster=True))
     return growth.exponent.value > math.log(high / low) / math.log(ends[1] / ends[0])
 
 
 def _keeps_rising(means: Means, law: str) -> bool:
     """Whether the means outgrow the law in both of the last two steps, and fastest in the last one.
     A staircase does not, nor does a curve that levels off."""
-    x = _evaluate(LOG if law == CONSTANT else law, [*means])
+    x = _evaluate_law(LOG if law == CONSTANT else law, [*means])
     values = [*means.values()]
     *earlier, last = (
         estimates.combine([-1 / width, 1 / width], pair)

@@ -36,7 +36,8 @@ def estimate_gaps(own: Side, baseline: Side, factor: float) -> tuple[Estimate, E
 
 
 def test_pair(own: Side, baseline: Side, factor: float, *, upper: bool, strict: bool) -> PairTest:
-    """Tests `own <= factor * baseline` if `upper`, and else `>=`. `strict` excludes equality."""
+    """Returns the p-values for and against `own <= factor * baseline` if `upper`, and else for and
+    against `>=`. `strict` excludes equality."""
     down, up = estimate_gaps(own, baseline, factor)
     scale = abs(own.up.value) + abs(factor * baseline.up.value)
     if max(down.se, up.se) > 1e-8 * scale:

@@ -25,8 +25,8 @@ error rate. The second look has twice the runs, so the rest is enough for it."""
 
 
 def spending(looks: Sequence[float], alpha: float, power: float = POWER) -> list[float]:
-    """The level of each look. `looks` are rising shares of the runs, and the last one is 1. A lower
-    `power` of t leaves more for the first look.
+    """Returns the error rate that each interim analysis (look) may use. `looks` are rising shares
+    of the runs, and the last one is 1. A lower `power` leaves more for the first look.
 
     spending([1/3, 2/3, 1], 0.05) = [0.0019, 0.0130, 0.0352]
     spending([1/2, 1], 0.05, EARLY) = [0.0397, 0.0103]
@@ -38,7 +38,8 @@ def spending(looks: Sequence[float], alpha: float, power: float = POWER) -> list
 
 
 def portion(total: int, looks: Sequence[float], place: int) -> int:
-    """The number of new runs at a look, at least one.
+    """Returns how many of the `total` runs are added for the interim analysis with the index
+    `place`; at least one.
 
     portion(100, [0.25, 0.5, 1.0], 2) = 50
     """

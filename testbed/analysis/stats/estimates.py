@@ -1,7 +1,7 @@
 """Estimates, intervals and tests that every claim shares.
 
 The replicate is one run. Nodes within a run depend on each other, so no function here takes them as
-a sample. Each p is one-sided, against the hypothesis that the docstring names. A test at level
+a sample. Each p is one-sided, and its docstring says what a small one shows. A test at level
 alpha belongs to the two-sided interval at 1 - 2 alpha, so the two never disagree.
 
 scipy loads its parts when they are first used. Functions that every claim needs use only
@@ -55,7 +55,7 @@ class Estimate:
     df: float = math.inf
 
     def interval(self, level: float) -> Interval:
-        """The central interval; `level` is 0..1."""
+        """Returns the two-sided confidence interval; `level` is 0..1."""
         normal = math.isinf(self.df)
         tail = (1 + level) / 2
         reach = self.se * float(
@@ -64,26 +64,27 @@ class Estimate:
         return Interval(self.value - reach, self.value + reach)
 
     def p_above(self, bound: float) -> float:
-        """Against "the truth is at most `bound`"."""
-        return self._tail(self.value - bound)
+        """Returns the one-sided p-value; a small one shows that the true value is above `bound`."""
+        return self._compute_tail_probability(self.value - bound)
 
     def p_below(self, bound: float) -> float:
-        """Against "the truth is at least `bound`"."""
-        return self._tail(bound - self.value)
+        """Returns the one-sided p-value; a small one shows that the true value is below `bound`."""
+        return self._compute_tail_probability(bound - self.value)
 
     def p_within(self, low: float, high: float) -> float:
-        """Against "the truth lies outside low..high": two one-sided tests [Schuirmann 1987]."""
+        """Returns the p-value of two one-sided tests [Schuirmann 1987]; a small one shows that the
+        true value lies within low..high."""
         return max(self.p_above(low), self.p_below(high))
 
     def p_outside(self, low: float, high: float) -> float:
-        """Against "the truth lies within low..high". It is doubled, because either side may
-        reject."""
+        """Returns a p-value; a small one shows that the true value lies outside low..high. It is
+        doubled, because either side may reject."""
         return min(1.0, 2 * min(self.p_below(low), self.p_above(high)))
 
     def scaled(self, factor: float) -> Estimate:
         return Estimate(self.value * factor, self.se * abs(factor), self.df)
 
-    def _tail(self, distance: float) -> float:
+    def _compute_tail_probability(self, distance: float) -> float:
         if math.isnan(distance) or math.isnan(self.se):
             return 1.0
         if self.se == 0:
@@ -124,23 +125,23 @@ class Proportion:
         return float(scipy.special.bdtr(self.successes, self.trials, bound))
 
     def _trials_to_decide(self, bound: float, alpha: float, most: int) -> int | None:
-        """The total number of trials that puts this share on one side of a bound, at the error rate
-        `alpha`; None for more than about `most`."""
+        """Returns the total number of trials at which the same share would lie significantly above
+        or below `bound`, at the error rate `alpha`; None for more than about `most`."""
 
-        def decides(trials: int) -> bool:
+        def is_decisive(trials: int) -> bool:
             likely = Proportion(round(self.value * trials), trials)
             return min(likely.p_above(bound), likely.p_below(bound)) <= alpha
 
         if not self.trials:
             return None
         low = high = self.trials
-        while not decides(high):
+        while not is_decisive(high):
             low, high = high, 2 * high
             if low > most:
                 return None
         while high - low > 1:
             middle = (low + high) // 2
-            low, high = (low, middle) if decides(middle) else (middle, high)
+            low, high = (low, middle) if is_decisive(middle) else (middle, high)
         return high
 
 
@@ -173,8 +174,8 @@ class Deviation:
 
 
 def margin_p_values(measured: Estimate | Proportion, margin: Interval) -> tuple[float, float]:
-    """p against "outside the margin", and p against "within the margin". An infinite bound always
-    holds.
+    """Returns two p-values: a small first one shows that the true value is within the margin, and a
+    small second one that it is outside. An infinite bound always holds.
 
     With two finite bounds, the first is the larger p of two one-sided tests. The second is twice
     the smaller one, because either side may reject.
@@ -190,7 +191,8 @@ def margin_p_values(measured: Estimate | Proportion, margin: Interval) -> tuple[
 
 
 def mean(sample: ArrayLike) -> Estimate:
-    """The mean of at least two independent runs. An infinite mean has no error."""
+    """Returns the mean of at least two independent runs, with its standard error. An infinite mean
+    has the error nan."""
     x = np.asarray(sample, dtype=float)
     if len(x) < 2:
         raise ValueError(f"a mean needs two runs or more to have an error, not {len(x)}")
@@ -200,16 +202,16 @@ def mean(sample: ArrayLike) -> Estimate:
 
 
 def extra_runs(runs: int, half: float, wanted: float) -> int:
-    """How many more runs narrow an interval from this `half` width to the wanted one, if they
+    """Returns how many more runs narrow an interval from the half-width `half` to `wanted`, if they
     scatter as much. Half the width takes four times the runs: extra_runs(10, 2, 1) = 30."""
     return max(math.ceil(runs * (half / wanted) ** 2) - runs, 2)  # one run is too rough a guess
 
 
 def extra_runs_to_decide(runs: int, difference: float, half: float, margin: float) -> int:
-    """How many more runs of each group would decide on two means whose difference has an interval
-    of this `half` width. It is decided when the interval leaves out 0, or lies within the
-    margin. Fewer than 5 runs give 0, because their interval is wide mostly for the lack of degrees
-    of freedom: 2 runs would ask for up to 40 times too many."""
+    """Returns how many more runs of each group would decide whether two means differ, if the
+    interval of their difference has the half-width `half`. It is decided when the interval leaves
+    out 0, or lies within the margin. Fewer than 5 runs give 0, because their interval is wide
+    mostly for the lack of degrees of freedom: 2 runs would ask for up to 40 times too many."""
     if runs < 5:
         return 0
     wanted = max(abs(difference), margin - abs(difference))
@@ -243,8 +245,8 @@ def ratio(above: Estimate, below: Estimate) -> Estimate:
 
 
 def log_contrast(sample: ArrayLike, weights: Sequence[float]) -> Estimate:
-    """A weighted sum of the logarithms of column means. A row is a run; its columns may depend on
-    each other.
+    """Returns a weighted sum of the logarithms of column means. A row is a run; its columns may
+    depend on each other.
 
     Uses the delta method, with the covariance of the columns. The result is nan if a mean is not
     positive.
@@ -277,7 +279,7 @@ def exponent(sizes: Sequence[float], estimates: Sequence[Estimate]) -> Estimate:
 
 
 def rate(counts: ArrayLike, exposures: ArrayLike) -> Estimate:
-    """Events per unit of exposure, from several counts made one after the other.
+    """Returns the events per unit of exposure, from several successive counts.
 
     Each event is an independent draw, so a count scatters at most like a Poisson count. If there
     are five or more counts and they scatter more than that, their own dispersion is used instead.
@@ -327,7 +329,7 @@ class Step(NamedTuple):
 
 
 def holm(p_values: Sequence[float], family: int, alpha: float = 0.05) -> list[Step]:
-    """Holm's step-down over a registered family [Holm 1979].
+    """Applies Holm's step-down procedure [Holm 1979], and returns a result for each p-value.
 
     `family` counts all registered tests. Tests that were not run count as p = 1, so running fewer
     tests makes none of them easier.
@@ -353,7 +355,7 @@ def holm(p_values: Sequence[float], family: int, alpha: float = 0.05) -> list[St
 
 
 def g_test(observed: ArrayLike, probabilities: ArrayLike, least: float = 5.0) -> float:
-    """The p-value of counts for exact probabilities, by the likelihood ratio [Sokal & Rohlf 1981].
+    """Returns the p-value of a G-test of counts against exact probabilities [Sokal & Rohlf 1981].
 
     Neighbouring cells are pooled until each expects `least` counts. If only one cell is left, the
     result is 1.0.
@@ -367,7 +369,8 @@ def g_test(observed: ArrayLike, probabilities: ArrayLike, least: float = 5.0) ->
 
 
 def pool(observed: Floats, expected: Floats, least: float) -> tuple[Floats, Floats]:
-    """Joins neighbouring cells from the left until each expects `least`; a rest joins the last."""
+    """Joins neighbouring cells from the left until each expects `least` counts, and returns their
+    observed and expected counts. A remainder joins the last cell."""
     cells: list[tuple[float, float]] = []
     o = e = 0.0
     for seen, wanted in zip(observed, expected, strict=True):
@@ -384,7 +387,7 @@ def pool(observed: Floats, expected: Floats, least: float) -> tuple[Floats, Floa
 
 
 def same_distribution(one: ArrayLike, other: ArrayLike) -> float:
-    """The p-value of the hypothesis that two samples have the same distribution.
+    """Returns the p-value of the hypothesis that two samples have the same distribution.
 
     Both are binned at the quantiles of the joined samples, so ties and infinite values also count.
     A G-test compares the bins. There is one bin for ten values, but at most eight, because more
@@ -405,7 +408,7 @@ def same_distribution(one: ArrayLike, other: ArrayLike) -> float:
 
 
 def runs_for(sd: float, half_width: float, level: float = 0.95) -> int:
-    """The number of runs for which the interval of a mean is +- `half_width`.
+    """Returns the number of runs for which the interval of a mean is +- `half_width`.
 
     runs_for(1.33, 0.25) = 109: push, fan-out 1, in synchronous rounds
     """

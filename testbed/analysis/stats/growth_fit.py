@@ -51,8 +51,9 @@ class Fit:
 def fit(
     sizes: Sequence[int], means: Sequence[estimates.Estimate], *, with_power: bool = True
 ) -> dict[str, Fit]:
-    """All laws, by name. Needs at least three sizes, each at least 2 (log log N). The power law
-    imports SciPy's optimizers, which takes half a second."""
+    """Fits every law of growth to the means, and returns the fits by the law's name. Needs at least
+    three sizes, each at least 2 (log log N). The power law imports SciPy's optimizers, which takes
+    half a second."""
     if len(sizes) < 3 or min(sizes) < 2:
         raise ValueError(f"laws of growth need three sizes of 2 or more, not {list(sizes)}")
     n = np.asarray(sizes, dtype=float)
@@ -61,10 +62,10 @@ def fit(
     # even so. A mean of 0 has no scale of its own, and takes that of the largest mean.
     scale = np.where(y == 0, np.abs(y).max() or 1.0, np.abs(y))
     sd = np.maximum([m.se for m in means], 1e-3 * scale)
-    fits = {CONSTANT: _affine(CONSTANT, _ONE, n, y, sd)}
-    fits |= {law: _affine(law, shape, n, y, sd) for law, shape in AFFINE.items()}
+    fits = {CONSTANT: _fit_affine_law(CONSTANT, _ONE, n, y, sd)}
+    fits |= {law: _fit_affine_law(law, shape, n, y, sd) for law, shape in AFFINE.items()}
     if with_power:
-        fits[POWER] = _power(n, y, sd)
+        fits[POWER] = _fit_power_law(n, y, sd)
     best = min(f.aic for f in fits.values())
     total = sum(math.exp((best - f.aic) / 2) for f in fits.values())
     return {
@@ -80,7 +81,9 @@ def fit(
     }
 
 
-def _affine(law: str, shape: Callable[[Floats], Floats], n: Floats, y: Floats, sd: Floats) -> Fit:
+def _fit_affine_law(
+    law: str, shape: Callable[[Floats], Floats], n: Floats, y: Floats, sd: Floats
+) -> Fit:
     columns = [np.ones_like(n)] if law == CONSTANT else [np.ones_like(n), shape(n)]
     design = np.column_stack(columns)
     solution = np.linalg.lstsq(design / sd[:, None], y / sd, rcond=None)[0]
@@ -89,18 +92,18 @@ def _affine(law: str, shape: Callable[[Floats], Floats], n: Floats, y: Floats, s
         value = np.full_like(at, solution[0])
         return value if law == CONSTANT else value + solution[1] * shape(at)
 
-    return _scored(law, tuple(float(c) for c in solution), predict, n, y, sd)
+    return _score_fit(law, tuple(float(c) for c in solution), predict, n, y, sd)
 
 
-def _power(n: Floats, y: Floats, sd: Floats) -> Fit:
+def _fit_power_law(n: Floats, y: Floats, sd: Floats) -> Fit:
     start = np.polyfit(np.log(n), np.log(np.maximum(y, 1e-9)), 1)
     scale, power = scipy.optimize.least_squares(
         lambda c: (c[0] * n ** c[1] - y) / sd, (math.exp(start[1]), start[0]), x_scale="jac"
     ).x
-    return _scored(POWER, (float(scale), float(power)), lambda at: scale * at**power, n, y, sd)
+    return _score_fit(POWER, (float(scale), float(power)), lambda at: scale * at**power, n, y, sd)
 
 
-def _scored(
+def _score_fit(
     law: str,
     coefficients: tuple[float, ...],
     predict: Callable[[Floats], Floats],
@@ -108,5 +111,6 @@ def _scored(
     y: Floats,
     sd: Floats,
 ) -> Fit:
+    """Returns a fit with its chi-square and AIC. Its weight is still 0."""
     chi_square = float((((y - predict(n)) / sd) ** 2).sum())
     return Fit(law, coefficients, chi_square, chi_square + 2 * len(coefficients), 0.0, predict)
