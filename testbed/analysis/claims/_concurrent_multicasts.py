@@ -22,21 +22,23 @@ EXPERIMENT = "several_at_once"
 REQUIRES = (assume.setting("messages", 1, text="all multicasts begin at once"),)
 
 
-def arms(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
-    """Arms of such runs. `rounds_to_half` and `rounds_to_all` are the
-    means over the multicasts of a run."""
+def select_arms(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
+    """Returns a protocol's arms of streams. `rounds_to_half` and `rounds_to_all` are the means over
+    the multicasts of a run."""
     frames = []
     for place, one in enumerate(tables):
         rows = selection.arm_rows(metrics.per_run(one), one, place)
         rows = rows[rows["kind"] == "stream"]
         if len(rows):
             for column, share in (("rounds_to_half", 0.5), ("rounds_to_all", 1.0)):
-                rows = rows.assign(**{column: rows["run"].map(_rounds_to(one, share))})
+                rows = rows.assign(
+                    **{column: rows["run"].map(_compute_rounds_to_share(one, share))}
+                )
         frames.append(rows)
     return selection.arms(frames, protocol)
 
 
-def _rounds_to(tables: RunTables, share: float) -> pd.Series[float]:
+def _compute_rounds_to_share(tables: RunTables, share: float) -> pd.Series[float]:
     """For each run, the mean number of rounds in which a multicast reaches this share of the
     nodes; infinite if one never does."""
     nodes = tables.runs.set_index("run")["nodes"]

@@ -24,7 +24,7 @@ from testbed.analysis.stats import estimates
 from testbed.analysis.stats._growth import LINEAR, TOLERANCE, Growth
 from testbed.analysis.verdicts import _each_size, _one_size, _predicted_load, rules, selection
 from testbed.analysis.verdicts import assumptions as assume
-from testbed.analysis.verdicts._size_series import too_few_sizes
+from testbed.analysis.verdicts._size_series import list_size_blocks
 from testbed.analysis.verdicts.claim import Claim
 from testbed.analysis.verdicts.selection import Arm
 from testbed.analysis.verdicts.verdict import ALPHA, Finding
@@ -38,24 +38,24 @@ HORIZON = 20
 Judge = Callable[[Sequence[RunTables], str], list[Finding]]
 
 
-def findings(tables: Sequence[RunTables], program: str, claim: str = "") -> list[Finding]:
+def judge_program(tables: Sequence[RunTables], program: str, claim: str = "") -> list[Finding]:
     """Judges the runs of a program by one claim, or by all claims that apply to programs."""
     chosen = [JUDGES[claim]] if claim in JUDGES else [] if claim else JUDGES.values()
     return [finding for judge in chosen for finding in judge(tables, program)]
 
 
-def _for_programs(claim: Claim, *requires: assume.Assumption) -> Claim:
-    """The claim with these assumptions in place of those of its own protocol's model."""
+def _adapt_claim(claim: Claim, *requires: assume.Assumption) -> Claim:
+    """Returns the claim with these assumptions in place of those of its own protocol's model."""
     parts = {name: replace(part, requires=()) for name, part in claim.parts.items()}
     return replace(claim, parts=parts, requires=(*requires, assume.watched(rounds=HORIZON)))
 
 
-def _latency(tables: Sequence[RunTables], program: str) -> list[Finding]:
-    calm = [arm for arm in _arms(tables, program) if not arm.faults]
+def _judge_latency(tables: Sequence[RunTables], program: str) -> list[Finding]:
+    calm = [arm for arm in _select_arms(tables, program) if not arm.faults]
     findings = []
     for arm in calm:
         half_lost = arm.meets(assume.setting("loss_ratio", packet_loss.LOSS), assume.UNIFORM_LOSS)
-        claim = _for_programs(
+        claim = _adapt_claim(
             packet_loss.CLAIM if half_lost else push_latency.CLAIM,
             assume.CONNECTED,
             assume.NO_QUEUES,
@@ -70,13 +70,13 @@ def _latency(tables: Sequence[RunTables], program: str) -> list[Finding]:
         grown = growth.report(math.nan)
         words = f"A multicast of {program} reaches all N hosts in a time that grows like log N."
         findings.append(replace(claim.finding("form", arm, **grown), statement=words))
-        findings += [*_one_size.judge_reach(claim, "form", [arm]), *_left_out(claim, arm)]
+        findings += [*_one_size.judge_reach(claim, "form", [arm]), *_skip_checks(claim, arm)]
     return findings
 
 
 def _describe_wait(tables: Sequence[RunTables], arm: Arm) -> str:
-    """Says that the wait for `ask` is a larger share of the time at some size than a law of growth
-    tolerates; otherwise ""."""
+    """Returns a reason against a verdict if the wait for `ask` exceeds `TOLERANCE` of the measured
+    time at some size; otherwise ""."""
     for (place, _), runs in arm.healthy.groupby(["directory", "nodes"]):
         finished = runs[runs["seconds_to_all"] < math.inf]
         waits = _polling.find_waits(tables[int(str(place))], "seconds_to_all", finished["run"])
@@ -87,29 +87,27 @@ def _describe_wait(tables: Sequence[RunTables], arm: Arm) -> str:
     return ""
 
 
-def _reliability(tables: Sequence[RunTables], program: str) -> list[Finding]:
-    calm = [arm for arm in _arms(tables, program) if not arm.faults]
+def _judge_reliability(tables: Sequence[RunTables], program: str) -> list[Finding]:
+    calm = [arm for arm in _select_arms(tables, program) if not arm.faults]
     words = f"A multicast of {program} reaches all hosts."
-    return [_whole(atomicity.CLAIM, atomicity.WHOLE, arm, words) for arm in calm]
+    return [_judge_reach(atomicity.CLAIM, atomicity.WHOLE, arm, words) for arm in calm]
 
 
-def _survival(tables: Sequence[RunTables], program: str) -> list[Finding]:
-    hit = [arm for arm in _arms(tables, program) if arm.faults in node_failure.HALF_DEAD]
+def _judge_survival(tables: Sequence[RunTables], program: str) -> list[Finding]:
+    hit = [arm for arm in _select_arms(tables, program) if arm.faults in node_failure.HALF_DEAD]
     words = f"A multicast of {program} reaches all survivors when half of the hosts are dead."
-    return [_whole(node_failure.CLAIM, node_failure.REACH, arm, words) for arm in hit]
+    return [_judge_reach(node_failure.CLAIM, node_failure.REACH, arm, words) for arm in hit]
 
 
-def _whole(claim: Claim, part: str, arm: Arm, words: str) -> Finding:
+def _judge_reach(claim: Claim, part: str, arm: Arm, words: str) -> Finding:
     """Judges the share of the runs in which a multicast reaches every correct node."""
     reach = _each_size.Reach.from_arm(arm).report("share of runs that reach every node that lives")
-    finding = _for_programs(claim, assume.CONNECTED).finding(
-        part, arm, blocks=arm.blocks(), **reach
-    )
+    finding = _adapt_claim(claim, assume.CONNECTED).finding(part, arm, blocks=arm.blocks(), **reach)
     return replace(finding, statement=words)
 
 
-def _load(tables: Sequence[RunTables], program: str) -> list[Finding]:
-    claim, findings = _for_programs(uniform_core_load.CLAIM, assume.NO_FAULTS, assume.NO_QUEUES), []
+def _judge_core_load(tables: Sequence[RunTables], program: str) -> list[Finding]:
+    claim, findings = _adapt_claim(uniform_core_load.CLAIM, assume.NO_FAULTS, assume.NO_QUEUES), []
     # Without a period, a rate would only say how fast the multicasts followed one another.
     has_period = any(program_runs.programs(t).get(program, {}).get("period_s") for t in tables)
     by_rate = has_period or not any(program_runs._tails(t).any() for t in tables)  # older runs
@@ -119,11 +117,11 @@ def _load(tables: Sequence[RunTables], program: str) -> list[Finding]:
         arm = replace(whole, rows=whole.rows[whole.rows[metric].notna()])
         blocks = list(arm.blocks(least=2))
         if not by_rate:
-            blocks = [*dict.fromkeys(_without_total(tables, whole)), *blocks]
+            blocks = [*dict.fromkeys(_explain_missing_totals(tables, whole)), *blocks]
         loads = {} if blocks else {n: estimates.mean(arm.values(metric, n)) for n in arm.sizes}
         growth = Growth(loads)
         shown = growth.describe("the core's load") if growth.has_enough_sizes else ""
-        blocks += too_few_sizes(arm)
+        blocks += list_size_blocks(arm)
         if blocks:
             findings.append(claim.finding("form", arm, blocks=tuple(blocks), shown=shown))
             continue
@@ -142,8 +140,8 @@ def _load(tables: Sequence[RunTables], program: str) -> list[Finding]:
     return findings
 
 
-def _without_total(tables: Sequence[RunTables], arm: Arm) -> Iterator[str]:
-    """The reasons why the multicasts of some sizes have no whole load."""
+def _explain_missing_totals(tables: Sequence[RunTables], arm: Arm) -> Iterator[str]:
+    """Yields a reason for each cell whose total packets a multicast could not be measured."""
     for place, cell, nodes in arm.rows[["directory", "cell", "nodes"]].drop_duplicates().to_numpy():
         runs = tables[place].healthy()
         if reason := _added_load.reason(tables[place], cell):
@@ -154,20 +152,26 @@ def _without_total(tables: Sequence[RunTables], arm: Arm) -> Iterator[str]:
             yield f"N={nodes}: the count of packets was cut short; raise horizon_rounds"
 
 
-JUDGES: Mapping[str, Judge] = {"C1": _latency, "C6": _survival, "C11": _load, "C20": _reliability}
-"""By claim. `_latency` judges C5 instead of C1 if half of the packets are lost."""
+JUDGES: Mapping[str, Judge] = {
+    "C1": _judge_latency,
+    "C6": _judge_survival,
+    "C11": _judge_core_load,
+    "C20": _judge_reliability,
+}
+"""By claim. `_judge_latency` judges C5 instead of C1 if half of the packets are lost."""
 
 
-def _arms(tables: Sequence[RunTables], program: str) -> list[Arm]:
-    """The disseminations of a program. Times are in seconds, because not every program has a
-    period."""
+def _select_arms(tables: Sequence[RunTables], program: str) -> list[Arm]:
+    """Returns a program's arms of disseminations. Times are in seconds, because not every program
+    has a period."""
     return [
         replace(arm, rows=arm.rows.assign(rounds_to_all=arm.rows["seconds_to_all"]))
         for arm in selection.dissemination(tables, program)
     ]
 
 
-def _left_out(claim: Claim, arm: Arm) -> list[Finding]:
-    """The checks of a claim that are left out, each with the reason."""
+def _skip_checks(claim: Claim, arm: Arm) -> list[Finding]:
+    """Returns a skipped finding for each check of a claim, because checks do not apply to
+    programs."""
     checks = [part for part, registered in claim.parts.items() if registered.check]
     return [claim.finding(part, arm, skipped=NO_MODEL) for part in checks]

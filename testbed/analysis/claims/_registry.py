@@ -14,7 +14,7 @@ import numpy as np
 
 from testbed.analysis.queries import _host_clock, _missed_hosts, program_runs
 from testbed.analysis.verdicts import _larger_sizes, _one_size, target_check, verdict
-from testbed.analysis.verdicts._shared_faults import count_draws
+from testbed.analysis.verdicts._shared_faults import widen_for_shared_faults
 from testbed.analysis.verdicts._standing import Standing, decide_standing
 from testbed.analysis.verdicts.claim import ALL, Claim
 from testbed.analysis.verdicts.model_samples import ModelSampler
@@ -29,54 +29,62 @@ take 30 s."""
 
 
 def names() -> list[str]:
-    """File names, in the order of the claims' numbers."""
-    return sorted(_modules(), key=lambda name: (len(_id(name)), _id(name)))
+    """Returns the names of the claims' files, in the order of the claims' numbers."""
+    return sorted(
+        _list_claim_files(), key=lambda name: (len(_get_claim_id(name)), _get_claim_id(name))
+    )
 
 
 def load(name: str) -> ModuleType:
-    """The claim of that file name or number (`C1`, `c1`); raises `UsageError`."""
-    known = _known()
+    """Returns the module of the claim with this file name or number (`C1`, `c1`). Raises
+    `UsageError` for an unknown claim."""
+    known = _index_claim_files()
     if name.lower() not in known:
         raise UsageError(
-            f"unknown claim {name!r}; {suggest_names(name, [*map(_id, names()), *names()])}"
+            f"unknown claim {name!r}; "
+            f"{suggest_names(name, [*map(_get_claim_id, names()), *names()])}"
         )
-    return _module(known[name.lower()])
+    return _import_claim(known[name.lower()])
 
 
 def registered() -> dict[str, int]:
-    """The number of tests of every claim, without checks, for Holm's procedure."""
-    return {claim.id: claim.tests for claim in _all()}
+    """Returns the number of tests of every claim, without checks, for Holm's procedure."""
+    return {claim.id: claim.tests for claim in _load_all_claims()}
 
 
 def expected_s(name: str, engines: ModelSampler) -> float:
-    """Roughly how long it takes to judge a claim."""
+    """Returns roughly how many seconds a claim's model samples take; 0 if it has no model."""
     return MODEL_S * engines.factor if hasattr(load(name), "model") else 0.0
 
 
 def experiments(tables: Sequence[RunTables] = ()) -> dict[str, tuple[str, ...]]:
     """The experiments that each claim is judged from, in a validation with these runs."""
-    return {claim.id: _experiments_of(claim, tables) for claim in _all()}
+    return {claim.id: _list_judging_experiments(claim, tables) for claim in _load_all_claims()}
 
 
-def _experiments_of(claim: Claim, tables: Sequence[RunTables]) -> tuple[str, ...]:
+def _list_judging_experiments(claim: Claim, tables: Sequence[RunTables]) -> tuple[str, ...]:
     """Returns the experiments that judge a claim. Adds the one with larger groups if it ran, or
     else the baseline if only that has runs without loss and faults."""
-    if claim.id in _larger_sizes.PROTOCOLS and len(_larger_sizes.without(tables)) < len(tables):
+    if claim.id in _larger_sizes.PROTOCOLS and len(_larger_sizes.drop_larger_sizes(tables)) < len(
+        tables
+    ):
         return (*claim.experiments, _larger_sizes.EXPERIMENT)
     undisturbed = {
-        _experiment(each)
+        _get_experiment_name(each)
         for each in tables
-        if claim.baseline and _experiment(each) in (*claim.experiments, claim.baseline)
+        if claim.baseline and _get_experiment_name(each) in (*claim.experiments, claim.baseline)
         if ((each.runs["loss_ratio"] == 0) & (each.runs["faults"] == "")).any()
     }
-    if undisturbed == {claim.baseline} and {*map(_experiment, tables)} & {*claim.experiments}:
+    if undisturbed == {claim.baseline} and {*map(_get_experiment_name, tables)} & {
+        *claim.experiments
+    }:
         return (*claim.experiments, claim.baseline)
     return claim.experiments
 
 
 def families() -> dict[str, str]:
     """The family of each claim. Claims of a family share an error rate."""
-    return {claim.id: claim.family for claim in _all()}
+    return {claim.id: claim.family for claim in _load_all_claims()}
 
 
 def judge(
@@ -88,7 +96,7 @@ def judge(
     left_out: Collection[str] = (),
     alphas: Mapping[str, float] | None = None,
 ) -> list[verdict.Verdict]:
-    """The verdicts of these claims on these runs. Without names, of all claims.
+    """Returns the verdicts of these claims on these runs. Without names, of all claims.
 
     `alphas` are the error rates of families that are judged more than once. The other arguments are
     those of `on_runs` and `on_samples`.
@@ -101,7 +109,7 @@ def judge(
 
 
 def files(chosen: Sequence[str]) -> list[str]:
-    """The file names of these claims, each once. Without names, of all claims."""
+    """Returns the file names of these claims, each once. Without names, of all claims."""
     return list(dict.fromkeys(load(n).__name__.rpartition(".")[2] for n in chosen or names()))
 
 
@@ -113,8 +121,8 @@ def on_runs(
     left_out: Collection[str] = (),
     checks: int = 1,
 ) -> list[verdict.Finding]:
-    """The findings of a claim on runs. If some are from the claim's own experiments, only these
-    count.
+    """Returns the findings of a claim on runs. If some are from the claim's own experiments, only
+    these count.
 
     `stand_in` maps a protocol of the claim to the one that takes its place, so that the claim can
     judge a user's own protocol. `left_out` are experiments that a short validation does not run.
@@ -129,8 +137,8 @@ def on_runs(
     because = f"its runs on hosts take longer than this: {', '.join(missing)}"
     if missing and len(missing) == len(claim.experiments):
         return [] if hasattr(module, "model") else claim.skipped(because=because)
-    judging = _experiments_of(claim, tables)
-    own = [t for t in tables if _experiment(t) in judging] or tables
+    judging = _list_judging_experiments(claim, tables)
+    own = [t for t in tables if _get_experiment_name(t) in judging] or tables
     program = next((new for new in (stand_in or {}).values() if new in programs(own)), "")
     if program and not claim.about_programs:
         unfit = f"it has no rule for these runs of the program {program}"
@@ -139,15 +147,15 @@ def on_runs(
         with np.errstate(invalid="ignore"):  # a run that never finishes has infinite times
             findings: list[verdict.Finding] = module.judge(own, stand_in or {})
     except Exception as error:
-        return _failed(module, error)
-    findings = [_with_missed_pattern(each, own) for each in _with_assumptions_once(findings)]
+        return _report_claim_error(module, error)
+    findings = [_add_missed_pattern(each, own) for each in _deduplicate_unmet_assumptions(findings)]
     if target_check.CHECK in claim.parts and any(each.runs for each in findings):
         if claim.parts[target_check.CHECK].choices:
             checked = target_check.target_findings(claim, own, stand_in or {}, checks)
         else:
             protocols = [str(each.conditions["protocol"]) for each in findings if each.runs]
             checked = target_check.assess(claim, own, protocols)
-        findings = _with_target_checks(claim, findings, checked, users(own))
+        findings = _add_target_checks(claim, findings, checked, users(own))
     findings = [  # findings on several arms do not know their clock
         replace(f, clock=_host_clock.name_for_runs(own))
         if f.runs and f.evidence == "emulated" and not f.clock
@@ -158,24 +166,24 @@ def on_runs(
         # All other checks compare agents and network with a model of the claim's own protocol.
         asked = [each for each in mine if not each.check or each.part == target_check.CHECK]
         named = [replace(each, own=each.conditions["protocol"]) for each in asked]
-        others = [each for each in tables if _experiment(each) not in claim.experiments]
+        others = [each for each in tables if _get_experiment_name(each) not in claim.experiments]
         return [
             replace(
                 each,
                 blocks=(*unchecked(own, each.own), *each.blocks),
                 doubts=(*failures(others, each.own), *each.doubts),
             )
-            for each in count_draws(named, own)
+            for each in widen_for_shared_faults(named, own)
         ]
     if missing:
         findings = [
             f if f.runs or f.assumption else replace(f, blocks=(), skipped=because)
             for f in findings
         ]
-    return count_draws(_about_replacement(findings, stand_in or {}), own)
+    return widen_for_shared_faults(_attribute_to_stand_in(findings, stand_in or {}), own)
 
 
-def _with_missed_pattern(finding: verdict.Finding, tables: Sequence[RunTables]) -> verdict.Finding:
+def _add_missed_pattern(finding: verdict.Finding, tables: Sequence[RunTables]) -> verdict.Finding:
     """Adds what the missed hosts have in common, at the two smallest sizes that show a pattern.
     Two sizes tell "h8" from "the last host"."""
     by_size: dict[int, dict[str, int | str]] = {}
@@ -196,10 +204,10 @@ def _with_missed_pattern(finding: verdict.Finding, tables: Sequence[RunTables]) 
     return replace(finding, missed_pattern="; ".join(sentences))
 
 
-def _about_replacement(
+def _attribute_to_stand_in(
     findings: list[verdict.Finding], stand_in: Mapping[str, str]
 ) -> list[verdict.Finding]:
-    """If a shipped protocol took the place of the claim's, the findings are about that one. They
+    """Sets `own` in the findings if a shipped protocol took the place of the claim's. They then
     neither support nor refute the claim itself."""
     judged = {each.conditions.get("protocol") for each in findings}
     replaced = (new for old, new in stand_in.items() if new in judged and old not in judged)
@@ -207,14 +215,14 @@ def _about_replacement(
     return [replace(each, own=name) for each in findings] if name else findings
 
 
-def _with_target_checks(
+def _add_target_checks(
     claim: Claim,
     findings: Sequence[verdict.Finding],
     checks: Sequence[verdict.Finding],
     own: Collection[str],
 ) -> list[verdict.Finding]:
-    """Adds the checks and their doubts. The growth under a user's protocol is judged without them,
-    as far as `Part.any_targets` and `Part.set_by_targets` say."""
+    """Returns the findings with the checks of targets and their doubts. A finding on a user's
+    protocol is spared the doubts, as far as `Part.any_targets` and `Part.set_by_targets` say."""
     other_constant = {
         each.conditions.get("protocol")
         for each in findings
@@ -229,9 +237,9 @@ def _with_target_checks(
     return doubted
 
 
-def _with_assumptions_once(findings: list[verdict.Finding]) -> list[verdict.Finding]:
-    """Names each assumption that fails once for a part. A part that lacks runs for that reason is
-    not left open, because more runs would not decide it."""
+def _deduplicate_unmet_assumptions(findings: list[verdict.Finding]) -> list[verdict.Finding]:
+    """Keeps one finding for each part, protocol and unmet assumption. Drops the other findings
+    without runs on such a part, because more runs would not decide it."""
     outside: dict[tuple[str, str, object], verdict.Finding] = {}
     for each in findings:
         if each.assumption:
@@ -248,30 +256,32 @@ def _with_assumptions_once(findings: list[verdict.Finding]) -> list[verdict.Find
 
 
 def on_experiment(name: str, tables: RunTables) -> list[verdict.Finding]:
-    """The findings of a claim on the runs of one experiment. If a claim is about one protocol, it
-    also judges the protocols that a user wrote, whatever their names."""
+    """Returns the findings of a claim on the runs of one experiment. If a claim is about one
+    protocol, it also judges the protocols that a user wrote, whatever their names."""
     own = users([tables])
-    about = load(name).CLAIM.protocols.get(_experiment(tables), ())
+    about = load(name).CLAIM.protocols.get(_get_experiment_name(tables), ())
     findings = [] if {*about} & {*own} else on_runs(name, [tables])
     if len(about) == 1:
         findings += [each for new in own for each in on_runs(name, [tables], {about[0]: new})]
-    return _without_reach(findings)
+    return _drop_one_size_reach(findings)
 
 
-def _without_reach(findings: Sequence[verdict.Finding]) -> list[verdict.Finding]:
-    """The headline of an experiment says already how many runs reached every host."""
+def _drop_one_size_reach(findings: Sequence[verdict.Finding]) -> list[verdict.Finding]:
+    """Drops the findings on reach at one size, because the experiment's headline already says how
+    many runs reached every host."""
     return [each for each in findings if each.part != _one_size.REACH]
 
 
 def programs(tables: Sequence[RunTables]) -> list[str]:
-    """The programs that were nodes in these runs."""
+    """Returns the programs that were nodes in these runs."""
     return sorted({name for each in tables for name in program_runs.programs(each)})
 
 
 def of_programs(tables: Sequence[RunTables]) -> list[verdict.Finding]:
-    """What claims find on the programs among the nodes, whatever claims the runs were made for."""
+    """Returns the findings of all applicable claims on each program in these runs, whichever claims
+    the runs were made for."""
     findings = [each for name in programs(tables) for each in _judge_programs(tables, name)]
-    return _without_reach(findings)
+    return _drop_one_size_reach(findings)
 
 
 def _judge_programs(
@@ -279,15 +289,16 @@ def _judge_programs(
 ) -> list[verdict.Finding]:
     from testbed.analysis.claims import _programs  # which imports claims
 
-    findings = _programs.findings(tables, program, claim)
-    named = [replace(_with_missed_pattern(each, tables), own=program) for each in findings]
-    return count_draws(named, tables)
+    findings = _programs.judge_program(tables, program, claim)
+    named = [replace(_add_missed_pattern(each, tables), own=program) for each in findings]
+    return widen_for_shared_faults(named, tables)
 
 
 def on_samples(
     name: str, engines: ModelSampler | None, stand_in: Mapping[str, str] | None = None
 ) -> list[verdict.Finding]:
-    """The findings of a claim on samples of the engines. Without `engines` none are drawn."""
+    """Returns the findings of a claim on samples of the engines. Without `engines` none are
+    drawn."""
     module = load(name)
     if not hasattr(module, "model"):
         return []
@@ -299,13 +310,13 @@ def on_samples(
     try:
         findings: list[verdict.Finding] = module.model(engines)
     except Exception as error:
-        return _failed(module, error)
+        return _report_claim_error(module, error)
     return [replace(each, from_model=True) for each in findings]
 
 
-def _failed(module: ModuleType, error: Exception) -> list[verdict.Finding]:
-    """The findings of a claim whose file raised an exception. It gets no verdict, and the other
-    claims are not affected."""
+def _report_claim_error(module: ModuleType, error: Exception) -> list[verdict.Finding]:
+    """Warns that a claim's file raised an exception, and returns a blocked finding for each part.
+    It gets no verdict, and the other claims are not affected."""
     claim: Claim = module.CLAIM
     reason = warn_plugin_failed(f"claim {claim.id} is", error, module.__file__)
     return [claim.finding(part, blocks=(f"its file failed: {reason}",)) for part in claim.parts]
@@ -319,8 +330,8 @@ def decide_claims(
 
 
 def standings(verdicts: Sequence[verdict.Verdict]) -> list[Standing]:
-    """The standing of each claim in these verdicts, and of each user's protocol by a claim. A claim
-    that has judged only a user's protocol has no standing of its own."""
+    """Returns the overall result of each claim in these verdicts, and of each user's protocol by a
+    claim. A claim that has judged only a user's protocol has no result of its own."""
     rows = [row for row in verdicts if row.claim != verdict.BOUND]
     replaced = {row.claim for row in rows if row.own}
     groups: dict[tuple[str, str], list[verdict.Verdict]] = {}
@@ -331,14 +342,14 @@ def standings(verdicts: Sequence[verdict.Verdict]) -> list[Standing]:
 
 
 def standing(rows: Sequence[verdict.Verdict]) -> Standing:
-    """The standing of the one claim that these verdicts are about."""
+    """Returns the overall result of the one claim that these verdicts are about."""
     name = rows[0].claim
-    is_known = name != verdict.BOUND and name.lower() in _known()
+    is_known = name != verdict.BOUND and name.lower() in _index_claim_files()
     return decide_standing(load(name).CLAIM if is_known else None, rows)
 
 
 def tables(verdicts: Sequence[verdict.Verdict]) -> dict[str, list[list[str]]]:
-    """The additional tables of claims: a head and rows, by the claim's title."""
+    """Returns the claims' additional tables, each a header and rows, by the claim's title."""
     shown = {}
     with_details = (row.claim for row in verdicts if row.details and row.claim != verdict.BOUND)
     for id in dict.fromkeys(with_details):
@@ -348,27 +359,30 @@ def tables(verdicts: Sequence[verdict.Verdict]) -> dict[str, list[list[str]]]:
     return shown
 
 
-def _experiment(tables: RunTables) -> str:
+def _get_experiment_name(tables: RunTables) -> str:
     return str(tables.manifest.get("experiment", {}).get("name", ""))
 
 
-def _all() -> list[Claim]:
+def _load_all_claims() -> list[Claim]:
     return [load(name).CLAIM for name in names()]
 
 
 @cache
-def _known() -> dict[str, str]:
-    """The file of each claim, by its name and by its number."""
-    return {n: n for n in _modules()} | {_id(n).lower(): n for n in _modules()}
+def _index_claim_files() -> dict[str, str]:
+    """Returns each claim's file name, keyed by that name and by the claim's number in lower
+    case."""
+    return {n: n for n in _list_claim_files()} | {
+        _get_claim_id(n).lower(): n for n in _list_claim_files()
+    }
 
 
-def _modules() -> list[str]:
+def _list_claim_files() -> list[str]:
     return [m.name for m in pkgutil.iter_modules([str(Path(__file__).parent)]) if m.name[0] != "_"]
 
 
-def _module(name: str) -> ModuleType:
+def _import_claim(name: str) -> ModuleType:
     return importlib.import_module(f"{__package__}.{name}")
 
 
-def _id(name: str) -> str:
-    return str(_module(name).CLAIM.id)
+def _get_claim_id(name: str) -> str:
+    return str(_import_claim(name).CLAIM.id)

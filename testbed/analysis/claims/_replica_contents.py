@@ -30,7 +30,7 @@ UNKNOWN = (
 )
 
 
-def findings(
+def assess_final_contents(
     claim: Claim,
     part: str,
     tables: Sequence[RunTables],
@@ -38,7 +38,7 @@ def findings(
     possible: Callable[[Writes], Iterable[int]],
     first: Callable[[MessageId, bytes], int],
 ) -> list[Finding]:
-    """The share of the runs in which all replicas end with right data.
+    """Returns findings on the share of the runs in which all replicas end with the right data.
 
     `possible` returns the right checksums after all writes of a run, `first` the checksum of a
     database with a single write.
@@ -46,13 +46,13 @@ def findings(
     known = False
     wanted: dict[tuple[tuple[MessageId, bytes], ...], set[float]] = {}
 
-    def right(runs: pd.DataFrame) -> pd.Series[bool]:
+    def ends_with_right_data(runs: pd.DataFrame) -> pd.Series[bool]:
         nonlocal known
         results = []
         for place, run, cell in zip(runs["directory"], runs["run"], runs["cell"], strict=True):
             one = tables[place]
-            states, last = (frame[frame["run"] == run] for frame in _states(one))
-            written = _writes(one, run, _cell(one, cell)["run"])
+            states, last = (frame[frame["run"] == run] for frame in _get_all_and_latest_states(one))
+            written = _reconstruct_writes(one, run, _find_manifest_cell(one, cell)["run"])
             singles = {float(first(*write)) for write in written.items()}
             seen = set(states["state"]) - {0.0}
             known |= not seen or bool(singles & seen)
@@ -63,28 +63,28 @@ def findings(
         return pd.Series(results, index=runs.index, dtype=bool)
 
     unit = "share of runs that end with all that was written"
-    judged = proportions.findings(claim, part, arms, right, predicted=1.0, unit=unit)
+    judged = proportions.findings(claim, part, arms, ends_with_right_data, predicted=1.0, unit=unit)
     return judged if known else [claim.finding(part, arm, blocks=(UNKNOWN,)) for arm in arms[:1]]
 
 
-def checksum(items: Iterable[tuple[bytes, bytes]]) -> int:
-    """The checksum of a database with these keys and values."""
+def compute_checksum(items: Iterable[tuple[bytes, bytes]]) -> int:
+    """Returns the checksum of a database with these keys and values."""
     database = Replica()
     for key, value in items:
         database.put(Entry(key, 0, 0, 0, value))
     return database.state
 
 
-def _states(tables: RunTables) -> tuple[pd.DataFrame, pd.DataFrame]:
+def _get_all_and_latest_states(tables: RunTables) -> tuple[pd.DataFrame, pd.DataFrame]:
     return replica_agreement.states(tables), replica_agreement.latest(tables)
 
 
-def _cell(tables: RunTables, index: int) -> Mapping[str, Any]:
+def _find_manifest_cell(tables: RunTables, index: int) -> Mapping[str, Any]:
     cells: Sequence[Mapping[str, Any]] = tables.manifest["experiment"]["cells"]
     return next(cell for cell in cells if cell["index"] == index)
 
 
-def _writes(tables: RunTables, run: int, stream: Mapping[str, Any]) -> Writes:
+def _reconstruct_writes(tables: RunTables, run: int, stream: Mapping[str, Any]) -> Writes:
     events = tables.events
     sent = events[(events["run"] == run) & (events["event"] == "multicast")]
     sent = sent.drop_duplicates(["origin", "sequence"]).sort_values(["origin", "time_ns"])

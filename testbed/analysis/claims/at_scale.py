@@ -19,7 +19,7 @@ from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.verdicts import _each_size, rules, selection
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts._curves import curve
-from testbed.analysis.verdicts._size_series import too_few_sizes
+from testbed.analysis.verdicts._size_series import list_size_blocks
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.selection import Arm
 from testbed.analysis.verdicts.verdict import Curve, Finding, Verdict
@@ -115,44 +115,50 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     if not (arms[GOSSIP] and arms[SENDER]):
         because = "no streams of push and of a central sender"
         return outside or CLAIM.not_run(LOAD, ARRIVES, CENTRAL, because=because)
-    rows = tuple(_row(arm) for alike in arms.values() for arm in alike if not _blocks(arm))
+    rows = tuple(
+        _make_comparison_row(arm)
+        for alike in arms.values()
+        for arm in alike
+        if not _list_blocks(arm)
+    )
     return [
         *(assess_load(LOAD, arm, rows) for arm in arms[GOSSIP]),
-        *map(_arrives, arms[GOSSIP]),
+        *map(_assess_deliveries, arms[GOSSIP]),
         *(assess_load(CENTRAL, arm) for arm in arms[SENDER]),
         *outside,
     ]
 
 
-def _blocks(arm: Arm) -> tuple[str, ...]:
-    return arm.blocks(LEAST_RUNS) + too_few_sizes(arm, SPAN, SIZES)
+def _list_blocks(arm: Arm) -> tuple[str, ...]:
+    return arm.blocks(LEAST_RUNS) + list_size_blocks(arm, SPAN, SIZES)
 
 
-def _growth(arm: Arm) -> Growth:
+def _estimate_load_growth(arm: Arm) -> Growth:
     return Growth({n: rules.mean_of(arm, "busiest_node", n) for n in arm.sizes})
 
 
 def assess_load(part: str, arm: Arm, rows: Sequence[Mapping[str, Any]] = ()) -> Finding:
-    if blocks := _blocks(arm):
+    if blocks := _list_blocks(arm):
         return CLAIM.finding(part, arm, blocks=blocks)
     each = ", ".join(f"N={n}: {arm.values('busiest_node', n).mean():.1f}" for n in arm.sizes)
     return CLAIM.finding(
         part,
         arm,
         predicted=predict({"sizes": arm.sizes})[part],
-        measured=_growth(arm).exponent,
-        shown=_growth(arm).describe(f"the load of {arm.protocol}'s busiest host"),
+        measured=_estimate_load_growth(arm).exponent,
+        shown=_estimate_load_growth(arm).describe(f"the load of {arm.protocol}'s busiest host"),
         unit="exponent in N of the datagrams of the busiest node for a multicast",
         notes=(each,),
         details=tuple(rows),
-        curves=(_curve(part, arm),),
+        curves=(_make_load_curve(part, arm),),
     )
 
 
-def _curve(part: str, arm: Arm) -> Curve:
-    """Only the growth is predicted, so the prediction begins at the first mean."""
+def _make_load_curve(part: str, arm: Arm) -> Curve:
+    """Returns the curve of the busiest node's load over the sizes. Only the growth is predicted, so
+    the prediction begins at the first mean."""
 
-    def law(nodes: int) -> float:
+    def evaluate_law(nodes: int) -> float:
         return max(math.log(nodes - 1), 1.0) if part == LOAD else nodes - 1
 
     means, first = {n: rules.mean_of(arm, "busiest_node", n) for n in arm.sizes}, arm.sizes[0]
@@ -160,25 +166,25 @@ def _curve(part: str, arm: Arm) -> Curve:
         "datagrams of the busiest host for a multicast",
         means,
         f"growth like {'ln N' if part == LOAD else 'N'} from the first point",
-        lambda n: means[first].value * law(n) / law(first),
+        lambda n: means[first].value * evaluate_law(n) / evaluate_law(first),
         name=arm.protocol,
         log="xy",
     )
 
 
-def _arrives(arm: Arm) -> Finding:
-    if blocks := _blocks(arm):
+def _assess_deliveries(arm: Arm) -> Finding:
+    if blocks := _list_blocks(arm):
         return CLAIM.finding(ARRIVES, arm, blocks=blocks)
     return CLAIM.finding(ARRIVES, arm, **_each_size.report_deliveries(arm))
 
 
-def _row(arm: Arm) -> dict[str, Any]:
-    """One protocol of the comparison."""
-    low, high = _growth(arm).exponent.interval(LEVEL)
+def _make_comparison_row(arm: Arm) -> dict[str, Any]:
+    """Returns one protocol's row for the table that compares loads and deliveries."""
+    low, high = _estimate_load_growth(arm).exponent.interval(LEVEL)
     largest = max(arm.sizes)
     return {
         "protocol": arm.protocol,
-        "exponent": _growth(arm).exponent.value,
+        "exponent": _estimate_load_growth(arm).exponent.value,
         "low": low,
         "high": high,
         "busiest": float(arm.values("busiest_node", largest).mean()),
@@ -188,7 +194,7 @@ def _row(arm: Arm) -> dict[str, Any]:
 
 
 def table(verdicts: Sequence[Verdict]) -> list[list[str]]:
-    """A head and a row for each protocol that ran, with the load of its busiest node."""
+    """Returns a header, and a row for each protocol that ran, with the load of its busiest node."""
     rows = [row for verdict in verdicts for row in verdict.details]
     return [
         ["protocol", "busiest node", "grows like N to the", "arrives"],

@@ -105,6 +105,7 @@ def model(engines: ModelSampler) -> list[Finding]:
 
 
 def assess(arm: Arm) -> Finding:
+    """Returns the finding on the share of an arm's runs that reach every node."""
     reach = _each_size.Reach.from_arm(arm)
     y = "share of the runs that reach all hosts"
     curves = (curve(y, reach.shares, "predicted", lambda _: 1),)

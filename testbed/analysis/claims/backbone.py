@@ -21,7 +21,7 @@ from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.theory._network_load import network_load
 from testbed.analysis.verdicts import _load_samples, _predicted_load, rules, target_check
 from testbed.analysis.verdicts import assumptions as assume
-from testbed.analysis.verdicts._size_series import too_few_sizes
+from testbed.analysis.verdicts._size_series import list_size_blocks
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.selection import Arm, saturated
 from testbed.analysis.verdicts.verdict import Finding
@@ -100,7 +100,8 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 
 def expected_load(graph: Graph, choice: str, fan_out: int) -> dict[tuple[str, str], float]:
-    """Packets a round on each direction (from, to) that has any."""
+    """Returns the predicted packets a round on each link, by direction (from, to). Directions
+    without packets are left out."""
     links = network_load(graph, _predicted_load.LAWS[PROTOCOLS[choice]], fan_out).links
     return {ends: packets for ends, packets in links.items() if packets}
 
@@ -114,16 +115,16 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         arms, outside = CLAIM.split(counted, also=also)
         findings += outside
         for arm in arms:
-            findings += assess(arm, choice, _counts(arm, choice, tables))
+            findings += assess(arm, choice, _collect_link_counts(arm, choice, tables))
         if not arms:
             because = f"no saturated run of {protocol} with the counts of its links"
             findings += CLAIM.not_run(LINKS, choice, because=because)
     return findings
 
 
-def _counts(arm: Arm, choice: str, tables: Sequence[RunTables]) -> pd.DataFrame:
-    """The healthy rows of the tables `links`, with `directory`, `nodes`, and the `rate` that is
-    predicted."""
+def _collect_link_counts(arm: Arm, choice: str, tables: Sequence[RunTables]) -> pd.DataFrame:
+    """Returns an arm's healthy rows of the table `links`, with the added columns `directory`,
+    `nodes` and the predicted `rate`."""
     frames = []
     for directory in arm.rows["directory"].unique():
         cells = set(arm.rows.loc[arm.rows["directory"] == directory, "cell"])
@@ -132,7 +133,7 @@ def _counts(arm: Arm, choice: str, tables: Sequence[RunTables]) -> pd.DataFrame:
                 graph = cell_conditions.of(tables[directory])[load.cell].graph
                 known = expected_load(graph, choice, int(arm.conditions["fan_out"] or 1))
                 rows = load.table.iloc[load.rows.ravel()]
-                samples = _load_samples.batches(tables[directory])[_load_samples.COLUMNS]
+                samples = _load_samples.annotate_batches(tables[directory])[_load_samples.COLUMNS]
                 samples = samples.iloc[load.batches.repeat(load.rows.shape[1])]
                 rows = rows.join(samples.set_axis(rows.index))
                 ends = zip(rows["source"], rows["target"], strict=True)
@@ -142,15 +143,17 @@ def _counts(arm: Arm, choice: str, tables: Sequence[RunTables]) -> pd.DataFrame:
 
 
 def assess(arm: Arm, choice: str, counts: pd.DataFrame) -> list[Finding]:
+    """Returns the findings on the load of every link, and on the growth of the busiest one's."""
     if blocks := arm.blocks(least=1):
         return [CLAIM.finding(part, arm, blocks=blocks) for part in (LINKS, choice)]
-    return [_every_link(arm, counts), _growth(arm, choice, counts)]
+    return [_assess_every_link(arm, counts), _assess_busiest_link_growth(arm, choice, counts)]
 
 
-def _every_link(arm: Arm, counts: pd.DataFrame) -> Finding:
-    """All directions within the margin (intersection-union), or one outside (Bonferroni)."""
+def _assess_every_link(arm: Arm, counts: pd.DataFrame) -> Finding:
+    """Returns the finding on whether each link carries its predicted load. Support needs all
+    directions within the margin (intersection-union), and refutation one outside (Bonferroni)."""
     ratios = {
-        f"{source} to {target}": _ratio(rows)
+        f"{source} to {target}": _estimate_ratio_to_prediction(rows)
         for (source, target), rows in counts[counts["rate"] > 0].groupby(["source", "target"])
     }
     margin = CLAIM.parts[LINKS].margin
@@ -171,26 +174,26 @@ def _every_link(arm: Arm, counts: pd.DataFrame) -> Finding:
     return replace(finding, p_support=1.0, p_refute=0.0, refutation=why)
 
 
-def _ratio(rows: pd.DataFrame) -> Estimate:
-    """Packets over their prediction. The error is that within each size, or a load that is wrong
-    by another factor at each size would pass for scatter."""
+def _estimate_ratio_to_prediction(rows: pd.DataFrame) -> Estimate:
+    """Returns the ratio of a link's counted packets to the predicted ones. The error is that within
+    each size, or a load that is wrong by another factor at each size would pass for scatter."""
     sizes = [(each, each["rate"] * each["rounds"]) for _, each in rows.groupby("nodes")]
     total = sum(expected.sum() for _, expected in sizes)
     return estimates.combine(
         [float(expected.sum() / total) for _, expected in sizes],
-        [_load_samples.rate(each, each["packets"], expected) for each, expected in sizes],
+        [_load_samples.estimate_rate(each, each["packets"], expected) for each, expected in sizes],
     )
 
 
-def _growth(arm: Arm, choice: str, counts: pd.DataFrame) -> Finding:
-    if blocks := too_few_sizes(arm):
+def _assess_busiest_link_growth(arm: Arm, choice: str, counts: pd.DataFrame) -> Finding:
+    if blocks := list_size_blocks(arm):
         return CLAIM.finding(choice, arm, blocks=blocks)
     measured, predicted = {}, []
     for nodes in arm.sizes:
         rows = counts[counts["nodes"] == nodes]
         rows = rows[rows["link"] == rows.groupby("link")["rate"].sum().idxmax()]
         both = rows.groupby(["directory", "batch", "part"])
-        measured[nodes] = _load_samples.rate(
+        measured[nodes] = _load_samples.estimate_rate(
             both.first().reset_index(), both["packets"].sum(), both["rounds"].mean()
         )
         predicted.append(Estimate(both["rate"].sum().mean(), 0.0))

@@ -76,16 +76,16 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     protocol = stand_in.get(PROTOCOL, PROTOCOL)
     arms, outside = CLAIM.split(proportions.with_fault(tables, protocol, "partition"))
 
-    def differ(runs: pd.DataFrame) -> pd.Series[bool]:
+    def differ_while_parted(runs: pd.DataFrame) -> pd.Series[bool]:
         return runs["states_while_parted"] > 1
 
-    def agree(runs: pd.DataFrame) -> pd.Series[bool]:
+    def agree_in_the_end(runs: pd.DataFrame) -> pd.Series[bool]:
         return runs["different_states"] == 1
 
     def are_committed(runs: pd.DataFrame) -> pd.Series[bool]:
         return runs["tentative_writes"] == 0
 
-    asked = {PARTED: differ, AGREED: agree, COMMITTED: are_committed}
+    asked = {PARTED: differ_while_parted, AGREED: agree_in_the_end, COMMITTED: are_committed}
     findings = [
         finding
         for part, happened in asked.items()
@@ -94,17 +94,20 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         )
     ]
     if arms:
-        findings += _replica_contents.findings(CLAIM, BOOKED, tables, arms, calendars, _booking)
+        findings += _replica_contents.assess_final_contents(
+            CLAIM, BOOKED, tables, arms, calendars, _compute_booking_checksum
+        )
     because = f"no run of {protocol} with a partition"
     return findings + outside or CLAIM.not_run(*CLAIM.parts, because=because)
 
 
 def calendars(writes: _replica_contents.Writes) -> Iterable[int]:
-    """The checksums of all calendars in which each hour is booked by another server. All servers
-    name the same hours."""
-    hours = _hours(next(iter(writes.values())))
+    """Returns the checksums of all calendars in which each hour is booked by another server. All
+    servers name the same hours."""
+    hours = _parse_hours(next(iter(writes.values())))
     each = [
-        [_replica_contents.checksum([(hour, NAME.pack(*id))]) for id in writes] for hour in hours
+        [_replica_contents.compute_checksum([(hour, NAME.pack(*id))]) for id in writes]
+        for hour in hours
     ]
     return {
         sum(each[hour][who] for hour, who in enumerate(chosen)) % MODULUS
@@ -112,10 +115,10 @@ def calendars(writes: _replica_contents.Writes) -> Iterable[int]:
     }
 
 
-def _booking(id: MessageId, payload: bytes) -> int:
-    """The checksum of a calendar with a single booking."""
-    return _replica_contents.checksum([(_hours(payload)[0], NAME.pack(*id))])
+def _compute_booking_checksum(id: MessageId, payload: bytes) -> int:
+    """Returns the checksum of a calendar with a single booking."""
+    return _replica_contents.compute_checksum([(_parse_hours(payload)[0], NAME.pack(*id))])
 
 
-def _hours(payload: bytes) -> list[bytes]:
+def _parse_hours(payload: bytes) -> list[bytes]:
     return [hour.strip() for hour in payload.removeprefix(BOOK).split(b"|")]

@@ -20,7 +20,7 @@ from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.verdicts import _each_size, rules, selection
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts._curves import curve
-from testbed.analysis.verdicts._size_series import too_few_sizes
+from testbed.analysis.verdicts._size_series import list_size_blocks
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.selection import Arm
 from testbed.analysis.verdicts.verdict import Finding
@@ -35,9 +35,10 @@ LEAST_RUNS = 4
 """A few runs are enough, because counts are exact and times differ only by a millisecond."""
 
 
-def _round_trip_ms(cell: Conditions) -> float:
-    """At most this long until the last copy of a multicast is acknowledged. The slowest link takes
-    the copies one after the other, and an interval may hold several multicasts."""
+def _max_round_trip_ms(cell: Conditions) -> float:
+    """Returns an upper bound on the time until the last copy of a multicast is acknowledged. The
+    slowest link takes the copies one after the other, and an interval may hold several
+    multicasts."""
     slowest = min(impairment.rate_mbit or math.inf for impairment in cell.impairments)
     copies_ms = (cell.nodes - 1) * 8 * (cell.run.payload_bytes + _HEADERS) / (1000 * slowest)
     backlog_ms = (cell.run.messages - 1) * max(0.0, copies_ms - 1000 * cell.run.interval_s)
@@ -57,9 +58,9 @@ _HEADERS = 80
 """Bytes of a frame besides its payload, rounded up."""
 _NO_TIMEOUT = assume.Assumption(
     "every acknowledgement arrives before the shortest timeout",
-    lambda cell: _round_trip_ms(cell) < cell.options.get("rto_min_ms", math.inf),
+    lambda cell: _max_round_trip_ms(cell) < cell.options.get("rto_min_ms", math.inf),
     lambda cell: (
-        f"up to {_round_trip_ms(cell):.0f} ms, rto_min_ms = {cell.options['rto_min_ms']:g}"
+        f"up to {_max_round_trip_ms(cell):.0f} ms, rto_min_ms = {cell.options['rto_min_ms']:g}"
     ),
 )
 _ONE_BOTTLENECK = assume.Assumption(
@@ -130,7 +131,7 @@ CLAIM = Claim(
 
 
 def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
-    """All as ratios."""
+    """Returns 1 for each part, because each is measured as a ratio to its prediction."""
     return dict.fromkeys(CLAIM.parts, 1.0)
 
 
@@ -138,7 +139,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     streams = []
     for place, one in enumerate(tables):
         rows = selection.arm_rows(metrics.per_run(one), one, place)
-        rows = rows.assign(link_mbit=rows["cell"].map(_rates(one)))
+        rows = rows.assign(link_mbit=rows["cell"].map(_get_uplink_rates(one)))
         streams.append(rows[rows["kind"] == "stream"])
     protocol = stand_in.get(PROTOCOL, PROTOCOL)
     findings = CLAIM.each(selection.arms(streams, protocol), assess)
@@ -146,9 +147,9 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     return findings or CLAIM.not_run(*CLAIM.parts, because=because)
 
 
-def _rates(tables: RunTables) -> dict[int, float]:
-    """The rate of a host's link towards its router, in Mbit/s, by cell; infinite if it has no
-    limit, or if hosts left it out."""
+def _get_uplink_rates(tables: RunTables) -> dict[int, float]:
+    """Returns the rate of a host's link towards its router, in Mbit/s, by cell; infinite if it has
+    no limit, or if hosts left it out."""
     return {
         index: math.inf if cell.skips_idle_time else cell.graph.hosts[0].send.rate_mbit or math.inf
         for index, cell in cell_conditions.of(tables).items()
@@ -157,41 +158,46 @@ def _rates(tables: RunTables) -> dict[int, float]:
 
 def assess(arm: Arm) -> list[Finding]:
     """The findings on one arm. Latency is judged only if the sender's link has a limited rate."""
-    if blocks := arm.blocks(LEAST_RUNS) + too_few_sizes(arm, SPAN, SIZES):
+    if blocks := arm.blocks(LEAST_RUNS) + list_size_blocks(arm, SPAN, SIZES):
         return [CLAIM.finding(part, arm, blocks=blocks) for part in CLAIM.parts]
     findings = [
-        _ratio(arm, LOAD, "source_data_per_message", "copies the source sends"),
-        _ratio(arm, IMPLOSION, "source_heard_control_per_message", "acknowledgements it hears"),
+        _assess_source_packets(arm, LOAD, "source_data_per_message", "copies the source sends"),
+        _assess_source_packets(
+            arm, IMPLOSION, "source_heard_control_per_message", "acknowledgements it hears"
+        ),
         CLAIM.finding(ARRIVES, arm, **_each_size.report_deliveries(arm)),
     ]
     if math.isfinite(arm.rows["link_mbit"].iloc[0]) and not arm.options.get("rate_mbit"):
-        return [*findings, _slope(arm)]
+        return [*findings, _assess_latency_slope(arm)]
     because = "the sender's link has no rate in effect, or the sender a pace of its own"
     return findings + CLAIM.not_run(LATENCY, because=because)
 
 
-def _ratio(arm: Arm, part: str, column: str, words: str) -> Finding:
+def _assess_source_packets(arm: Arm, part: str, column: str, words: str) -> Finding:
     means = {n: estimates.mean(arm.values(column, n)) for n in arm.sizes}
     ratios = {f"N={n}": mean.scaled(1 / (n - 1)) for n, mean in means.items()}
     measured, unit = rules.pooled_ratio([*ratios.values()]), f"{words} a multicast, over N-1"
-    finding = _held(arm, part, measured, unit, means, each_size=ratios)
+    finding = _make_ratio_finding(arm, part, measured, unit, means, each_size=ratios)
     y = "packets at the source for a multicast"
     packets = curve(y, means, "predicted: N-1", lambda n: n - 1, name=words, log="xy")
     return replace(finding, curves=(packets,))
 
 
-def _slope(arm: Arm) -> Finding:
-    """Seconds for each receiver more, over the seconds that the link takes for a copy."""
+def _assess_latency_slope(arm: Arm) -> Finding:
+    """Returns the finding on the delay that each further receiver adds, divided by the time that
+    the link takes for a copy."""
     rows = arm.healthy
     bits = 8 * (float(rows["data_bytes"].mean()) + FRAME_BYTES)
     copy_s = bits / (float(rows["link_mbit"].iloc[0]) * 1e6)
     round_s = float(rows["round_s"].iloc[0])
     means = {n: estimates.mean(arm.values("t_last", n)).scaled(round_s) for n in arm.sizes}
     slope = estimates.slope(arm.sizes, list(means.values())).scaled(1 / copy_s)
-    return _held(arm, LATENCY, slope, f"slope of the last delivery, over {copy_s:.3g} s", means)
+    return _make_ratio_finding(
+        arm, LATENCY, slope, f"slope of the last delivery, over {copy_s:.3g} s", means
+    )
 
 
-def _held(
+def _make_ratio_finding(
     arm: Arm, part: str, measured: Estimate, unit: str, means: Mapping[int, Estimate], **more: Any
 ) -> Finding:
     return CLAIM.finding(

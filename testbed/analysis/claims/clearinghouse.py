@@ -140,17 +140,17 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
             elif arm.options.get("spread") == "mail":
                 mailed.append(arm)
     findings = [
-        *_mail(mailed),
-        *_share(BACKUP, backed, "residue"),
-        *_share(RETURNS, deleted, "outdated"),
-        *_share(DELETED, kept, "outdated"),
-        *_link(tables, protocol),
+        *_assess_mail(mailed),
+        *_assess_wrong_replicas(BACKUP, backed, "residue"),
+        *_assess_wrong_replicas(RETURNS, deleted, "outdated"),
+        *_assess_wrong_replicas(DELETED, kept, "outdated"),
+        *_assess_long_distance_link(tables, protocol),
     ]
     missing = [part for part in CLAIM.parts if part not in {finding.part for finding in findings}]
     return [*findings, *CLAIM.not_run(*missing, because=f"no such runs of {protocol}")]
 
 
-def _mail(arms: Sequence[Arm]) -> list[Finding]:
+def _assess_mail(arms: Sequence[Arm]) -> list[Finding]:
     arms, findings = CLAIM.split(arms, MAIL)
     for arm in arms:
         if len(arm.healthy) < 2:
@@ -160,21 +160,24 @@ def _mail(arms: Sequence[Arm]) -> list[Finding]:
         others = (nodes - 1) / nodes * float(arm.conditions["loss_ratio"])
         unit = "nodes left out over the loss"
         share = left_out.scaled(1 / others)
-        findings.append(_held(MAIL, arm, share, unit))
+        findings.append(_make_ratio_finding(MAIL, arm, share, unit))
     return findings
 
 
-def _share(part: str, arms: Sequence[Arm], metric: str) -> list[Finding]:
-    """The share of the runs in which some replica lacks the update at the end."""
+def _assess_wrong_replicas(part: str, arms: Sequence[Arm], metric: str) -> list[Finding]:
+    """Returns findings on the share of the runs that end with a wrong replica (`metric` above
+    0)."""
 
-    def happened(runs: pd.DataFrame) -> pd.Series[bool]:
+    def has_wrong_replica(runs: pd.DataFrame) -> pd.Series[bool]:
         return runs[metric] > 0
 
     unit = "share of runs that end with a wrong replica"
-    return proportions.findings(CLAIM, part, arms, happened, predicted=predict({})[part], unit=unit)
+    return proportions.findings(
+        CLAIM, part, arms, has_wrong_replica, predicted=predict({})[part], unit=unit
+    )
 
 
-def _link(tables: Sequence[RunTables], protocol: str) -> list[Finding]:
+def _assess_long_distance_link(tables: Sequence[RunTables], protocol: str) -> list[Finding]:
     fit, findings = CLAIM.split(comparing(tables, protocol), LINK)
     for arms in selection.alike(fit, but=("distance_power",)):
         powers = {distance_power(arm): arm for arm in arms}
@@ -186,7 +189,7 @@ def _link(tables: Sequence[RunTables], protocol: str) -> list[Finding]:
         words = ", ".join(f"a = {a:g}: {load(arm).value:.1f}" for a, arm in powers.items())
         unit = "factor over the formula's"
         notes = (f"packets a round: {words}",)
-        findings.append(_held(LINK, near, ratio, unit, *notes))
+        findings.append(_make_ratio_finding(LINK, near, ratio, unit, *notes))
     return findings
 
 
@@ -218,7 +221,7 @@ def expected_load(tables: Sequence[RunTables], arm: Arm) -> float:
     return sum(far_share(each, distance_power(arm)) for each in groups)
 
 
-def _held(part: str, arm: Arm, measured: Estimate, unit: str, *notes: str) -> Finding:
+def _make_ratio_finding(part: str, arm: Arm, measured: Estimate, unit: str, *notes: str) -> Finding:
     blocks = arm.blocks(least=1)
     return CLAIM.finding(
         part, arm, predicted=1.0, measured=measured, unit=unit, blocks=blocks, notes=notes

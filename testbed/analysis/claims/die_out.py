@@ -186,7 +186,8 @@ CLAIM = Claim(
 
 
 def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
-    """Extinction probabilities of the branching process, and the decay over ln q0."""
+    """Returns the branching process's extinction probability for each part, and 1 for the parts
+    that measure a ratio to ln q0."""
     return {
         NEVER: 0.0,
         STOPPING: infect_and_die_extinction(4, LOSS),
@@ -206,7 +207,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
 
 
 def with_missing_parts(findings: list[Finding]) -> list[Finding]:
-    """The findings on runs, and one for each part that has no runs."""
+    """Returns the findings, and a "not run" finding for each part on hosts that has none."""
     on_hosts = {SELDOM, ESTABLISHED, STOPPING_HOSTS, CRASHING_HOSTS, DECAY_HOSTS}
     missing = on_hosts - {f.part for f in findings}
     because = "no such runs of push"
@@ -214,8 +215,8 @@ def with_missing_parts(findings: list[Finding]) -> list[Finding]:
 
 
 def assess(arms: Sequence[Arm], after: Callable[[Arm, int], Proportion]) -> list[Finding]:
-    """The findings on arms. `after` gives the runs that died out, among those whose source reached
-    a given number of nodes."""
+    """Returns the findings on how often the epidemics of these arms die out. `after` gives the runs
+    that died out, among those whose source reached a given number of nodes."""
     arms, findings = CLAIM.split(arms)
     never: list[Arm] = []
     for arm in arms:
@@ -227,23 +228,25 @@ def assess(arms: Sequence[Arm], after: Callable[[Arm, int], Proportion]) -> list
         elif outside := CLAIM.outside(ALL, arm, also=_STOPS if stops else _CRASHES):
             findings.append(outside)
         elif stops and c["fan_out"] == 3:
-            findings.append(_decay_on_hosts(arm, {m: after(arm, m) for m in (1, 2)}))
+            findings.append(_assess_decay_in_runs(arm, {m: after(arm, m) for m in (1, 2)}))
         else:
             part = STOPPING_HOSTS if stops else CRASHING_HOSTS
         if part:
             unit = "share of runs that die out"
             died = _count_by_size([arm], SMALL)
-            exact = _share(part, arm, died, unit, arm.blocks())
-            seldom = _share(SELDOM, arm, died, unit, arm.blocks())
+            exact = _make_share_finding(part, arm, died, unit, arm.blocks())
+            seldom = _make_share_finding(SELDOM, arm, died, unit, arm.blocks())
             findings += [exact, replace(seldom, predicted=exact.predicted)]
         if part == STOPPING_HOSTS:
             starts = range(A_FEW, int(c["fan_out"]) + 1)
-            died = {n: _together([after(arm.at_size(n), m) for m in starts]) for n in arm.sizes}
+            died = {
+                n: _pool_proportions([after(arm.at_size(n), m) for m in starts]) for n in arm.sizes
+            }
             unit = f"share that dies out if the source reached {A_FEW} nodes or more"
-            few = _share(ESTABLISHED, arm, died, unit, arm.blocks())
+            few = _make_share_finding(ESTABLISHED, arm, died, unit, arm.blocks())
             findings.append(replace(few, predicted=Interval(0.0, predict({})[ESTABLISHED])))
     never, cut_off = CLAIM.split(never, NEVER)
-    return [*_never(never), *findings, *cut_off]
+    return [*_assess_loss_alone(never), *findings, *cut_off]
 
 
 def died_out(arm: Arm) -> Proportion:
@@ -251,45 +254,49 @@ def died_out(arm: Arm) -> Proportion:
     return Proportion(int((reach < SMALL).sum()), len(reach))
 
 
-def _together(shares: Sequence[Proportion]) -> Proportion:
+def _pool_proportions(shares: Sequence[Proportion]) -> Proportion:
     return Proportion(sum(s.successes for s in shares), sum(s.trials for s in shares))
 
 
 def _count_by_size(arms: Sequence[Arm], reach: float) -> dict[int, Proportion]:
-    """The runs that reached less than this share of the nodes."""
+    """Returns for each size the proportion of the runs that reached less than the share `reach` of
+    the nodes."""
     runs = pd.concat([arm.healthy for arm in arms])
     by_size = (runs["reach"] < reach).groupby(runs["nodes"])
     return {int(str(n)): Proportion(int(below.sum()), len(below)) for n, below in by_size}
 
 
-def _never(arms: Sequence[Arm]) -> list[Finding]:
-    """The finding for loss alone, over all fan-outs and sizes. Hosts and simulation are
-    separate."""
+def _assess_loss_alone(arms: Sequence[Arm]) -> list[Finding]:
+    """Returns findings on how often loss alone leaves out a node, pooled over fan-outs and sizes.
+    Hosts and simulation are separate."""
     findings = []
     for group in selection.alike(arms, but=("fan_out",)):
         share = _count_by_size(group, 1)
         blocks = tuple(dict.fromkeys(text for arm in group for text in arm.blocks()))
-        finding = _share(NEVER, group[0], share, "share of runs that left any node out", blocks)
+        finding = _make_share_finding(
+            NEVER, group[0], share, "share of runs that left any node out", blocks
+        )
         findings.append(replace(finding, runs=sum(arm.runs for arm in group)))
     return findings
 
 
-def _share(
+def _make_share_finding(
     part: str, arm: Arm, shares: Mapping[int, Proportion], unit: str, blocks: tuple[str, ...]
 ) -> Finding:
     return CLAIM.finding(
         part,
         arm,
         predicted=predict({})[part],
-        measured=_together([*shares.values()]),
+        measured=_pool_proportions([*shares.values()]),
         each_size={f"N={n}": share for n, share in shares.items()},
         unit=unit,
         blocks=blocks,
     )
 
 
-def _decay_on_hosts(arm: Arm, shares: Mapping[int, Proportion]) -> Finding:
-    """How much less often a multicast dies out if its source has reached 2 nodes instead of 1."""
+def _assess_decay_in_runs(arm: Arm, shares: Mapping[int, Proportion]) -> Finding:
+    """Returns the finding on how much less often a multicast dies out if its source has reached 2
+    nodes instead of 1."""
     step = math.log(infect_and_die_extinction(3, LOSS))
     unit = f"fall of ln(share that dies out) from m = 1 to 2, over ln q0 = {step:.3f}"
     blocks = arm.blocks()
@@ -298,7 +305,9 @@ def _decay_on_hosts(arm: Arm, shares: Mapping[int, Proportion]) -> Finding:
     if any(share.successes == 0 for share in shares.values()):
         few = ("too few runs die out to tell their fall; more repeats",)
         return CLAIM.finding(DECAY_HOSTS, arm, predicted=1.0, unit=unit, doubts=few)
-    fall = estimates.combine([1.0, -1.0], [_log(shares[2]), _log(shares[1])]).scaled(1 / step)
+    fall = estimates.combine(
+        [1.0, -1.0], [_estimate_log_share(shares[2]), _estimate_log_share(shares[1])]
+    ).scaled(1 / step)
     return CLAIM.finding(
         DECAY_HOSTS,
         arm,
@@ -306,12 +315,12 @@ def _decay_on_hosts(arm: Arm, shares: Mapping[int, Proportion]) -> Finding:
         measured=fall,
         unit=unit,
         notes=(", ".join(f"m={m}: {s.successes} of {s.trials}" for m, s in shares.items()),),
-        curves=(_decay_curve(shares, step),),
+        curves=(_make_decay_curve(shares, step),),
     )
 
 
 def died_after(tables: Sequence[RunTables], arm: Arm, infected: int) -> Proportion:
-    """The runs that died out, among those in which the source itself reached this number of
+    """Returns the runs that died out, among those in which the source itself reached this number of
     nodes."""
     died = trials = 0
     for place, rows in arm.healthy.groupby("directory"):
@@ -347,19 +356,19 @@ def model(engines: ModelSampler) -> list[Finding]:
             CLAIM.modelled(
                 part,
                 stated | {"sizes": [NODES]},
-                _died(outcome),
+                _count_died_out_in_model(outcome),
                 predicted=predicted[part],
                 unit=unit,
                 runs=outcome.runs,
-                notes=(_gap(outcome),),
+                notes=(_describe_reach_gap(outcome),),
             )
         )
-    return [*findings, _decay(engines)]
+    return [*findings, _assess_decay_in_model(engines)]
 
 
-def _decay(engines: ModelSampler) -> Finding:
-    """The logarithm of the share that dies out, which should fall by ln q0 with each further node
-    at the start."""
+def _assess_decay_in_model(engines: ModelSampler) -> Finding:
+    """Returns the finding on whether the logarithm of the share that dies out changes by ln q0 with
+    each further node that is infected at the start."""
     fan_out, starts = 3, (1, 2, 3)
     outcomes = [
         engines.rounds(
@@ -376,10 +385,10 @@ def _decay(engines: ModelSampler) -> Finding:
     stated = conditions(
         fan_out=fan_out, loss_ratio=LOSS, retention="infect_and_die", sizes=[NODES]
     ) | {"replacement": False}
-    shares = [_died(outcome) for outcome in outcomes]
+    shares = [_count_died_out_in_model(outcome) for outcome in outcomes]
     if any(share.successes == 0 for share in shares):
         return CLAIM.not_run(DECAY, because="too few runs die out to fit their fall")[0]
-    fall = estimates.slope(starts, [_log(share) for share in shares])
+    fall = estimates.slope(starts, [_estimate_log_share(share) for share in shares])
     step = math.log(infect_and_die_extinction(fan_out, LOSS))
     return CLAIM.modelled(
         DECAY,
@@ -389,11 +398,11 @@ def _decay(engines: ModelSampler) -> Finding:
         unit=f"fall of ln(share that dies out) per node at the start, over ln q0 = {step:.3f}",
         runs=sum(outcome.runs for outcome in outcomes),
         notes=(", ".join(f"m={m}: {s.value:.4f}" for m, s in zip(starts, shares, strict=True)),),
-        curves=(_decay_curve(dict(zip(starts, shares, strict=True)), step),),
+        curves=(_make_decay_curve(dict(zip(starts, shares, strict=True)), step),),
     )
 
 
-def _decay_curve(shares: Mapping[int, Proportion], log_q0: float) -> Curve:
+def _make_decay_curve(shares: Mapping[int, Proportion], log_q0: float) -> Curve:
     return curve(
         "share of the epidemics that die out",
         shares,
@@ -405,11 +414,11 @@ def _decay_curve(shares: Mapping[int, Proportion], log_q0: float) -> Curve:
     )
 
 
-def _died(outcome: InfectionCurves) -> Proportion:
+def _count_died_out_in_model(outcome: InfectionCurves) -> Proportion:
     return Proportion(int((1.0 - outcome.residue < SMALL).sum()), outcome.runs)
 
 
-def _gap(outcome: InfectionCurves) -> str:
+def _describe_reach_gap(outcome: InfectionCurves) -> str:
     reach = 1.0 - outcome.residue
     small, large = reach[reach < SMALL], reach[reach >= SMALL]
     return (
@@ -418,7 +427,7 @@ def _gap(outcome: InfectionCurves) -> str:
     )
 
 
-def _log(share: Proportion) -> Estimate:
-    """ln of a share, by the delta method."""
+def _estimate_log_share(share: Proportion) -> Estimate:
+    """Returns the natural logarithm of a share, with its error by the delta method."""
     error = math.sqrt((1 - share.value) / share.successes)
     return Estimate(math.log(share.value), error)

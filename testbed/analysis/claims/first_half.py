@@ -107,7 +107,10 @@ CLAIM = Claim(
 def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
     """The exponent of the exact means over `sizes`, a ratio to them of 1, and no run below the
     bound."""
-    exact = [_exact(conditions.get("protocol", "push"), n) for n in conditions["sizes"]]
+    exact = [
+        _compute_exact_rounds_to_half(conditions.get("protocol", "push"), n)
+        for n in conditions["sizes"]
+    ]
     exponent = estimates.exponent(conditions["sizes"], [Estimate(t, 1e-9) for t in exact])
     added = estimates.slope(
         [math.log2(n) for n in conditions["sizes"]], [Estimate(t, 0) for t in exact]
@@ -126,24 +129,27 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     for form in CHAINS:
         protocol = stand_in.get(form, form)
         findings += CLAIM.each(dissemination(tables, protocol), partial(assess, form))
-        arms = _concurrent_multicasts.arms(tables, protocol)
-        several += CLAIM.each(arms, partial(_exactly, _concurrent_multicasts.PART, form))
-    findings += several if stand_in else [*several, *_without_form(tables)]
+        arms = _concurrent_multicasts.select_arms(tables, protocol)
+        several += CLAIM.each(
+            arms, partial(_compare_with_exact_chain, _concurrent_multicasts.PART, form)
+        )
+    findings += several if stand_in else [*several, *_report_missing_forms(tables)]
     missing = [part for part in CLAIM.parts if part not in {each.part for each in findings}]
     missing = [part for part in missing if part not in (BOUND, target_check.CHECK) or not findings]
     because = "no runs in synchronous rounds, with one contact a round"
     return findings + CLAIM.not_run(*missing, because=because)
 
 
-def _without_form(tables: Sequence[RunTables]) -> list[Finding]:
-    """The title says "in every form", so it lacks a verdict if only some forms ran."""
+def _report_missing_forms(tables: Sequence[RunTables]) -> list[Finding]:
+    """Returns a skipped finding if only some of push, pull and push-pull ran, because the claim's
+    title says "in every form"."""
     arms = {form: dissemination(tables, form) for form in CHAINS}
     absent = [form for form in CHAINS if not arms[form]]
     ran = next((arm for form in CHAINS for arm in arms[form]), None)
     if not (absent and ran):
         return []
     assumed, here = "push, pull and push_pull all run", f"no runs of {' or '.join(absent)}"
-    return [_size_series.outside(CLAIM, FORM, ran, assumed, here)]
+    return [_size_series.report_unmet_assumption(CLAIM, FORM, ran, assumed, here)]
 
 
 def assess(form: str, arm: Arm) -> list[Finding]:
@@ -155,8 +161,8 @@ def assess(form: str, arm: Arm) -> list[Finding]:
         CLAIM.finding(
             FORM, arm, **grown.report(predicted[FORM], "exponent of the rounds to half in N")
         ),
-        _exactly(EXACT, form, arm),
-        _fastest(arm, predicted[FASTEST]),
+        _compare_with_exact_chain(EXACT, form, arm),
+        _assess_rounds_per_doubling(arm, predicted[FASTEST]),
     ]
     if form == "push":
         fast = sum(int((t < math.log2(n / 2) - LATE).sum()) for n, t in times.items())
@@ -173,20 +179,29 @@ def assess(form: str, arm: Arm) -> list[Finding]:
     return findings
 
 
-def _exactly(part: str, form: str, arm: Arm) -> Finding:
-    """The mean number of rounds over that of the exact chain."""
+def _compare_with_exact_chain(part: str, form: str, arm: Arm) -> Finding:
+    """Returns the finding on the mean rounds to half of the nodes, divided by the exact chain's."""
     means = {n: rules.mean_of(arm, HALF, n) for n in arm.sizes}
-    ratios = {f"N={n}": each.scaled(1 / _exact(form, n)) for n, each in means.items()}
+    ratios = {
+        f"N={n}": each.scaled(1 / _compute_exact_rounds_to_half(form, n))
+        for n, each in means.items()
+    }
     unit = "mean rounds to half, over the exact chain's"
     y = "rounds to half of the hosts"
-    rounds = curve(y, means, "predicted: exact mean", partial(_exact, form), name=arm.protocol)
+    rounds = curve(
+        y,
+        means,
+        "predicted: exact mean",
+        partial(_compute_exact_rounds_to_half, form),
+        name=arm.protocol,
+    )
     return CLAIM.compared(
         part, [arm], ratios, predicted=1.0, unit=unit, curves=(rounds,) if part == EXACT else ()
     )
 
 
-def _fastest(arm: Arm, predicted: float) -> Finding:
-    """What each doubling of the group adds to the mean."""
+def _assess_rounds_per_doubling(arm: Arm, predicted: float) -> Finding:
+    """Returns the finding on how many rounds each doubling of the group adds to the mean time."""
     means = [rules.mean_of(arm, HALF, n) for n in arm.sizes]
     unfinished = ("a run ended before it reached half of the nodes",)
     return CLAIM.finding(
@@ -201,5 +216,5 @@ def _fastest(arm: Arm, predicted: float) -> Finding:
 
 
 @lru_cache(maxsize=64)
-def _exact(form: str, nodes: int) -> float:
+def _compute_exact_rounds_to_half(form: str, nodes: int) -> float:
     return mean(CHAINS[form](nodes, replacement=True).rounds_to_half())

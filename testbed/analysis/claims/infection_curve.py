@@ -92,17 +92,18 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
 
 
 def assess(arm: Arm) -> list[Finding]:
+    """Returns the findings on how fast the infection goes from 10% to 50%, and from 50% to 90%."""
     findings = []
     for part, span in SPANS.items():
-        ratios = {f"N={n}": _took(arm, n, span) for n in arm.sizes if n >= FROM}
+        ratios = {f"N={n}": _estimate_span_ratio(arm, n, span) for n in arm.sizes if n >= FROM}
         unit = f"periods from {span[0]:.0%} to {span[1]:.0%} of the nodes, over ln 9 / b"
         findings.append(CLAIM.compared(part, [arm], ratios, predicted=1.0, unit=unit))
     return findings
 
 
-def _took(arm: Arm, nodes: int, span: tuple[float, float]) -> Estimate:
-    """The mean number of periods from one share of the nodes to another, over that of the logistic
-    curve."""
+def _estimate_span_ratio(arm: Arm, nodes: int, span: tuple[float, float]) -> Estimate:
+    """Returns the mean time in which the infected share crosses `span`, divided by the logistic
+    curve's ln 9 / b."""
     times = arm.curves(nodes)
     if len(times) < 2:
         return Estimate(math.nan, math.nan)

@@ -62,10 +62,10 @@ CLAIM = Claim(
 
 def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
     """The middle of the bounds on the rounds. The finding has the bounds themselves."""
-    return {ADDRESSES: _middle(IPV4)}
+    return {ADDRESSES: _compute_midpoint_of_bounds(IPV4)}
 
 
-def _middle(nodes: int) -> float:
+def _compute_midpoint_of_bounds(nodes: int) -> float:
     return sum(push_rounds_bounds(nodes)) / 2
 
 
@@ -74,7 +74,13 @@ def model(engines: ModelSampler, table: Mapping[int, float] = TABLE) -> list[Fin
     sizes = dict.fromkeys(2**power for power in range(8, 33, 8))
     means, y = sizes | {IPV4: estimates.mean(rounds)}, "rounds until all hosts have the multicast"
     curves = (
-        curve(y, means, "predicted: about log2 N + ln N", _middle, name="push, b = 1"),
+        curve(
+            y,
+            means,
+            "predicted: about log2 N + ln N",
+            _compute_midpoint_of_bounds,
+            name="push, b = 1",
+        ),
         curve(y, sizes, "the lecture's figure: log2 N", math.log2),
     )
     return [
@@ -87,11 +93,12 @@ def model(engines: ModelSampler, table: Mapping[int, float] = TABLE) -> list[Fin
             runs=len(rounds),
             curves=curves,
             notes=(
-                f"by arithmetic, the lecture's {FIGURES} are within {_error(table):.2%} of log2 N",
+                f"by arithmetic, the lecture's {FIGURES} are within "
+                f"{_max_relative_error(table):.2%} of log2 N",
             ),
         ),
     ]
 
 
-def _error(table: Mapping[int, float]) -> float:
+def _max_relative_error(table: Mapping[int, float]) -> float:
     return max(abs(math.log2(n) - figure) / figure for n, figure in table.items())

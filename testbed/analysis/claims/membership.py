@@ -56,7 +56,7 @@ _ONE_OF_EACH = assume.Assumption(
 
 
 def _outlasts_death(cell: Conditions) -> bool:
-    """A round is a second here."""
+    """Whether a run goes on for 45 s after each kill. A round is assumed to last a second."""
     length_s = cell.run.sending_s() + min(cell.run.linger_rounds, cell.run.horizon_rounds)
     kills = (fault for fault in cell.faults if fault.kind == "kill")
     starts_s = (kill.at_round if kill.at_s is None else kill.at_s for kill in kills)
@@ -142,22 +142,25 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         arm for name in names for arm in proportions.arms(tables, name) if _has_deaths(arm)
     ]
     findings = proportions.findings(
-        *(CLAIM, KNOWN, with_deaths, _known),
+        *(CLAIM, KNOWN, with_deaths, _is_death_known_to_all),
         predicted=1.0,
         unit="share of the runs in which all members know of the death",
     )
     findings += [
-        _false_alarms(arm) for arm in with_deaths if (arm.healthy["nodes"] >= FROM).sum() > 1
+        _assess_false_alarms(arm) for arm in with_deaths if (arm.healthy["nodes"] >= FROM).sum() > 1
     ]
     for part, name in zip((CONSTANT, LINEAR), names, strict=True):
-        findings += [_load(part, arm) for arm in loads(tables, name) if len(arm.sizes) > 1]
+        findings += [
+            _assess_load_growth(part, arm) for arm in loads(tables, name) if len(arm.sizes) > 1
+        ]
     missing = [part for part in CLAIM.parts if part not in {finding.part for finding in findings}]
     because = "no runs of several sizes in which a member dies; `testbed run membership` makes them"
     return [*findings, *CLAIM.not_run(*missing, because=because)]
 
 
 def loads(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
-    """The arms of a protocol, with a row for each count of the core router."""
+    """Returns a protocol's arms in which a member is killed, with a row for each count of the core
+    router."""
     frames = [selection.arm_rows(metrics.per_batch(t), t, i) for i, t in enumerate(tables)]
     return [
         arm
@@ -170,12 +173,13 @@ def _has_deaths(arm: Arm) -> bool:
     return bool(arm.healthy["seconds_to_conviction"].notna().any())
 
 
-def _known(runs: pd.DataFrame) -> pd.Series[bool]:
+def _is_death_known_to_all(runs: pd.DataFrame) -> pd.Series[bool]:
     return runs["seconds_to_conviction"] < math.inf
 
 
-def _false_alarms(arm: Arm) -> Finding:
-    """How often members take another one for dead that is not, in all runs together."""
+def _assess_false_alarms(arm: Arm) -> Finding:
+    """Returns the finding on how often a member takes a living one for dead, in all runs with at
+    least `FROM` members."""
     runs = arm.healthy[arm.healthy["nodes"] >= FROM]
     pairs = runs["nodes"] * (runs["nodes"] - 1)
     return CLAIM.finding(
@@ -188,7 +192,7 @@ def _false_alarms(arm: Arm) -> Finding:
     )
 
 
-def _load(part: str, arm: Arm) -> Finding:
+def _assess_load_growth(part: str, arm: Arm) -> Finding:
     """Judges how the load of a member grows with the group."""
     blocks = arm.blocks(least=2)
     if blocks:

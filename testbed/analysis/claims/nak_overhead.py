@@ -28,7 +28,7 @@ from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules, selection, srm_arms
 from testbed.analysis.verdicts._curves import curve
 from testbed.analysis.verdicts._each_size import report_deliveries
-from testbed.analysis.verdicts._size_series import too_few_sizes
+from testbed.analysis.verdicts._size_series import list_size_blocks
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler
 from testbed.analysis.verdicts.selection import Arm
@@ -253,20 +253,21 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
 
 
 def assess_sizes(arm: Arm) -> Finding:
-    """Requests for packets that all receivers lost, over the formula."""
+    """Returns the finding on the requests for a packet that all receivers lost, divided by the
+    formula's, at each size."""
     c2 = float(arm.options["c2"])
     formula = {n: srm_star.requests(n, c2) for n in arm.sizes}
     unit = "first requests over 1 + (G-1)/C2 - C2^-(G-1)"
-    return _each_size(SIZED, arm, "requests", formula, unit)
+    return _assess_ratio_at_each_size(SIZED, arm, "requests", formula, unit)
 
 
 def assess_provoked(arm: Arm) -> Finding:
-    """The share of the multicasts that some node requests, over the probability that some node lost
-    it."""
+    """Returns the finding on the share of the multicasts that some node requests, divided by the
+    probability that some node lost a multicast."""
     formula = {n: srm_star.provoked(n, float(arm.conditions["loss_ratio"])) for n in arm.sizes}
     heard = {n: arm.values("heard", n) for n in arm.sizes}
     words = ", ".join(f"N={n}: {each.mean():.1f}" for n, each in heard.items() if len(each))
-    return _each_size(
+    return _assess_ratio_at_each_size(
         PROVOKED,
         arm,
         "asked",
@@ -277,27 +278,31 @@ def assess_provoked(arm: Arm) -> Finding:
 
 
 def assess_heard(arm: Arm) -> Finding:
-    """The members that hear a request or a repair, over those that a multicast reaches."""
+    """Returns the finding on how many members receive a request or a repair, divided by the number
+    that a multicast reaches."""
     sent = replace(arm, rows=arm.rows.dropna(subset="listeners"))
     reached = 1 - float(arm.conditions["loss_ratio"])
     formula = {n: reached * (n - 1) for n in arm.sizes}
-    return _each_size(HEARD, sent, "listeners", formula, "members that hear one over (1-p)(N-1)")
+    return _assess_ratio_at_each_size(
+        HEARD, sent, "listeners", formula, "members that hear one over (1-p)(N-1)"
+    )
 
 
 def assess_spoken(arm: Arm) -> Finding:
-    """The requests and repairs for a multicast, over those of the independent reference."""
+    """Returns the finding on the requests and repairs that arrive for a multicast, divided by those
+    of the independent reference."""
     loss_ratio = float(arm.conditions["loss_ratio"])
     if loss_ratio == 1:
         return CLAIM.finding(SPOKEN, arm, blocks=("every packet is lost; lower loss_ratio",))
     formula = {
-        n: (1 - loss_ratio) * (n - 1) * mean_messages(n, loss_ratio, _timers(arm.options, n))
+        n: (1 - loss_ratio) * (n - 1) * mean_messages(n, loss_ratio, _make_timers(arm.options, n))
         for n in arm.sizes
     }
     unit = "requests and repairs that arrive, over the reference"
-    return _each_size(SPOKEN, arm, "heard", formula, unit)
+    return _assess_ratio_at_each_size(SPOKEN, arm, "heard", formula, unit)
 
 
-def _timers(options: Mapping[str, Any], nodes: int) -> Timers:
+def _make_timers(options: Mapping[str, Any], nodes: int) -> Timers:
     options = {**asdict(SrmOptions()), **options}  # a replacement may have fewer
     timers = Timers(*(float(options[name]) for name in Timers._fields))
     if options["log_repair"]:
@@ -306,16 +311,17 @@ def _timers(options: Mapping[str, Any], nodes: int) -> Timers:
 
 
 def assess_source(arm: Arm) -> Finding:
-    """Status messages that the source receives, over the number that designated receivers should
-    leave to it."""
+    """Returns the finding on the status messages that RMTP's source receives, divided by the number
+    that designated receivers should leave to it."""
     subnets, kept = int(arm.conditions["subnets"]), 1 - float(arm.conditions["loss_ratio"])
     formula = {n: kept * (n / subnets - 1 + subnets - 1) for n in arm.sizes}
     unit = "status messages at the source over those of its subnet and of the other subnets' heads"
-    return _each_size(SOURCE, arm, "source_status_per_message", formula, unit)
+    return _assess_ratio_at_each_size(SOURCE, arm, "source_status_per_message", formula, unit)
 
 
 def assess_repairs(arm: Arm) -> Finding:
-    """Who sends again what nodes miss, in all runs together."""
+    """Returns the finding on the share of the repairs that come from the nearest designated
+    receiver."""
     shares = arm.healthy["designated_repairs"].dropna()
     blocks = arm.blocks() or (() if len(shares) > 1 else ("nothing was lost, so nothing repaired",))
     if blocks:
@@ -325,18 +331,18 @@ def assess_repairs(arm: Arm) -> Finding:
 
 
 def assess_arrives(arm: Arm) -> Finding:
-    """Whether repairs bring every multicast to every member, in all runs together."""
+    """Returns the finding on whether repairs bring every multicast to every member."""
     if blocks := arm.blocks(LEAST[ARRIVES]):
         return CLAIM.finding(ARRIVES, arm, blocks=blocks)
     return CLAIM.finding(ARRIVES, arm, **report_deliveries(arm))
 
 
-def _each_size(
+def _assess_ratio_at_each_size(
     part: str, arm: Arm, column: str, formula: Mapping[int, float], unit: str, *notes: str
 ) -> Finding:
-    """The means over the formula, which must lie within the margin at every size
-    (intersection-union test)."""
-    blocks = (*arm.blocks(), *too_few_sizes(arm, sizes=3, span=4))
+    """Returns the finding on a column's mean divided by the formula. That ratio must lie within the
+    margin at every size (intersection-union test)."""
+    blocks = (*arm.blocks(), *list_size_blocks(arm, sizes=3, span=4))
     if blocks:
         return CLAIM.finding(part, arm, blocks=blocks)
     margin = CLAIM.parts[part].margin
@@ -356,8 +362,9 @@ def _each_size(
 
 
 def assess_growth(part: str, arm: Arm, column: str) -> Finding:
-    """The exponent in N of the messages that the whole network sends for a multicast."""
-    blocks = (*arm.blocks(LEAST[part]), *too_few_sizes(arm, sizes=3, span=8))
+    """Returns the finding on the exponent in N of the control messages that the whole network sends
+    for a multicast."""
+    blocks = (*arm.blocks(LEAST[part]), *list_size_blocks(arm, sizes=3, span=8))
     if blocks:
         return CLAIM.finding(part, arm, blocks=blocks)
     predicted = predict({**arm.conditions, "sizes": arm.sizes})[part]

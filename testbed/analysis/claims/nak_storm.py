@@ -136,13 +136,14 @@ CLAIM = Claim(
 
 
 def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
-    """All as ratios to their formulas."""
+    """Returns 1 for the parts that are ratios to their formulas, and for `RUN_BACKOFF` the share of
+    the requests that backoff leaves."""
     return {**dict.fromkeys(CLAIM.parts, 1.0), RUN_BACKOFF: relieved(max(conditions["sizes"]))}
 
 
 def relieved(group: int, until: float = 60.0) -> float:
-    """The number of requests with backoff over that without, from the second backoff until the
-    repair.
+    """Returns the number of requests with backoff over that without, from the second backoff until
+    the repair.
 
     With backoff, window number i begins at C1 2^i, ends at (C1 + C2) 2^i, and has 1 + (G-1)/(C2
     2^i) requests. Without backoff a new window begins every C1 + C2 delays. relieved(16) = 0.047
@@ -197,36 +198,42 @@ def alike(arm: Arm, other: Arm, but: str) -> bool:
 
 
 def assess_storm(arm: Arm) -> Finding:
-    """Without randomness: all receivers ask within one delay."""
-    ratios = {n: estimates.mean(arm.values("peak", n) / (n - 1)) for n in _judged(arm)}
-    return _finding(RUN_STORM, arm, ratios, "most requests within one delay, over G-1")
+    """Returns the finding on whether all receivers ask within one delay if timers are not
+    random."""
+    ratios = {
+        n: estimates.mean(arm.values("peak", n) / (n - 1)) for n in _list_judgeable_sizes(arm)
+    }
+    return _make_ratio_finding(RUN_STORM, arm, ratios, "most requests within one delay, over G-1")
 
 
 def assess_spread(arm: Arm) -> Finding:
-    """With randomness: a share of 1/C2 of the receivers asks within one delay, and one more."""
+    """Returns the finding on whether random timers lower the peak of the requests to 1 +
+    (G-1)/C2."""
     ratios = {
         n: estimates.mean(arm.values("peak", n)).scaled(1 / srm_star.requests(n, C2))
-        for n in _judged(arm)
+        for n in _list_judgeable_sizes(arm)
     }
-    return _finding(RUN_SPREAD, arm, ratios, "most requests within one delay, over 1 + (G-1)/C2")
+    return _make_ratio_finding(
+        RUN_SPREAD, arm, ratios, "most requests within one delay, over 1 + (G-1)/C2"
+    )
 
 
 def assess_delay(arm: Arm) -> Finding:
-    """The time from the notice of a loss to the first request, minus C1, in distances. C1 is
-    subtracted because it is most of the delay: if C2/G were wrong by half, the whole delay would
-    only change by 4%.
-    """
+    """Returns the finding on the time from the notice of a loss to the first request, minus C1, in
+    one-way delays. C1 is subtracted because it is most of the delay: if C2/G were wrong by half,
+    the whole delay would only change by 4%."""
     c1, c2 = (float(arm.options[name]) for name in ("c1", "c2"))
-    beyond = {n: (arm.values("delay", n) - c1) * n / c2 for n in _judged(arm)}
+    beyond = {n: (arm.values("delay", n) - c1) * n / c2 for n in _list_judgeable_sizes(arm)}
     pooled = estimates.mean(np.concatenate(list(beyond.values()))) if beyond else None
     ratios = {n: estimates.mean(values) for n, values in beyond.items()}
-    return _finding(RUN_DELAY, arm, ratios, "delay beyond C1 over C2/G", pooled=pooled)
+    return _make_ratio_finding(RUN_DELAY, arm, ratios, "delay beyond C1 over C2/G", pooled=pooled)
 
 
 def assess_pair(part: str, arm: Arm, other: Arm) -> Finding:
-    """The effect of a switch, which is on in `arm` and off in `other`."""
+    """Returns the finding on the effect of suppression or backoff, which is on in `arm` and off in
+    `other`."""
     ratios = {}
-    for n in set(_judged(arm)) & set(_judged(other)):
+    for n in set(_list_judgeable_sizes(arm)) & set(_list_judgeable_sizes(other)):
         if part == RUN_SUPPRESSION:
             above, below = other.values("requests", n), arm.values("requests", n)
             formula = srm_star.requests(n, C2) / (n - 1)
@@ -237,15 +244,15 @@ def assess_pair(part: str, arm: Arm, other: Arm) -> Finding:
     unit = "requests with backoff over those without, from the second on"
     if part == RUN_SUPPRESSION:
         unit = "requests without suppression over those with it, over the formula"
-    return _finding(part, arm, ratios, unit, blocks=other.blocks())
+    return _make_ratio_finding(part, arm, ratios, unit, blocks=other.blocks())
 
 
-def _judged(arm: Arm) -> list[int]:
-    """The sizes of an arm with enough losses; empty if the arm must not be judged."""
+def _list_judgeable_sizes(arm: Arm) -> list[int]:
+    """Returns the sizes of an arm, or none if the arm must not be judged."""
     return [] if arm.blocks() else arm.sizes
 
 
-def _finding(
+def _make_ratio_finding(
     part: str,
     arm: Arm,
     ratios: Mapping[int, Estimate],
@@ -253,11 +260,12 @@ def _finding(
     blocks: tuple[str, ...] = (),
     pooled: Estimate | None = None,
 ) -> Finding:
-    """`pooled` is the value to judge for all sizes together; None means their geometric mean."""
+    """Returns the finding on ratios by size. `pooled` is the value to judge for all sizes together;
+    None means their geometric mean."""
     blocks = (*arm.blocks(), *blocks)
     if blocks or not ratios:
         return CLAIM.finding(part, arm, blocks=blocks or ("no sizes in common",))
-    pooled = _pooled(list(ratios.values())) if pooled is None else pooled
+    pooled = _pool_ratios(list(ratios.values())) if pooled is None else pooled
     return CLAIM.finding(
         part,
         arm,
@@ -269,7 +277,7 @@ def _finding(
     )
 
 
-def _pooled(ratios: list[Estimate]) -> Estimate:
+def _pool_ratios(ratios: list[Estimate]) -> Estimate:
     return ratios[0] if len(ratios) == 1 else rules.pooled_ratio(ratios)
 
 

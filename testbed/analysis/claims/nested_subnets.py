@@ -33,11 +33,11 @@ PROTOCOL = "topology_aware"
 def _has_branches(cell: Conditions) -> bool:
     graph = cell.graph
     tree = graph.cores == {graph.core.name} and graph.follows_tree
-    return tree and not graph.subnets_of(graph.core.name) and _branches(cell) > 1
+    return tree and not graph.subnets_of(graph.core.name) and _count_branches(cell) > 1
 
 
-def _branches(cell: Conditions) -> int:
-    """The number of routers directly below the core that have hosts below them."""
+def _count_branches(cell: Conditions) -> int:
+    """Returns the number of routers directly below the core that have hosts below them."""
     graph = cell.graph
     return sum(bool(graph.below(router.name)) for router in graph.children(graph.core.name))
 
@@ -102,19 +102,20 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     arms = selection.saturated(tables, stand_in.get(PROTOCOL, PROTOCOL))
     because = "no saturated run of topology_aware"
-    return CLAIM.each(arms, _with_branches) or CLAIM.not_run(LOAD, because=because)
+    return CLAIM.each(arms, _assess_with_branch_count) or CLAIM.not_run(LOAD, because=because)
 
 
-def _with_branches(arm: Arm) -> Finding:
-    return assess(replace(arm, rows=arm.rows.assign(branches=_branches(arm.cells[0]))))
+def _assess_with_branch_count(arm: Arm) -> Finding:
+    return assess(replace(arm, rows=arm.rows.assign(branches=_count_branches(arm.cells[0]))))
 
 
 def assess(arm: Arm) -> Finding:
-    """The load within the margin of m b at every size (intersection-union)."""
+    """Returns the finding on whether the core carries b packets a round for each of its branches,
+    at every size (intersection-union)."""
     branches, margin = int(arm.rows["branches"].iloc[0]), CLAIM.parts[LOAD].margin
     sent = dict.fromkeys(arm.sizes, branches * float(arm.conditions["fan_out"]))
     expected = _predicted_load.core_by_size(arm, NESTED) if arm.cells else sent
-    if blocks := _predicted_load.blocks(arm, expected):
+    if blocks := _predicted_load.list_blocks(arm, expected):
         return CLAIM.finding(LOAD, arm, blocks=blocks)
     lossy = not all(math.isclose(expected[n], sent[n]) for n in sent)
     formula = f"{branches} b{', less the loss before the core' if lossy else ''}"

@@ -112,7 +112,8 @@ CLAIM = Claim(
 
 
 def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
-    """The values for large groups in continuous time. Findings have those for their sizes."""
+    """Returns each part's value for large groups in continuous time. Findings have the values for
+    their own sizes."""
     return {REACH: 1.0, HALVED: 1.0, RELIABILITY: 2.0}
 
 
@@ -130,8 +131,8 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
 
 
 def unharmed(failed: Arm, arms: Sequence[Arm], loss_ratio: float = 0.0) -> Arm | None:
-    """The arm with the same conditions in which no node fails, and this share of the packets is
-    lost."""
+    """Returns the arm with the same conditions in which no node fails, and this share of the
+    packets is lost."""
     return _fault_tolerance.find_counterpart(failed, arms, faults="", loss_ratio=loss_ratio)
 
 
@@ -146,46 +147,49 @@ def assess(failed: Arm, lossy: Arm | None, clean: Arm | None) -> list[Finding]:
     if lossy is None or clean is None:
         because = "no runs without dead nodes, with and without 50% loss"
         return findings + CLAIM.not_run(HALVED, RELIABILITY, because=because)
-    factors = _halved(failed, lossy), _reliability(failed, clean)
+    factors = (
+        _compare_with_half_size(failed, lossy),
+        _assess_rounds_at_equal_reliability(failed, clean),
+    )
     return findings + [_fault_tolerance.skip_if_network_dominates(each, failed) for each in factors]
 
 
-def _halved(failed: Arm, lossy: Arm) -> Finding:
+def _compare_with_half_size(failed: Arm, lossy: Arm) -> Finding:
     sizes = [n for n in failed.sizes if n // 2 in lossy.sizes]
     if not sizes:
-        return _without_half_size(failed)
+        return _report_missing_half_size(failed)
     ratios = {
         f"N={n}": estimates.ratio(rules.mean_time(failed, n), rules.mean_time(lossy, n // 2))
         for n in sizes
     }
     expected = {
-        f"N={n}": _fault_tolerance.expected_time(failed, n, crashed=n // 2).value
-        / _fault_tolerance.expected_time(lossy, n // 2).value
+        f"N={n}": _fault_tolerance.predict_time_to_all(failed, n, crashed=n // 2).value
+        / _fault_tolerance.predict_time_to_all(lossy, n // 2).value
         for n in sizes
     }
     unit = "mean T over that of N/2 nodes at 50% loss"
     return CLAIM.compared(HALVED, [failed, lossy], ratios, unit=unit, expected=expected)
 
 
-def _without_half_size(failed: Arm) -> Finding:
-    """The finding if no group of half the size ran. A network of a single size has no such group,
-    so its status follows the other parts."""
+def _report_missing_half_size(failed: Arm) -> Finding:
+    """Returns the finding if no group of half the size ran. A network of a single size has no such
+    group, so its status follows the other parts."""
     if len(failed.sizes) == 1:
         why = "one size cannot be compared with a group of half the size"
         return CLAIM.finding(HALVED, failed, skipped=why, shown=why)
     assumed, here = "one size is half of another", f"{', '.join(map(str, failed.sizes))} hosts"
-    return _size_series.outside(CLAIM, HALVED, failed, assumed, here)
+    return _size_series.report_unmet_assumption(CLAIM, HALVED, failed, assumed, here)
 
 
-def _reliability(failed: Arm, clean: Arm) -> Finding:
+def _assess_rounds_at_equal_reliability(failed: Arm, clean: Arm) -> Finding:
     sizes = [n for n in failed.sizes if n in clean.sizes]
     ratios = {
         f"N={n}": estimates.ratio(rounds_until(LEFT / 2, failed, n), rounds_until(LEFT, clean, n))
         for n in sizes
     }
     expected = {
-        f"N={n}": _fault_tolerance.expected_rounds_until(LEFT / 2, failed, n, crashed=n // 2)
-        / _fault_tolerance.expected_rounds_until(LEFT, clean, n)
+        f"N={n}": _fault_tolerance.predict_rounds_until(LEFT / 2, failed, n, crashed=n // 2)
+        / _fault_tolerance.predict_rounds_until(LEFT, clean, n)
         for n in sizes
     }
     unit = "rounds until 1/N of the nodes is missing, over those without failures"

@@ -114,9 +114,19 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     findings = []
     for part, protocol, measure, unit in (
-        (REPAIR, FLOOD, _late, "share of the survivors that get the last multicasts"),
+        (
+            REPAIR,
+            FLOOD,
+            _get_final_delivery_ratio,
+            "share of the survivors that get the last multicasts",
+        ),
         (TREE, PLUMTREE, copies, "copies of a multicast that a node gets"),
-        (ARRIVES, PLUMTREE, _late, "share of the survivors that get the last multicasts"),
+        (
+            ARRIVES,
+            PLUMTREE,
+            _get_final_delivery_ratio,
+            "share of the survivors that get the last multicasts",
+        ),
     ):
         arms = [
             arm
@@ -126,7 +136,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         arms, outside = CLAIM.split(arms, part)
         findings += outside
         for group in selection.alike(arms, but=("kill nodes",)):
-            arm = _together(group)
+            arm = _merge_arms(group)
             if len(arm.healthy) > 1:
                 findings.append(
                     CLAIM.finding(
@@ -136,21 +146,22 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
                         measured=estimates.mean(measure(arm.healthy)),
                         unit=unit,
                         blocks=arm.blocks(),
-                        notes=(_each(group, measure),),
+                        notes=(_describe_means(group, measure),),
                     )
                 )
     missing = [part for part in (REPAIR, TREE, ARRIVES) if all(f.part != part for f in findings)]
     because = "no runs in which a share of the nodes dies before the first multicast"
     findings += CLAIM.not_run(*missing, because=because)
     for part, (protocol, loss) in UNDER_LOSS.items():
-        findings += _under_loss(
+        findings += _assess_deliveries_under_loss(
             part, proportions.arms(tables, stand_in.get(protocol, protocol)), loss
         )
     return findings
 
 
-def _under_loss(part: str, arms: Sequence[Arm], loss: float) -> list[Finding]:
-    """The share of the deliveries in streams with this loss ratio and no faults."""
+def _assess_deliveries_under_loss(part: str, arms: Sequence[Arm], loss: float) -> list[Finding]:
+    """Returns a finding on the delivery ratio of each arm of streams on lossy links. `loss` is the
+    ratio that the part assumes."""
     findings = []
     for arm in arms:
         if arm.meets(assume.NO_LOSS_ON_LINKS) or arm.rows["kind"].iloc[0] != "stream":
@@ -165,8 +176,8 @@ def _under_loss(part: str, arms: Sequence[Arm], loss: float) -> list[Finding]:
 
 
 def deaths(arm: Arm) -> float | None:
-    """The share of the nodes that die before the first multicast of a stream, or None if no such
-    fault was planned."""
+    """Returns the share of the nodes that die before the first multicast of a stream, or None if no
+    such fault was planned."""
     if len(arm.faults) != 1 or arm.rows["kind"].iloc[0] != "stream":
         return None
     fault = arm.faults[0]
@@ -181,11 +192,11 @@ def copies(runs: pd.DataFrame) -> pd.Series[float]:
     return 1 + runs["duplicates_per_message"] / delivered
 
 
-def _late(runs: pd.DataFrame) -> pd.Series[float]:
+def _get_final_delivery_ratio(runs: pd.DataFrame) -> pd.Series[float]:
     return runs["final_delivery_ratio"]
 
 
-def _together(arms: Sequence[Arm]) -> Arm:
+def _merge_arms(arms: Sequence[Arm]) -> Arm:
     """Joins the runs with all shares of dead nodes in one arm."""
     killed = [deaths(arm) for arm in arms]
     conditions = {**arms[0].conditions, "faults": f"kill {', '.join(map(str, killed))} at_round 0"}
@@ -193,7 +204,7 @@ def _together(arms: Sequence[Arm]) -> Arm:
     return replace(arms[0], rows=rows, conditions=conditions)
 
 
-def _each(arms: Sequence[Arm], measure: Measure) -> str:
-    """The mean for each share of dead nodes."""
+def _describe_means(arms: Sequence[Arm], measure: Measure) -> str:
+    """Returns a note with the measure's mean for each share of dead nodes."""
     means = {deaths(arm): measure(arm.healthy).mean() for arm in arms if len(arm.healthy)}
     return ", ".join(f"{share:.0%} dead: {mean:.3f}" for share, mean in means.items())

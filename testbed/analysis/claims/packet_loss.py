@@ -156,14 +156,15 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     findings = [
         finding
         for alike in selection.alike(arms, but=("fan_out", "loss_ratio", "network"))
-        for finding in _with_achieved_loss(assess(alike, quick=quick), tables, alike)
+        for finding in _add_achieved_loss(assess(alike, quick=quick), tables, alike)
     ]
     because = "no runs of push that spread for ever, with and without 50% loss on every path"
     return findings + outside or CLAIM.not_run(RELIABILITY, because=because)
 
 
 def model(engines: ModelSampler) -> list[Finding]:
-    """Synchronous rounds with fan-out 1, and 2 under loss."""
+    """Judges samples of synchronous rounds: fan-out 1 with and without loss, and fan-out 2 with
+    it."""
     few, many = dict.fromkeys(SIZES, GROWTH_RUNS), {NODES: RUNS}
     lossy, clean, doubled = (
         engines.arm(runs, fan_out=b, loss_ratio=loss)
@@ -182,38 +183,40 @@ def assess(arms: Sequence[Arm], *, quick: bool = False) -> list[Finding]:
     clean = {arm.conditions["fan_out"]: arm for arm in arms if not arm.conditions["loss_ratio"]}
     lossy = {arm.conditions["fan_out"]: arm for arm in arms if arm.conditions["loss_ratio"]}
     both = [b for b in sorted(clean) if b in lossy]
-    both = [b for b in both if _fault_tolerance.share_network(lossy[b], clean[b])]
+    both = [b for b in both if _fault_tolerance.have_same_network(lossy[b], clean[b])]
     if not both:
         return []
     b = both[0]
     pair = lossy[b], clean[b]
     findings = [
-        _growth(lossy[b]),
-        _factor(RELIABILITY, "rounds until one node is missing, over those without", pair),
-        _factor(TIME, "mean T over that without loss, over theory's factor", pair),
+        _assess_time_growth(lossy[b]),
+        _assess_factor(RELIABILITY, "rounds until one node is missing, over those without", pair),
+        _assess_factor(TIME, "mean T over that without loss, over theory's factor", pair),
     ]
     if 2 * b in lossy:
         unit = "mean T at 2b and 50% loss over that at b without"
-        findings.append(_factor(HALVED, unit, (lossy[2 * b], clean[b])))
+        findings.append(_assess_factor(HALVED, unit, (lossy[2 * b], clean[b])))
     if quick:
         findings += CLAIM.skipped(MESSAGES, because="its margin needs more runs than --quick makes")
     elif "sends_to_last_infection" in lossy[b].rows:
         unit = "messages to the last infection, over those without"
-        findings.append(_factor(MESSAGES, unit, *((lossy[each], clean[each]) for each in both)))
+        findings.append(
+            _assess_factor(MESSAGES, unit, *((lossy[each], clean[each]) for each in both))
+        )
     return findings
 
 
-def _growth(lossy: Arm) -> Finding:
+def _assess_time_growth(lossy: Arm) -> Finding:
     if not lossy.meets(*assume.LOSS_RATIO_ONLY):
-        return CLAIM.finding(FORM, lossy, **_predicted_time.growth(lossy, UNIFORM))
+        return CLAIM.finding(FORM, lossy, **_predicted_time.report_time_growth(lossy, UNIFORM))
     predicted = predict({**_fault_tolerance.uniform_choice(lossy), "sizes": lossy.sizes})[FORM]
     return CLAIM.finding(FORM, lossy, **rules.log_growth(lossy).report(predicted))
 
 
-def _with_achieved_loss(
+def _add_achieved_loss(
     findings: Sequence[Finding], tables: Sequence[RunTables], arms: Sequence[Arm]
 ) -> list[Finding]:
-    """The findings, with the packets that the kernel dropped in the networks of these arms."""
+    """Returns the findings, with the share of the packets that the kernel dropped in these arms."""
     networks = {
         (int(place), int(boot))
         for arm in arms
@@ -239,8 +242,9 @@ def _with_achieved_loss(
     ]
 
 
-def _factor(part: str, unit: str, *pairs: tuple[Arm, Arm]) -> Finding:
-    """The ratio of two arms: its geometric mean over sizes and pairs."""
+def _assess_factor(part: str, unit: str, *pairs: tuple[Arm, Arm]) -> Finding:
+    """Returns the finding on the ratio of a part's measure between the two arms of each pair, as a
+    geometric mean over sizes and pairs."""
     cases = [
         (over, under, nodes)
         for over, under in pairs
@@ -250,7 +254,9 @@ def _factor(part: str, unit: str, *pairs: tuple[Arm, Arm]) -> Finding:
         largest = max(nodes for *_, nodes in cases)
         if largest < _MIN_HOSTS:
             assumed = f"there are {_MIN_HOSTS} hosts or more, so that one missing host is few"
-            return _size_series.outside(CLAIM, part, pairs[0][0], assumed, f"{largest} hosts")
+            return _size_series.report_unmet_assumption(
+                CLAIM, part, pairs[0][0], assumed, f"{largest} hosts"
+            )
         cases = [case for case in cases if case[-1] >= min(FROM, largest)]
     ratios = {
         f"b={over.conditions['fan_out']} N={nodes}": estimates.ratio(
@@ -270,34 +276,37 @@ def _factor(part: str, unit: str, *pairs: tuple[Arm, Arm]) -> Finding:
 def expected_rounds_until(
     left: float, nodes: int, conditions: Mapping[str, Any], crashed: int = 0
 ) -> float:
-    """The prediction for `rounds_until`, if `loss_ratio` is the only impairment."""
+    """Returns the predicted rounds until `left` nodes are missing on average, if `loss_ratio` is
+    the only impairment."""
     missing = rules.expected_missing(nodes, conditions, PERIODS, crashed)
     return _fault_tolerance.interpolate_rounds(left, missing)
 
 
 def rounds_until(left: float, arm: Arm, nodes: int) -> Estimate:
-    """Periods until this number of nodes is missing on average."""
+    """Returns the measured rounds until `left` nodes are missing on average."""
     return infection_curves.time_until(
         infection_curves.missing(arm.curves(nodes), PERIODS), PERIODS, left
     )
 
 
-def _messages(arm: Arm, nodes: int) -> Estimate:
+def _estimate_sends(arm: Arm, nodes: int) -> Estimate:
     return rules.mean_of(arm, "sends_to_last_infection", nodes)
 
 
-def _time_over_theory(arm: Arm, nodes: int) -> Estimate:
-    return estimates.ratio(rules.mean_time(arm, nodes), _fault_tolerance.expected_time(arm, nodes))
+def _estimate_time_ratio_to_theory(arm: Arm, nodes: int) -> Estimate:
+    return estimates.ratio(
+        rules.mean_time(arm, nodes), _fault_tolerance.predict_time_to_all(arm, nodes)
+    )
 
 
 MEASURES: dict[str, Callable[[Arm, int], Estimate]] = {
     HALVED: rules.mean_time,
     RELIABILITY: partial(rounds_until, LEFT),
-    MESSAGES: _messages,
-    TIME: _time_over_theory,
+    MESSAGES: _estimate_sends,
+    TIME: _estimate_time_ratio_to_theory,
 }
 _THEORY: dict[str, Callable[[Arm, int], float]] = {
-    HALVED: lambda arm, nodes: _fault_tolerance.expected_time(arm, nodes).value,
-    RELIABILITY: partial(_fault_tolerance.expected_rounds_until, LEFT),
+    HALVED: lambda arm, nodes: _fault_tolerance.predict_time_to_all(arm, nodes).value,
+    RELIABILITY: partial(_fault_tolerance.predict_rounds_until, LEFT),
 }
 """The expected measures of the parts whose factor depends on the size."""

@@ -98,8 +98,8 @@ CLAIM = Claim(
 
 
 def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
-    """The share in between at the largest size, as a mean over the numbers of rounds in the
-    experiment; and a ratio of 1."""
+    """Returns the exact share of the multicasts that reach neither almost none nor almost all, at
+    the largest size and as a mean over `ROUNDS`. The check's prediction is a ratio of 1."""
     shares = [
         between(
             pbcast.delivered(
@@ -116,7 +116,7 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 
 def between(by_number: Floats) -> float:
-    """The sum over all numbers of nodes that are neither almost none nor almost all."""
+    """Returns the sum of a histogram's entries from the share `FEW` to `MOST` of the nodes."""
     numbers = np.arange(len(by_number))
     nodes = len(by_number) - 1
     return float(by_number[(numbers >= FEW * nodes) & (numbers <= MOST * nodes)].sum())
@@ -136,15 +136,15 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         ]
         findings += outside
         if selected:
-            findings += _findings(protocol, evidence, selected)
+            findings += _assess_histograms(protocol, evidence, selected)
     because = f"no runs of {protocol} in step; `testbed validate {CLAIM.id}` makes them"
     return findings or CLAIM.not_run(*CLAIM.parts, because=because)
 
 
-def _findings(
+def _assess_histograms(
     protocol: str, evidence: str, histograms: Sequence[tuple[RunTables, Histogram]]
 ) -> list[Finding]:
-    """Both findings, for cells on hosts or for simulated ones."""
+    """Returns the findings on both parts, for cells on hosts or for simulated ones."""
     cells = [cell for _, cell in histograms]
     blocks = {
         text: None
@@ -152,7 +152,7 @@ def _findings(
         for text in Arm(protocol, {}, arm_rows(cell.runs, one, 0)).blocks()
     }
     frame: dict[str, Any] = {
-        "conditions": _stated(protocol, cells) | {"evidence": evidence},
+        "conditions": _merge_conditions(protocol, cells) | {"evidence": evidence},
         "evidence": evidence,
         "runs": sum(len(cell.runs) for cell in cells),
         "voided": int(sum(cell.runs["voided"].sum() for cell in cells)),
@@ -161,7 +161,7 @@ def _findings(
         return [CLAIM.finding(part, blocks=tuple(blocks), **frame) for part in CLAIM.parts]
     total = sum(cell.multicasts for cell in cells)
     share = Proportion(sum(round(between(cell.counts.astype(float))) for cell in cells), total)
-    means = rules.pooled_ratio([_mean(cell) for cell in cells])
+    means = rules.pooled_ratio([_estimate_mean_ratio(cell) for cell in cells])
     worst = min(cells, key=lambda cell: cell.p)
     p_differ = min(1.0, len(cells) * worst.p)
     at = f"{worst.cell['options']['buffer_rounds']} rounds, N={worst.nodes}"
@@ -189,15 +189,15 @@ def _findings(
     ]
 
 
-def _mean(cell: Histogram) -> estimates.Estimate:
-    """The mean number reached over that of the exact law."""
+def _estimate_mean_ratio(cell: Histogram) -> estimates.Estimate:
+    """Returns the mean number of nodes reached, divided by the exact distribution's mean."""
     numbers = np.arange(cell.nodes + 1)
     reached = estimates.mean(np.repeat(numbers, cell.counts))
     return reached.scaled(1 / float(numbers @ cell.exact))
 
 
-def _stated(protocol: str, cells: Sequence[Histogram]) -> dict[str, Any]:
-    """The conditions of the cells. If a condition differs between cells, it is a list."""
+def _merge_conditions(protocol: str, cells: Sequence[Histogram]) -> dict[str, Any]:
+    """Returns the conditions of the cells. If a condition differs between cells, it is a list."""
     of_each: dict[str, list[Any]] = {
         "topology": [cell.cell["topology"] for cell in cells],
         "timing": [cell.cell["timing"] for cell in cells],

@@ -92,15 +92,15 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
 
 
 def model(engines: ModelSampler) -> list[Finding]:
-    """More than one call in a round, which tells p^(k+1) from p^(2k)."""
+    """Judges samples with 2 and 3 calls in a round, which tell p^(k+1) from p^(2k)."""
     return [assess(engines.arm(RUNS, PROTOCOL, fan_out=k)) for k in CALLS]
 
 
 def assess(arm: Arm) -> Finding:
-    """The finding on all sizes of an arm together."""
+    """Returns the finding on the exponent of the recurrence, for all sizes of an arm together."""
     k = int(arm.conditions["fan_out"])
     blocks = arm.blocks()
-    steps = pd.concat([_steps(arm, n) for n in arm.sizes])
+    steps = pd.concat([_tabulate_rounds(arm, n) for n in arm.sizes])
     if not blocks and steps["run"].nunique() < 2:
         blocks = (f"no rounds that begin with {LEAST} uninfected nodes or more",)
     if blocks:
@@ -109,20 +109,21 @@ def assess(arm: Arm) -> Finding:
         RECURRENCE,
         arm,
         predicted=1.0,
-        measured=_exponent(steps).scaled(1 / (k + 1)),
+        measured=_estimate_exponent(steps).scaled(1 / (k + 1)),
         each_size={
-            f"N={nodes}": _exponent(rounds).scaled(1 / (k + 1))
+            f"N={nodes}": _estimate_exponent(rounds).scaled(1 / (k + 1))
             for nodes, rounds in steps.groupby("nodes")
             if rounds["run"].nunique() >= LEAST_RUNS
         },
         unit="exponent of p, over k + 1",
         notes=(f"{len(steps)} rounds",),
-        curves=(_recurrence_curve(steps, k),),
+        curves=(_make_recurrence_curve(steps, k),),
     )
 
 
-def _recurrence_curve(steps: pd.DataFrame, k: int) -> Curve:
-    """The rounds of the largest size, grouped by their uninfected share in steps of 0.1."""
+def _make_recurrence_curve(steps: pd.DataFrame, k: int) -> Curve:
+    """Returns the curve of the uninfected share after a round over that before it. It has the
+    rounds of the largest size, grouped in steps of 0.1."""
     nodes = int(steps["nodes"].max())
     shares = steps.loc[steps["nodes"] == nodes, ["before", "after"]] / nodes
     groups = [rows for _, rows in shares.groupby(shares["before"].round(1)) if len(rows) > 2]
@@ -137,9 +138,9 @@ def _recurrence_curve(steps: pd.DataFrame, k: int) -> Curve:
     )
 
 
-def _steps(arm: Arm, nodes: int) -> pd.DataFrame:
-    """A row for each round: its run, the number of uninfected nodes `before` and `after` it, and
-    the `chance` that such a node asks another one."""
+def _tabulate_rounds(arm: Arm, nodes: int) -> pd.DataFrame:
+    """Returns a row for each round: its run, the number of uninfected nodes `before` and `after`
+    it, and the `chance` that an uninfected node asks another uninfected one."""
     left = infection_curves.missing(arm.curves(nodes), BETWEEN)
     run, at = np.nonzero(left[:, :-1] >= LEAST)
     before, after = left[run, at], left[run, at + 1]
@@ -148,16 +149,17 @@ def _steps(arm: Arm, nodes: int) -> pd.DataFrame:
     return pd.DataFrame(columns).assign(nodes=nodes)
 
 
-def _exponent(steps: pd.DataFrame) -> Estimate:
-    """1 + the a that solves sum(after) = sum(before * chance^a), its error by scores of runs."""
+def _estimate_exponent(steps: pd.DataFrame) -> Estimate:
+    """Returns the exponent 1 + a of the recurrence, where a solves sum(after) = sum(before *
+    chance^a). Its error comes from the scatter between runs."""
     before, after, chance = (steps[name] for name in ("before", "after", "chance"))
 
-    def excess(a: float) -> float:
+    def sum_residuals(a: float) -> float:
         return float((after - before * chance**a).sum())
 
-    if excess(MOST) < 0:  # nearly all nodes at once, so the exponent is larger still
+    if sum_residuals(MOST) < 0:  # nearly all nodes at once, so the exponent is larger still
         return Estimate(1 + MOST, 0.0)
-    a = float(scipy.optimize.brentq(excess, -1.0, MOST))
+    a = float(scipy.optimize.brentq(sum_residuals, -1.0, MOST))
     left = before * chance**a
     scores = (after - left).groupby([steps["nodes"], steps["run"]]).sum()
     slope = float((left * np.log(chance)).sum())

@@ -103,44 +103,51 @@ CLAIM = Claim(
 
 
 def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
-    """Slopes over their formulas; the ratio to push at 128 nodes, by the exact chains."""
+    """Returns 1 for the parts that are ratios to their formulas, and for `FASTER` the exact ratio
+    of pull to push at 128 nodes."""
     return {FORM: 1.0, RUNS_FORM: 1.0, FASTER: 0.49, LOSSY: 1.0}
 
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     pulls, pushes = (dissemination(tables, stand_in.get(name, name)) for name in PROTOCOLS)
     pulls, outside = CLAIM.split(pulls)
-    findings = [assess(pull, push) for pull in pulls for push in pushes if _comparable(pull, push)]
+    findings = [
+        assess(pull, push) for pull in pulls for push in pushes if _are_comparable(pull, push)
+    ]
     findings += CLAIM.each(pulls, assess_form, RUNS_FORM) + outside
     because = "no runs of pull and push in synchronous rounds"
     return findings or CLAIM.not_run(FASTER, RUNS_FORM, because=because)
 
 
-def _comparable(pull: Arm, push: Arm) -> bool:
-    """Whether they differ only in the protocol, and in options that only one of them has."""
+def _are_comparable(pull: Arm, push: Arm) -> bool:
+    """Whether two arms differ only in the protocol, and in options that only one of them has."""
     lacking = {name: None for name, value in pull.conditions.items() if value is None}
     return pull.matches(replace(push, conditions={**push.conditions, **lacking}))
 
 
 def assess_form(pull: Arm) -> Finding:
-    """The second half in runs of the protocol against that of the exact chain."""
+    """Returns the finding on the rounds from half of the nodes to all, divided by the exact
+    chain's."""
     ratios = {
-        f"N={n}": _second_half(pull, n).scaled(1 / _exact(n)) for n in pull.sizes if n >= FROM
+        f"N={n}": _estimate_second_half(pull, n).scaled(1 / _compute_exact_second_half(n))
+        for n in pull.sizes
+        if n >= FROM
     }
     unit = "rounds from half to all, over the exact chain's"
     return CLAIM.compared(RUNS_FORM, [pull], ratios, predicted=1.0, unit=unit)
 
 
 @lru_cache(maxsize=32)
-def _exact(nodes: int, fan_out: int = 1, *, push: bool = False) -> float:
+def _compute_exact_second_half(nodes: int, fan_out: int = 1, *, push: bool = False) -> float:
     chain = (push_chain if push else pull_chain)(nodes, fan_out, replacement=True)
     return mean(chain.rounds_to_all()) - mean(chain.rounds_to_half())
 
 
 def assess(pull: Arm, push: Arm) -> Finding:
-    """The second half of pull against that of push, at the sizes of both."""
+    """Returns the finding on the rounds from half of the nodes to all, by pull over by push, at the
+    sizes that both arms have."""
     ratios = {
-        f"N={n}": estimates.ratio(_second_half(pull, n), _second_half(push, n))
+        f"N={n}": estimates.ratio(_estimate_second_half(pull, n), _estimate_second_half(push, n))
         for n in pull.sizes
         if n in push.sizes
     }
@@ -149,51 +156,60 @@ def assess(pull: Arm, push: Arm) -> Finding:
     predicted = math.nan
     if max(sizes, default=0) <= LARGEST:
         predicted = rules.geometric_mean(
-            [_exact(n, b, push=False) / _exact(n, b, push=True) for n in sizes]
+            [
+                _compute_exact_second_half(n, b, push=False)
+                / _compute_exact_second_half(n, b, push=True)
+                for n in sizes
+            ]
         )
-    curves = _curve(pull, sizes, push=False), _curve(push, sizes, push=True)
+    curves = (
+        _make_second_half_curve(pull, sizes, push=False),
+        _make_second_half_curve(push, sizes, push=True),
+    )
     return CLAIM.compared(
         FASTER, [pull, push], ratios, predicted=predicted, unit=unit, curves=curves
     )
 
 
-def _curve(arm: Arm, sizes: Sequence[int], *, push: bool) -> Curve:
+def _make_second_half_curve(arm: Arm, sizes: Sequence[int], *, push: bool) -> Curve:
     return curve(
         _ROUNDS,
-        {n: _second_half(arm, n) for n in sizes},
+        {n: _estimate_second_half(arm, n) for n in sizes},
         "predicted: exact mean",
         lambda n: (
-            _exact(n, int(arm.conditions["fan_out"] or 1), push=push) if n <= LARGEST else math.nan
+            _compute_exact_second_half(n, int(arm.conditions["fan_out"] or 1), push=push)
+            if n <= LARGEST
+            else math.nan
         ),
         name=arm.protocol,
     )
 
 
-def _second_half(arm: Arm, nodes: int) -> Estimate:
-    """The mean number of rounds from half of the nodes to all, measured in each run; nan for fewer
-    than two runs."""
+def _estimate_second_half(arm: Arm, nodes: int) -> Estimate:
+    """Returns the mean number of rounds from half of the nodes to all, measured in each run; nan
+    for fewer than two runs."""
     times = arm.values("rounds_to_all", nodes) - arm.values("rounds_to_half", nodes)
     return estimates.mean(times) if len(times) > 1 else Estimate(math.nan, math.nan)
 
 
 def model(engines: ModelSampler) -> list[Finding]:
-    return [_form(engines), _lossy(engines)]
+    return [_assess_log_log_growth(engines), _assess_growth_under_loss(engines)]
 
 
-def _form(engines: ModelSampler) -> Finding:
-    tails = {n: _tail(engines, RUNS, n, "pull") for n in SIZES}
-    lead = _lead(tails)
+def _assess_log_log_growth(engines: ModelSampler) -> Finding:
+    tails = {n: _sample_second_half(engines, RUNS, n, "pull") for n in SIZES}
+    lead = _compute_log_log_aic_lead(tails)
     stated = conditions("pull", sizes=list(SIZES))
     doubt = "these runs do not tell log log N from log N"
     return CLAIM.modelled(
         FORM,
         stated,
-        _slope(tails, _log_log),
+        _fit_slope(tails, _log_log),
         predicted=predict(stated)[FORM],
         unit="rounds of the second half per log2 ln N",
         runs=engines.runs(RUNS) * len(SIZES),
         doubts=() if lead > rules.DELTA_AIC else (doubt,),
-        notes=(f"log log N beats log N by dAIC {lead:.0f}", _words(tails)),
+        notes=(f"log log N beats log N by dAIC {lead:.0f}", _describe_means(tails)),
         curves=(curve(_ROUNDS, tails, "log2 ln N: predicts the slope", _log_log, name="pull"),),
     )
 
@@ -202,36 +218,36 @@ def _log_log(nodes: int) -> float:
     return math.log2(math.log(nodes))
 
 
-def _lossy(engines: ModelSampler) -> Finding:
-    tails = {n: _tail(engines, LOSSY_RUNS, n, "pull", LOSS) for n in SIZES}
+def _assess_growth_under_loss(engines: ModelSampler) -> Finding:
+    tails = {n: _sample_second_half(engines, LOSSY_RUNS, n, "pull", LOSS) for n in SIZES}
     floor = -1 / math.log2(1 - answered(LOSS, 2))
     return CLAIM.modelled(
         LOSSY,
         conditions("pull", loss_ratio=LOSS, legs=2, sizes=list(SIZES)),
-        _slope(tails, math.log2).scaled(1 / floor),
+        _fit_slope(tails, math.log2).scaled(1 / floor),
         predicted=1.0,
         unit=f"rounds per doubling of N, over {floor:.2f}",
         runs=engines.runs(LOSSY_RUNS) * len(SIZES),
-        notes=(_words(tails),),
+        notes=(_describe_means(tails),),
     )
 
 
-def _tail(
+def _sample_second_half(
     engines: ModelSampler, runs: int, nodes: int, protocol: str, loss_ratio: float = 0.0
 ) -> Estimate:
-    """The mean number of rounds from half of the nodes to all, measured in each run."""
+    """Returns the mean rounds from half of the nodes to all, in samples of the model."""
     drawn = engines.rounds(runs, nodes=nodes, protocol=protocol, loss_ratio=loss_ratio)
     return estimates.mean(drawn.rounds_to_all - drawn.rounds_to_half)
 
 
-def _slope(tails: Mapping[int, Estimate], of: Any) -> Estimate:
+def _fit_slope(tails: Mapping[int, Estimate], of: Any) -> Estimate:
     return estimates.slope([of(n) for n in tails], list(tails.values()))
 
 
-def _lead(tails: Mapping[int, Estimate]) -> float:
+def _compute_log_log_aic_lead(tails: Mapping[int, Estimate]) -> float:
     laws = growth_fit.fit(list(tails), list(tails.values()))
     return float(np.clip(laws["log N"].aic - laws["log log N"].aic, -9999, 9999))
 
 
-def _words(tails: Mapping[int, Estimate]) -> str:
+def _describe_means(tails: Mapping[int, Estimate]) -> str:
     return ", ".join(f"N=2^{round(math.log2(n))}: {t.value:.2f}" for n, t in tails.items())

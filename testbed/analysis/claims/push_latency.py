@@ -138,7 +138,7 @@ def reference_time(nodes: int, conditions: Mapping[str, Any]) -> Estimate:
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     protocol = stand_in.get(PROTOCOL, PROTOCOL)
-    arms = _larger_sizes.series(CLAIM, FORM, tables, protocol)
+    arms = _larger_sizes.select_series(CLAIM, FORM, tables, protocol)
     if protocol in user_protocols.protocols(tables):
         findings = CLAIM.each(arms, lambda arm: growth_of(user_protocols.like_push(arm)))
     else:
@@ -147,7 +147,8 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
 
 
 def model(engines: ModelSampler) -> list[Finding]:
-    """The growth in synchronous rounds with b = 1, in groups that no protocol object can run in."""
+    """Judges the growth in samples of synchronous rounds with b = 1, for groups that are too large
+    for the protocol's own code."""
     times = {
         n: estimates.mean(engines.rounds(runs, nodes=n).rounds_to_all) for n, runs in SIZES.items()
     }
@@ -161,9 +162,9 @@ def model(engines: ModelSampler) -> list[Finding]:
             predicted=1.0,
             unit="rounds per ln N, over 1/ln 2 + 1",
             runs=sum(map(engines.runs, SIZES.values())),
-            doubts=(*_log_law.doubts(growth), *untold)[:1],
-            notes=tuple(_log_law.notes(growth)),
-            shown=_log_law.describe(growth, "in a model of rounds, the time"),
+            doubts=(*_log_law.list_doubts(growth), *untold)[:1],
+            notes=tuple(_log_law.list_notes(growth)),
+            shown=_log_law.describe_growth(growth, "in a model of rounds, the time"),
         )
     ]
 
@@ -172,7 +173,7 @@ def assess(arm: Arm) -> list[Finding]:
     """The findings on one arm: the claim, and its two checks."""
     form = growth_of(arm)
     blocks = form.blocks or arm.blocks()
-    checks = [_sends_check(arm, blocks), _time_check(arm, blocks)]
+    checks = [_check_sends(arm, blocks), _check_time(arm, blocks)]
     failed = tuple(
         f"{check.part} is not passed"
         for check in checks
@@ -183,18 +184,19 @@ def assess(arm: Arm) -> list[Finding]:
 
 
 def growth_of(arm: Arm) -> Finding:
-    """The claim itself: how the time grows with the size."""
-    return CLAIM.finding(FORM, arm, **_predicted_time.growth(arm, target_laws.UNIFORM))
+    """Returns the finding on whether an arm's time grows like log N."""
+    return CLAIM.finding(FORM, arm, **_predicted_time.report_time_growth(arm, target_laws.UNIFORM))
 
 
 def exponent_of(arm: Arm) -> float:
-    """The predicted exponent; nan on a network that the reference does not model."""
+    """Returns the predicted exponent of an arm's time in N; nan for one size, or on a network that
+    the reference does not model."""
     if len(arm.sizes) < 2 or not arm.meets(*_predicted_time.MODELLED):
         return math.nan
     return _predicted_time.reference_exponent(arm, target_laws.UNIFORM)
 
 
-def _sends_check(arm: Arm, blocks: tuple[str, ...]) -> Finding | None:
+def _check_sends(arm: Arm, blocks: tuple[str, ...]) -> Finding | None:
     """Compares the messages until the last infection with the coupon collector's count.
 
     That count does not hold if targets are drawn without replacement within a round.
@@ -202,7 +204,7 @@ def _sends_check(arm: Arm, blocks: tuple[str, ...]) -> Finding | None:
     if not arm.conditions["replacement"]:
         return None
     loss = float(arm.conditions["loss_ratio"])
-    return _check(
+    return _make_check_finding(
         arm,
         SENDS,
         "sends to the last infection, over (N-1) H_(N-1) / q",
@@ -215,7 +217,7 @@ def _sends_check(arm: Arm, blocks: tuple[str, ...]) -> Finding | None:
     )
 
 
-def _time_check(arm: Arm, blocks: tuple[str, ...]) -> Finding | None:
+def _check_time(arm: Arm, blocks: tuple[str, ...]) -> Finding | None:
     """Compares the times with the reference, which only models `free` timing."""
     if arm.conditions["timing"] != "free":
         return None
@@ -224,10 +226,10 @@ def _time_check(arm: Arm, blocks: tuple[str, ...]) -> Finding | None:
         "rounds_to_all",
         lambda nodes: _predicted_time.reference_time(arm, nodes, target_laws.UNIFORM),
     )
-    return _check(arm, TIME, "mean T, over the reference's", ratios, blocks)
+    return _make_check_finding(arm, TIME, "mean T, over the reference's", ratios, blocks)
 
 
-def _check(
+def _make_check_finding(
     arm: Arm, part: str, unit: str, ratios: Mapping[int, Estimate], blocks: tuple[str, ...]
 ) -> Finding:
     if set(ratios) != set(arm.sizes):

@@ -89,8 +89,8 @@ CLAIM = Claim(
 
 
 def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
-    """The exponent of C1, because the busiest host sends b messages a round; both bounds are
-    reached."""
+    """Returns C1's exponent for the busiest host, which sends b messages a round, and 1 for the two
+    ratios to a bound."""
     exponent = push_latency.predict(conditions)[push_latency.FORM]
     return {ENOUGH: exponent, WITHIN: 1.0, ALTOGETHER: 1.0}
 
@@ -107,7 +107,8 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
 
 
 def assess_enough(arm: Arm) -> Finding:
-    """How the messages of the busiest host until the last infection grow with the group."""
+    """Returns the finding on how the busiest host's messages until the last infection grow with
+    N."""
     rows = arm.rows
     sent = rows["most_sends"].where(np.isfinite(rows["rounds_to_all"]), math.inf)
     finished = replace(arm, rows=rows.assign(most_sends=sent))
@@ -118,7 +119,7 @@ def assess_enough(arm: Arm) -> Finding:
 
 
 def assess(part: str, arm: Arm, c: float) -> Finding:
-    """The host that sends most, compared with the bound for its time, in all runs of an arm."""
+    """Returns the finding on the most messages of any host in any run, over b ceil(c ln n)."""
     if outside := CLAIM.outside(part, arm):
         return outside
     sent = {n: float(arm.values(COLUMNS[part], n).max(initial=0.0)) for n in arm.sizes}

@@ -95,7 +95,7 @@ CLAIM = Claim(
 
 
 def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
-    """Slope 1 and ratios of 1."""
+    """Returns 1 for each part: the predicted slope, exponent or ratio to the formula."""
     return {part: 1.0 for part in CLAIM.parts if part != target_check.CHECK}
 
 
@@ -104,7 +104,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     findings = []
     for part, arms in (
         (CONSTANT, dissemination(tables, protocol)),
-        (_concurrent_multicasts.PART, _concurrent_multicasts.arms(tables, protocol)),
+        (_concurrent_multicasts.PART, _concurrent_multicasts.select_arms(tables, protocol)),
     ):
         judged = CLAIM.each(arms, partial(assess, part=part), part)
         because = "no runs of push_pull in synchronous rounds"
@@ -113,7 +113,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
 
 
 def assess(arm: Arm, part: str = CONSTANT) -> Finding:
-    """The mean time over the formula."""
+    """Returns the finding on the mean time, divided by log3 N + log2 ln N."""
     times = {n: rules.mean_time(arm, n) for n in arm.sizes if n >= FROM}
     ratios = {f"N={n}": time.scaled(1 / formula(n)) for n, time in times.items()}
     unit = "mean T over log3 N + log2 ln N"
@@ -124,15 +124,15 @@ def assess(arm: Arm, part: str = CONSTANT) -> Finding:
 
 
 def model(engines: ModelSampler) -> list[Finding]:
-    return [_form(engines), _terminated(engines)]
+    return [_assess_growth_in_model(engines), _assess_transmissions(engines)]
 
 
 def formula(nodes: int) -> float:
-    """log3 N + log2 ln N."""
+    """Returns the predicted rounds until all nodes are infected: log3 N + log2 ln N."""
     return math.log(nodes, 3) + math.log2(math.log(nodes))
 
 
-def _form(engines: ModelSampler) -> Finding:
+def _assess_growth_in_model(engines: ModelSampler) -> Finding:
     times = {
         n: estimates.mean(engines.rounds(RUNS, nodes=n, protocol="push_pull").rounds_to_all)
         for n in SIZES
@@ -151,9 +151,9 @@ def _form(engines: ModelSampler) -> Finding:
     )
 
 
-def _terminated(engines: ModelSampler) -> Finding:
-    """The number of transmissions until the median counter has stopped all nodes. Calls do not
-    count."""
+def _assess_transmissions(engines: ModelSampler) -> Finding:
+    """Returns the finding on how a node's transmissions grow with N, until the median counter has
+    stopped all nodes. Calls do not count."""
     outcomes = {n: engines.median(MEDIAN_RUNS, nodes=n) for n in MEDIAN_SIZES}
     logs = [estimates.mean(np.log(each.transmissions / n)) for n, each in outcomes.items()]
     growth = estimates.slope([math.log(math.log(math.log(n))) for n in MEDIAN_SIZES], logs)

@@ -97,30 +97,35 @@ CLAIM = Claim(
 
 
 def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
-    """The values at these `sizes`, from the reference and the exact chain. Their limits for large
-    groups are 1, 2 and 1."""
-    return {part: _predicted(part, conditions) for part in (FORM, CONSTANT, SYNCHRONOUS)}
+    """Returns each part's value at the `sizes` of these conditions, from the reference and the
+    exact chain. Their limits for large groups are 1, 2 and 1."""
+    return {part: _predict_part(part, conditions) for part in (FORM, CONSTANT, SYNCHRONOUS)}
 
 
-def _predicted(part: str, conditions: Mapping[str, Any]) -> float:
+def _predict_part(part: str, conditions: Mapping[str, Any]) -> float:
     fan_out, sizes = int(conditions["fan_out"]), [n for n in conditions["sizes"] if n >= FROM]
     timed = {**conditions, "timing": "sync" if part == SYNCHRONOUS else "free"}
 
-    def at_size(n: int) -> float:
+    def predict_at_size(n: int) -> float:
         if part == SYNCHRONOUS and n > LARGEST:
             return 1.0
-        times = np.array([_last_round(n, fan_out)]) if part == SYNCHRONOUS else _times(n, fan_out)
+        times = (
+            np.array([_predict_last_round(n, fan_out)])
+            if part == SYNCHRONOUS
+            else _compute_probe_times(n, fan_out)
+        )
         logs = np.log(rules.expected_missing(n, timed, times))
         if part == FORM:
             return float((logs[0] - logs[1]) / (fan_out * (times[1] - times[0])))
         exponent = float(logs[-1] + fan_out * times[-1]) / math.log(n - 1)
         return exponent / _synchronous_exponent(fan_out) if part == SYNCHRONOUS else exponent
 
-    return sum(map(at_size, sizes)) / len(sizes) if sizes else math.nan
+    return sum(map(predict_at_size, sizes)) / len(sizes) if sizes else math.nan
 
 
-def _times(nodes: int, fan_out: int) -> infection_curves.Floats:
-    """When sqrt n nodes are missing by the lecture's formula, and when one is."""
+def _compute_probe_times(nodes: int, fan_out: int) -> infection_curves.Floats:
+    """Returns the two times at which the lecture's formula leaves sqrt n nodes and one node
+    missing."""
     return np.array([1.5, 2.0]) / fan_out * math.log(nodes - 1)
 
 
@@ -128,8 +133,8 @@ def _synchronous_exponent(fan_out: int) -> float:
     return 1 + fan_out / math.log1p(fan_out)
 
 
-def _last_round(nodes: int, fan_out: int) -> int:
-    """The synchronous round after which about one node is missing."""
+def _predict_last_round(nodes: int, fan_out: int) -> int:
+    """Returns the synchronous round after which about one node is missing."""
     return round(_synchronous_exponent(fan_out) / fan_out * math.log(nodes - 1))
 
 
@@ -147,48 +152,54 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
 
 
 def assess(arm: Arm) -> list[Finding]:
-    """Form and constant, in free timing."""
+    """Returns the findings on the rate at which missing nodes fall, and on the exponent of n, for
+    an arm in free timing."""
     fan_out, sizes = int(arm.conditions["fan_out"]), [n for n in arm.sizes if n >= FROM]
     blocks = arm.blocks()
     if blocks:
         return [CLAIM.finding(part, arm, blocks=blocks) for part in (FORM, CONSTANT)]
     falls, exponents = {}, {}
     for n in sizes:
-        before, at = _times(n, fan_out).tolist()
+        before, at = _compute_probe_times(n, fan_out).tolist()
         left = infection_curves.missing(arm.curves(n), np.array([before, at]))
         falls[n] = estimates.log_contrast(left, [1.0, -1.0]).scaled(1 / (fan_out * (at - before)))
-        exponents[n] = _exponent(left[:, 1], n, fan_out * at)
+        exponents[n] = _estimate_exponent(left[:, 1], n, fan_out * at)
     return [
-        _mean(FORM, arm, falls, "fall of ln(missing) a round, over b"),
-        _mean(CONSTANT, arm, exponents, "exponent of n in the missing, at c = 0"),
+        _assess_mean_over_sizes(FORM, arm, falls, "fall of ln(missing) a round, over b"),
+        _assess_mean_over_sizes(CONSTANT, arm, exponents, "exponent of n in the missing, at c = 0"),
     ]
 
 
 def assess_synchronous(arm: Arm) -> Finding:
-    """The constant, from the round after which about one node is missing."""
+    """Returns the finding on the exponent of n in synchronous rounds. It is measured in the round
+    after which about one node is missing."""
     if blocks := arm.blocks():
         return CLAIM.finding(SYNCHRONOUS, arm, blocks=blocks)
     fan_out = int(arm.conditions["fan_out"])
     constant = _synchronous_exponent(fan_out)
     exponents = {}
     for n in [n for n in arm.sizes if n >= FROM]:
-        at = _last_round(n, fan_out)
+        at = _predict_last_round(n, fan_out)
         left = infection_curves.missing(
             arm.curves(n), np.array([at + 0.5])
         )  # a host may be late by a tenth
-        exponents[n] = _exponent(left[:, 0], n, fan_out * at).scaled(1 / constant)
-    return _mean(SYNCHRONOUS, arm, exponents, "exponent of n in the missing over 1 + b/ln(1+b)")
+        exponents[n] = _estimate_exponent(left[:, 0], n, fan_out * at).scaled(1 / constant)
+    return _assess_mean_over_sizes(
+        SYNCHRONOUS, arm, exponents, "exponent of n in the missing over 1 + b/ln(1+b)"
+    )
 
 
-def _exponent(left: infection_curves.Floats, nodes: int, sent: float) -> Estimate:
-    """The exponent of n in the mean number of missing nodes, for c = 0. To get it, the fall by e^-b
-    in each round is taken out."""
+def _estimate_exponent(left: infection_curves.Floats, nodes: int, sent: float) -> Estimate:
+    """Returns the exponent of n in the mean number of missing nodes, for c = 0. To get it, the fall
+    by e^-b in each round is taken out."""
     log = estimates.log(estimates.mean(left))
     return Estimate(log.value + sent, log.se, log.df).scaled(1 / math.log(nodes - 1))
 
 
-def _mean(part: str, arm: Arm, each: Mapping[int, Estimate], unit: str) -> Finding:
-    """A finding on the mean over the sizes."""
+def _assess_mean_over_sizes(
+    part: str, arm: Arm, each: Mapping[int, Estimate], unit: str
+) -> Finding:
+    """Returns a part's finding on the unweighted mean of the estimates for `each` size."""
     if missing := [n for n, estimate in each.items() if not math.isfinite(estimate.value)]:
         because = f"N={missing[0]}: no run left a node out at that time; more repeats"
         return CLAIM.finding(part, arm, doubts=(because,))
@@ -196,27 +207,30 @@ def _mean(part: str, arm: Arm, each: Mapping[int, Estimate], unit: str) -> Findi
     return CLAIM.finding(
         part,
         arm,
-        predicted=_predicted(part, {**arm.conditions, "sizes": arm.sizes}),
+        predicted=_predict_part(part, {**arm.conditions, "sizes": arm.sizes}),
         measured=estimates.combine([1 / len(each)] * len(each), list(each.values())),
         each_size={
             f"N={n}": estimate
             for n, estimate in each.items()
-            if low < _predicted(part, {**arm.conditions, "sizes": [n]}) < high
+            if low < _predict_part(part, {**arm.conditions, "sizes": [n]}) < high
         },
         unit=unit,
         notes=(", ".join(f"N={n}: {estimate.value:.2f}" for n, estimate in each.items()),),
-        curves=() if part == CONSTANT else (_missing_curve(arm, max(each), part == SYNCHRONOUS),),
+        curves=()
+        if part == CONSTANT
+        else (_make_missing_curve(arm, max(each), part == SYNCHRONOUS),),
     )
 
 
-def _missing_curve(arm: Arm, nodes: int, synchronous: bool) -> Curve:
-    """The missing nodes round by round, until the formula leaves e^-2 of a node."""
+def _make_missing_curve(arm: Arm, nodes: int, synchronous: bool) -> Curve:
+    """Returns the curve of the missing nodes over the rounds, until the formula leaves e^-2 of a
+    node."""
     fan_out, n = int(arm.conditions["fan_out"]), nodes - 1
     exponent = _synchronous_exponent(fan_out) if synchronous else 2
     times = np.arange(0, (exponent * math.log(n) + 2) / fan_out, 1 if synchronous else 1 / fan_out)
     left = infection_curves.missing(arm.curves(nodes), times + 0.5 * synchronous)
 
-    def formula(time: float) -> float:
+    def predict_missing(time: float) -> float:
         power = exponent - fan_out * time / math.log(n)
         return n**power if power <= 1 else math.nan
 
@@ -224,7 +238,7 @@ def _missing_curve(arm: Arm, nodes: int, synchronous: bool) -> Curve:
         f"hosts of {nodes:,} without the multicast",
         {t: estimates.mean(each) for t, each in zip(times, left.T, strict=True)},
         f"predicted: n^({exponent:.3g} - cb) after c ln n rounds",
-        formula,
+        predict_missing,
         name=f"b = {fan_out}",
         x="synchronous rounds" if synchronous else "rounds",
         log="y",

@@ -103,34 +103,39 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     arms = proportions.arms(tables, stand_in.get(GOSSIP, GOSSIP))
     gossip, outside = CLAIM.split(arms, also=(assume.at_least("nodes", 100),))
-    high = _with(gossip, p=HIGH, copies=0)
+    high = _filter_by_options(gossip, p=HIGH, copies=0)
     findings = [
-        *_almost_all(ALMOST, high),
+        *_assess_almost_all_reached(ALMOST, high),
         *proportions.findings(
-            *(CLAIM, HUMPS, _with(gossip, p=MIDDLE, copies=0), _is_between_humps),
+            *(CLAIM, HUMPS, _filter_by_options(gossip, p=MIDDLE, copies=0), _is_between_humps),
             predicted=0.0,
             unit=f"share of the runs that reach {FEW:.0%} to {MOST:.0%} of the nodes",
         ),
-        *_compared(
-            *(SAVED, high, _with(gossip, p=1.0, copies=0), "traffic"),
+        *_assess_mean_difference(
+            *(SAVED, high, _filter_by_options(gossip, p=1.0, copies=0), "traffic"),
             "broadcasts saved for each node",
             sign=-1,
         ),
     ]
     arms = proportions.arms(tables, stand_in.get(SLEEPING, SLEEPING))
     sleeping, cut_off = CLAIM.split(arms, also=(assume.watched(seconds=20),))
-    findings += _compared(
-        *(AWAKE, _with(sleeping, p=0.75, q=0.75), _with(sleeping, p=0.75, q=0.25), "reach"),
+    findings += _assess_mean_difference(
+        *(
+            AWAKE,
+            _filter_by_options(sleeping, p=0.75, q=0.75),
+            _filter_by_options(sleeping, p=0.75, q=0.25),
+            "reach",
+        ),
         "further nodes reached, as a share of all",
     )
-    findings += _almost_all(PATIENT, _with(sleeping, p=0.0))
+    findings += _assess_almost_all_reached(PATIENT, _filter_by_options(sleeping, p=0.0))
     missing = [part for part in CLAIM.parts if part not in {finding.part for finding in findings}]
     because = "no runs with these probabilities; see the experiments radio_flood and radio_sleep"
     return [*findings, *outside, *cut_off, *CLAIM.not_run(*missing, because=because)]
 
 
-def _with(arms: Sequence[Arm], **options: float) -> list[Arm]:
-    """The arms with these options."""
+def _filter_by_options(arms: Sequence[Arm], **options: float) -> list[Arm]:
+    """Returns the arms that have these options, and healthy runs."""
     return [
         arm
         for arm in arms
@@ -139,7 +144,7 @@ def _with(arms: Sequence[Arm], **options: float) -> list[Arm]:
     ]
 
 
-def _almost_all(part: str, arms: Sequence[Arm]) -> list[Finding]:
+def _assess_almost_all_reached(part: str, arms: Sequence[Arm]) -> list[Finding]:
     return proportions.findings(
         *(CLAIM, part, arms, lambda runs: runs["reach"] >= NEARLY),
         predicted=1.0,
@@ -151,7 +156,7 @@ def _is_between_humps(runs: pd.DataFrame) -> pd.Series[bool]:
     return runs["reach"].between(FEW, MOST)
 
 
-def _compared(
+def _assess_mean_difference(
     part: str,
     ones: Sequence[Arm],
     others: Sequence[Arm],
@@ -159,7 +164,8 @@ def _compared(
     unit: str,
     sign: int = 1,
 ) -> list[Finding]:
-    """By how much a mean over all runs is higher in the first arms; `sign` -1: in the others."""
+    """Returns findings on a column's mean in `ones` minus its mean in the comparable `others`. A
+    `sign` of -1 reverses the difference."""
     findings = []
     for group in proportions.by_conditions(ones):
         alike = [a for a in others if len(proportions.by_conditions([group[0], a])) == 1]

@@ -99,23 +99,25 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     killed = proportions.with_fault(tables, stand_in.get(PROTOCOL, PROTOCOL), "kill")
     arms, outside = CLAIM.split([arm for arm in killed if len(arm.healthy) > 1])
 
-    def in_one_order(runs: pd.DataFrame) -> pd.Series[bool]:
+    def have_one_order(runs: pd.DataFrame) -> pd.Series[bool]:
         return runs["different_orders"] == 1
 
     findings = proportions.findings(
-        *(CLAIM, ORDER, arms, in_one_order),
+        *(CLAIM, ORDER, arms, have_one_order),
         predicted=1.0,
         unit="share of runs in which all replicas apply one order",
     )
     back = [arm for arm in arms if not arm.healthy["faulty"].map(len).any()]
     if back:
-        findings += _replica_contents.findings(
+        findings += _replica_contents.assess_final_contents(
             CLAIM,
             APPLIED,
             tables,
             back,
-            lambda writes: [_replica_contents.checksum(_item(*each) for each in writes.items())],
-            lambda id, payload: _replica_contents.checksum([_item(id, payload)]),
+            lambda writes: [
+                _replica_contents.compute_checksum(_parse_item(*each) for each in writes.items())
+            ],
+            lambda id, payload: _replica_contents.compute_checksum([_parse_item(id, payload)]),
         )
     for arm in arms:
         part = GROWS if arm.healthy["faulty"].map(len).all() else PURGED
@@ -130,13 +132,13 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     return [*findings, *outside, *CLAIM.not_run(*missing, because=because)]
 
 
-def _item(id: MessageId, payload: bytes) -> tuple[bytes, bytes]:
+def _parse_item(id: MessageId, payload: bytes) -> tuple[bytes, bytes]:
     key, value = database_operations.read(id, payload)
     return key, value or b""
 
 
 def since_failure(tables: Sequence[RunTables], arm: Arm) -> int:
-    """The number of updates in a run after its first fault."""
+    """Returns the number of updates in a run after its first fault."""
     cell = arm.cells[0]
     run, at_s = cell.run, cell.faults[0].at_s or 0.0
     after = [n for n in range(run.messages) if n * run.interval_s >= at_s]

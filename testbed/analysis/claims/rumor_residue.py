@@ -115,8 +115,12 @@ CLAIM = Claim(
 
 
 def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
-    """All as ratios to their formulas. Only the form in cycles is not 1."""
-    in_cycles = [_exponent(Estimate(push_coin_residue(k, SITES), 0.0), k).value for k in PATIENCE]
+    """Returns each part's predicted ratio to its formula. It is 1, except for the form in
+    cycles."""
+    in_cycles = [
+        _estimate_exponent_ratio(Estimate(push_coin_residue(k, SITES), 0.0), k).value
+        for k in PATIENCE
+    ]
     ratios = {part: 1.0 for part in CLAIM.parts if part != target_check.CHECK}
     return ratios | {FORM: rules.geometric_mean(in_cycles)}
 
@@ -124,18 +128,20 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     """Judges the parts for free timing, from runs on hosts of push with feedback and coin."""
     every = dissemination(tables, stand_in.get(PROTOCOL, PROTOCOL))
-    fit, findings = CLAIM.split([arm for arm in every if _is_of_the_claim(arm)])
+    fit, findings = CLAIM.split([arm for arm in every if _has_claimed_options(arm)])
     for alike in selection.alike(fit, but=("k_counter",)):
         arms = {int(arm.options["k_counter"]): arm for arm in alike}
         if set(arms) == set(PATIENCE):
             for size in sorted(set.intersection(*({*arm.sizes} for arm in arms.values()))):
-                findings += _assess({k: arm.at_size(size) for k, arm in arms.items()}, size)
+                findings += _assess_residues(
+                    {k: arm.at_size(size) for k, arm in arms.items()}, size
+                )
     because = f"no runs of push, feedback and coin for k {PATIENCE}"
     return findings or CLAIM.not_run(FREE_FORM, FREE_CONSTANT, FREE_TRAFFIC, because=because)
 
 
-def _assess(arms: Mapping[int, Arm], size: int) -> list[Finding]:
-    """The findings on arms of one size that differ only in their patience, by that."""
+def _assess_residues(arms: Mapping[int, Arm], size: int) -> list[Finding]:
+    """Returns the findings on the residue at one size. `arms` differ only in their key, k."""
     parts = (FREE_FORM, FREE_CONSTANT, FREE_TRAFFIC)
     counts = {
         "runs": sum(arm.runs for arm in arms.values()),
@@ -148,11 +154,11 @@ def _assess(arms: Mapping[int, Arm], size: int) -> list[Finding]:
     if whole := [k for k in PATIENCE if residue[k].value <= 0]:
         because = "no run left a node out; take more nodes or runs"
         unjudged = CLAIM.not_run(FREE_FORM, FREE_TRAFFIC, because=because)
-        return [_nobody_missed(arms[whole[0]], whole[0], size), *unjudged]
+        return [_assess_zero_residue(arms[whole[0]], whole[0], size), *unjudged]
     ratios = {
-        FREE_FORM: [_exponent(residue[k], k) for k in PATIENCE],
+        FREE_FORM: [_estimate_exponent_ratio(residue[k], k) for k in PATIENCE],
         FREE_CONSTANT: [residue[k].scaled(1 / feedback_coin_residue(k)) for k in PATIENCE],
-        FREE_TRAFFIC: [_minus_log_over(residue[k], traffic[k]) for k in PATIENCE],
+        FREE_TRAFFIC: [_divide_minus_log_by_traffic(residue[k], traffic[k]) for k in PATIENCE],
     }
     words = ", ".join(f"k={k}: s = {s.value:.4f}" for k, s in residue.items())
     findings = []
@@ -165,7 +171,9 @@ def _assess(arms: Mapping[int, Arm], size: int) -> list[Finding]:
             each_size={f"k={k}": ratio for k, ratio in zip(PATIENCE, each, strict=True)},
             unit="over its formula, geometric mean over k",
             notes=(words,),
-            curves=(_curve(residue, feedback_coin_residue),) if part == FREE_CONSTANT else (),
+            curves=(_make_residue_curve(residue, feedback_coin_residue),)
+            if part == FREE_CONSTANT
+            else (),
             **counts,
         )
         options = {**finding.conditions["options"], "k_counter": PATIENCE}
@@ -173,8 +181,9 @@ def _assess(arms: Mapping[int, Arm], size: int) -> list[Finding]:
     return findings
 
 
-def _nobody_missed(arm: Arm, k: int, size: int) -> Finding:
-    """The finding if all runs with one patience reached every node. Then there is no logarithm.
+def _assess_zero_residue(arm: Arm, k: int, size: int) -> Finding:
+    """Returns the finding for a k at which all runs reached every node, so that the residue has no
+    logarithm.
 
     A residue is at most 1. So if its mean is s, a run misses a node with probability s or more.
     """
@@ -190,7 +199,7 @@ def _nobody_missed(arm: Arm, k: int, size: int) -> Finding:
     )
 
 
-def _is_of_the_claim(arm: Arm) -> bool:
+def _has_claimed_options(arm: Arm) -> bool:
     wanted = {"direction": "push", "feedback": True, "interest": "coin", "connection_limit": 0}
     asked = all(arm.options.get(name) == value for name, value in wanted.items())
     return asked and arm.options.get("k_counter") in PATIENCE
@@ -202,12 +211,12 @@ def model(engines: ModelSampler) -> list[Finding]:
     published = {row.k: row.residue for row in rows(1)}
     residue = {k: estimates.mean(outcome.residue) for k, outcome in coin.items()}
     limit = {k: push_coin_residue(k, SITES) for k in PATIENCE}
-    exponent = [_exponent(residue[k], k) for k in PATIENCE]
+    exponent = [_estimate_exponent_ratio(residue[k], k) for k in PATIENCE]
     tables = [estimates.mean(counter[k].residue).scaled(1 / published[k]) for k in PATIENCE]
     measured = {
         FORM: (exponent, "-ln s over (k+1)(1-s)", "coin"),
         CYCLES: ([residue[k].scaled(1 / limit[k]) for k in PATIENCE], "s by cycles", "coin"),
-        TRAFFIC: ([_traffic(coin[k]) for k in PATIENCE], "-ln s over m", "coin"),
+        TRAFFIC: ([_estimate_traffic_ratio(coin[k]) for k in PATIENCE], "-ln s over m", "coin"),
         TABLE: (tables, "s over table 1", "counter"),
     }
     words = ", ".join(f"k={k}: {s.value:.4f} for {limit[k]:.4f}" for k, s in residue.items())
@@ -220,19 +229,19 @@ def model(engines: ModelSampler) -> list[Finding]:
             unit=unit,
             runs=engines.runs(RUNS) * len(PATIENCE),
             notes=(words,) if part == CYCLES else (),
-            curves=(_curve(residue, limit.__getitem__),) if part == CYCLES else (),
+            curves=(_make_residue_curve(residue, limit.__getitem__),) if part == CYCLES else (),
         )
         for part, (ratios, unit, retention) in measured.items()
     ]
 
 
-def _curve(residue: Mapping[int, Estimate], theory: Callable[[int], float]) -> Curve:
+def _make_residue_curve(residue: Mapping[int, Estimate], theory: Callable[[int], float]) -> Curve:
     x = "k (a host stops with probability 1/k)"
     return curve("share of the hosts that are missed", residue, "predicted", theory, x=x, log="y")
 
 
-def _exponent(residue: Estimate, k: int) -> Estimate:
-    """-ln s / ((k+1)(1-s)), by the delta method in ln s alone: 1-s is near 1."""
+def _estimate_exponent_ratio(residue: Estimate, k: int) -> Estimate:
+    """Returns -ln s / ((k+1)(1-s)) for the residue s, with its error by the delta method."""
     value = -math.log(residue.value) / ((k + 1) * (1 - residue.value))
     slope = (1 / residue.value + math.log(residue.value) / (1 - residue.value)) / (
         (k + 1) * (1 - residue.value)
@@ -240,11 +249,13 @@ def _exponent(residue: Estimate, k: int) -> Estimate:
     return Estimate(value, abs(slope) * residue.se, residue.df)
 
 
-def _traffic(outcome: RumorOutcome) -> Estimate:
-    """-ln of the mean residue over the mean traffic."""
-    return _minus_log_over(estimates.mean(outcome.residue), estimates.mean(outcome.traffic))
+def _estimate_traffic_ratio(outcome: RumorOutcome) -> Estimate:
+    """Returns -ln s / m for the mean residue s and the mean traffic m of a sample."""
+    return _divide_minus_log_by_traffic(
+        estimates.mean(outcome.residue), estimates.mean(outcome.traffic)
+    )
 
 
-def _minus_log_over(residue: Estimate, traffic: Estimate) -> Estimate:
+def _divide_minus_log_by_traffic(residue: Estimate, traffic: Estimate) -> Estimate:
     exponent = Estimate(-math.log(residue.value), residue.se / residue.value, residue.df)
     return estimates.ratio(exponent, traffic)

@@ -28,8 +28,9 @@ PROTOCOL = "state_gossip"
 NAME_BITS = 32
 
 
-def _flips_at_rest(cell: Conditions) -> bool:
-    """All servers have the right states by then, and the run has 5 rounds left for a wrong one."""
+def _flips_after_convergence(cell: Conditions) -> bool:
+    """Whether each bit flips 5 to 15 rounds after the last update. All servers have the right
+    states by then, and the run has 5 rounds left for a wrong one."""
     round_s = cell.run.planned_round_s
     times_s = (fault.at_s or (fault.at_round or 0) * round_s for fault in cell.faults)
     return all(5 <= (at_s - cell.run.sending_s()) / round_s <= 15 for at_s in times_s)
@@ -54,7 +55,9 @@ CLAIM = Claim(
     ),
     requires=(
         assume.only_faults("flip"),
-        assume.Assumption("the bit flips 5 to 15 rounds after the last update", _flips_at_rest),
+        assume.Assumption(
+            "the bit flips 5 to 15 rounds after the last update", _flips_after_convergence
+        ),
         *assume.CLEAN_LINKS,
         assume.NEGLIGIBLE_DELAY,
         assume.at_least("linger_rounds", 20),
@@ -103,21 +106,21 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     bare = [arm for arm in arms if arm.options["checksum"] == "off"]
     checked = [arm for arm in arms if arm.options["checksum"] != "off"]
 
-    def all_misled(runs: pd.DataFrame) -> pd.Series[bool]:
+    def are_all_misled(runs: pd.DataFrame) -> pd.Series[bool]:
         return runs["misled"] == 1
 
-    def any_misled(runs: pd.DataFrame) -> pd.Series[bool]:
+    def is_any_misled(runs: pd.DataFrame) -> pd.Series[bool]:
         return runs["misled"] > 0
 
     findings = [
         *proportions.findings(
-            *(CLAIM, MISLED, bare, all_misled),
+            *(CLAIM, MISLED, bare, are_all_misled),
             predicted=1.0,
             unit="share of runs in which all servers are misled",
         ),
-        *_busy([arm for arm in bare if (arm.faults[0].bit or 0) < NAME_BITS]),
+        *_assess_traffic_after_flip([arm for arm in bare if (arm.faults[0].bit or 0) < NAME_BITS]),
         *proportions.findings(
-            *(CLAIM, CHECKED, checked, any_misled),
+            *(CLAIM, CHECKED, checked, is_any_misled),
             predicted=0.0,
             unit="share of runs in which any server is misled",
         ),
@@ -130,7 +133,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     ]
 
 
-def _busy(arms: Sequence[Arm]) -> list[Finding]:
+def _assess_traffic_after_flip(arms: Sequence[Arm]) -> list[Finding]:
     findings = []
     for arm in arms:
         limit = arm.options["news_limit"]

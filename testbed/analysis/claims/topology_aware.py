@@ -194,14 +194,17 @@ CLAIM = Claim(
 
 
 def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
-    """Packets per round, and over `sizes` the exponent of T and the slowdown, by the reference."""
+    """Returns the core's packets a round, and the reference's exponent of the time and slowdown
+    over the `sizes` of these conditions."""
     sizes = conditions["sizes"]
     load = core_packets(int(conditions["fan_out"]))
     if conditions["timing"] != "free":  # the reference draws no other
         return {_GROWTH: 0.0, LOAD: load, SPREADING: load, TIME: math.nan, SLOWDOWN: math.nan}
-    aware = {n: _reference_time(n, conditions, True) for n in sizes}
+    aware = {n: _estimate_reference_time(n, conditions, True) for n in sizes}
     larger = [n for n in sizes if n >= SLOWDOWN_FROM]
-    ratios = [estimates.ratio(aware[n], _reference_time(n, conditions, False)) for n in larger]
+    ratios = [
+        estimates.ratio(aware[n], _estimate_reference_time(n, conditions, False)) for n in larger
+    ]
     return {
         _GROWTH: 0.0,
         LOAD: load,
@@ -212,37 +215,49 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 
 def core_packets(fan_out: int) -> float:
-    """2b, whatever the size of the two subnets."""
+    """Returns the packets a round through the core of two saturated subnets: 2b, at any size."""
     return topology_aware_crossings((1, 1), fan_out)
 
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     aware, uniform = (stand_in.get(name, name) for name in (PROTOCOL, UNIFORM))
-    usual = _larger_sizes.without(tables)
-    spread, baselines = (_size_series.joined(dissemination(usual, p)) for p in (aware, uniform))
-    full = _size_series.joined(saturated(usual, aware))
-    own_load = _constant_load.highest(full) if aware in user_protocols.protocols(usual) else 0.0
+    usual = _larger_sizes.drop_larger_sizes(tables)
+    spread, baselines = (
+        _size_series.join_size_series(dissemination(usual, p)) for p in (aware, uniform)
+    )
+    full = _size_series.join_size_series(saturated(usual, aware))
+    own_load = (
+        _constant_load.find_highest_constant_load(full)
+        if aware in user_protocols.protocols(usual)
+        else 0.0
+    )
 
-    def slowdown(arm: Arm) -> Finding:
+    def compare_with_baseline(arm: Arm) -> Finding:
         stated = user_protocols.like_push(arm)
         return assess_slowdown(arm, next((b for b in baselines if b.matches(stated)), None))
 
-    def while_spreading(arm: Arm) -> Finding:
-        if arm.meets(assume.TWO_SUBNETS, assume.LOSS_AFTER_CORE) and not _sizes_without_rate(arm):
+    def assess_load_while_spreading(arm: Arm) -> Finding:
+        if arm.meets(assume.TWO_SUBNETS, assume.LOSS_AFTER_CORE) and not _list_sizes_without_rate(
+            arm
+        ):
             return assess_spreading(arm, own_load)
-        counted = (c for t in (usual, tables) for c in _size_series.joined(spreading(t, aware)))
+        counted = (
+            c for t in (usual, tables) for c in _size_series.join_size_series(spreading(t, aware))
+        )
         same = next((c for c in counted if c.cells == arm.cells), None)
-        return _counted_spreading(arm, same, own_load)
+        return _assess_spreading_from_counters(arm, same, own_load)
 
     load_growth = partial(_constant_load.assess, CLAIM, _GROWTH)
     loads = [*CLAIM.each(full, load_growth, _GROWTH), *CLAIM.each(full, assess_load, LOAD)]
     times = [
         *CLAIM.each(
-            _larger_sizes.series(CLAIM, SPREADING, tables, aware), while_spreading, SPREADING
+            _larger_sizes.select_series(CLAIM, SPREADING, tables, aware),
+            assess_load_while_spreading,
+            SPREADING,
         ),
-        *CLAIM.each(_larger_sizes.series(CLAIM, TIME, tables, aware), assess_time, TIME),
+        *CLAIM.each(_larger_sizes.select_series(CLAIM, TIME, tables, aware), assess_time, TIME),
         *_one_size.judge_reach(CLAIM, TIME, spread),
-        *CLAIM.each(spread, slowdown, SLOWDOWN),
+        *CLAIM.each(spread, compare_with_baseline, SLOWDOWN),
     ]
     because = "no run of topology_aware that spreads from one source"
     return [
@@ -251,35 +266,35 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     ]
 
 
-def _around(margin: Interval, predicted: float) -> Interval:
-    """A margin about a prediction, in the prediction's unit."""
+def _scale_margin(margin: Interval, predicted: float) -> Interval:
+    """Converts a margin for the ratio to a prediction into the prediction's unit."""
     return Interval(margin.low * predicted, margin.high * predicted)
 
 
 def assess_load(arm: Arm) -> Finding:
-    """Core packets per round near their prediction, together and at every size
-    (intersection-union)."""
+    """Returns the finding on whether the core's packets a round are near their prediction, pooled
+    and at every size (intersection-union)."""
     expected = _predicted_load.core_by_size(arm, target_laws.NESTED)
-    blocks = _predicted_load.blocks(arm, expected)
+    blocks = _predicted_load.list_blocks(arm, expected)
     if _size_series.is_registered_series(arm):
-        blocks += _size_series.too_few_sizes(arm, rules.LEAST_SPAN)
+        blocks += _size_series.list_size_blocks(arm, rules.LEAST_SPAN)
     if blocks:
         return CLAIM.finding(LOAD, arm, blocks=blocks)
     rows = _load_samples.select_measured(arm.healthy)
     watched = rows["rounds"] * rows["runs"]
     predicted = float((watched * rows["nodes"].map(expected)).sum() / watched.sum())
     predicted = round(predicted, 9)
-    margin = _around(CLAIM.parts[LOAD].margin, predicted)
-    pooled = _predicted_load.over_prediction(arm, expected).scaled(predicted)
+    margin = _scale_margin(CLAIM.parts[LOAD].margin, predicted)
+    pooled = _predicted_load.estimate_ratio_to_prediction(arm, expected).scaled(predicted)
     loads = {n: arm.core_load(n) for n in arm.sizes}
     tests = [(pooled, margin)]
-    tests += [(load, _around(EACH_SIZE, expected[n])) for n, load in loads.items()]
+    tests += [(load, _scale_margin(EACH_SIZE, expected[n])) for n, load in loads.items()]
     notes = [", ".join(f"N={n}: {load.value:.2f}" for n, load in loads.items())]
     if not arm.meets(assume.TWO_SUBNETS):
         notes.append(f"predicted: {', '.join(f'{load:.2f}' for load in expected.values())}")
         notes.append("the load is O(1) only for a fixed number of subnets, or of core branches")
     is_flat = len(loads) >= rules.LEAST_SIZES and Growth(loads).law == CONSTANT
-    place, figure, margin = _worst_load(tests, arm.sizes)
+    place, figure, margin = _find_deciding_load(tests, arm.sizes)
     predicted = round((margin.low + margin.high) / 2, 9)
     return CLAIM.finding(
         LOAD,
@@ -299,11 +314,12 @@ def assess_load(arm: Arm) -> Finding:
     )
 
 
-def _worst_load(
+def _find_deciding_load(
     tests: Sequence[tuple[Estimate, Interval]], sizes: Sequence[int]
 ) -> tuple[str, Estimate, Interval]:
-    """The place, load and margin that decide. That is the first test, on all sizes, unless a single
-    size is more surely outside its margin. Of several sure ones, the farthest decides."""
+    """Returns the label, load and margin of the test that decides. That is the first test, on all
+    sizes, unless a single size is more surely outside its margin. Of several sure ones, the
+    farthest decides."""
     places = ["over all sizes", *(f"with {n:,} hosts" for n in sizes)]
     ranks = [
         (max(load.p_outside(*margin), SURE_ALPHA), -abs(2 * load.value / sum(margin) - 1))
@@ -314,28 +330,34 @@ def _worst_load(
 
 
 def assess_spreading(arm: Arm, own_load: float = 0.0) -> Finding:
-    """While a multicast spreads, no size loads the core more than saturated rounds may.
-    `own_load` is the saturated load of a user's protocol, which may have a higher constant."""
+    """Returns the finding on whether the core's load while a multicast spreads stays within the
+    saturated load, from the senders' traces. `own_load` is the saturated load of a user's protocol,
+    which may have a higher constant."""
     column = "core_crossings_per_round"
-    rates = {n: _finite(arm, n, column) if column in arm.rows else [] for n in arm.sizes}
+    rates = {
+        n: _list_finite_values(arm, n, column) if column in arm.rows else [] for n in arm.sizes
+    }
     blocks = arm.blocks()
     if any(len(each) < 2 for each in rates.values()):
         blocks = blocks or ("too few runs with traces reached every node",)
     if blocks:
         return CLAIM.finding(SPREADING, arm, blocks=blocks)
     sent = dict.fromkeys(rates, own_load or core_packets(int(arm.conditions["fan_out"] or 0)))
-    return _below_saturation(arm, {n: estimates.mean(each) for n, each in rates.items()}, sent)
+    return _compare_with_saturation(
+        arm, {n: estimates.mean(each) for n, each in rates.items()}, sent
+    )
 
 
-def _counted_spreading(arm: Arm, counted: Arm | None, own_load: float) -> Finding:
-    """The same from the core's own counts. The senders' traces do not tell which datagrams get to
-    the core of another network, or past a loss before the core. Runs that are shorter than a round
-    have all their packets in that round."""
+def _assess_spreading_from_counters(arm: Arm, counted: Arm | None, own_load: float) -> Finding:
+    """Returns the finding on the core's load while a multicast spreads, from the core's own counts.
+    The senders' traces do not tell which datagrams get to the core of another network, or past a
+    loss before the core. Runs that are shorter than a round have all their packets in that
+    round."""
     if blocks := arm.blocks():
         return CLAIM.finding(SPREADING, arm, blocks=blocks)
     if counted is not None:
         rows = counted.healthy
-        is_short = rows["nodes"].isin(_sizes_without_rate(arm)) & (rows["runs"] > 0)
+        is_short = rows["nodes"].isin(_list_sizes_without_rate(arm)) & (rows["runs"] > 0)
         rows = rows.assign(rounds=rows["rounds"].mask(is_short & (rows["rounds"] < 1), 1.0))
         counted = replace(counted, rows=rows[is_short | rows["core_packets_per_round"].notna()])
     if counted is None or counted.sizes != arm.sizes:
@@ -343,19 +365,22 @@ def _counted_spreading(arm: Arm, counted: Arm | None, own_load: float) -> Findin
     loads = {n: counted.core_load(n) for n in arm.sizes}
     predicted = _predicted_load.core_by_size(arm, target_laws.NESTED)
     has_fan_out = arm.meets(_predicted_load.HAS_FAN_OUT)
-    return _below_saturation(arm, loads, {n: own_load or predicted[n] * has_fan_out for n in loads})
+    return _compare_with_saturation(
+        arm, loads, {n: own_load or predicted[n] * has_fan_out for n in loads}
+    )
 
 
-def _sizes_without_rate(arm: Arm) -> list[int]:
-    """The sizes whose runs last less than a round on average."""
+def _list_sizes_without_rate(arm: Arm) -> list[int]:
+    """Returns the sizes whose runs last less than a round on average."""
     return [n for n in arm.sizes if 0 in arm.values("window_rounds", n)]
 
 
-def _below_saturation(
+def _compare_with_saturation(
     arm: Arm, loads: Mapping[int, Estimate], saturation: Mapping[int, float]
 ) -> Finding:
-    """`saturation` is 0 if neither a fan-out nor a constant saturated load gives that load."""
-    margins = {n: _around(CLAIM.parts[SPREADING].margin, saturation[n]) for n in loads}
+    """Returns the finding on whether the loads stay within the saturated load, or else do not grow.
+    `saturation` is 0 if neither a fan-out nor a constant saturated load gives that load."""
+    margins = {n: _scale_margin(CLAIM.parts[SPREADING].margin, saturation[n]) for n in loads}
     if any(loads[n].value >= margins[n].high for n in loads):
         growth = Growth(loads)
         if growth.has_enough_sizes:
@@ -383,12 +408,13 @@ def _below_saturation(
 
 
 def assess_time(arm: Arm) -> Finding:
-    """The dissemination time grows like log N, by the rule of C1."""
-    return CLAIM.finding(TIME, arm, **_predicted_time.growth(arm, target_laws.NESTED))
+    """Returns the finding on whether the dissemination time grows like log N, by the rule of C1."""
+    return CLAIM.finding(TIME, arm, **_predicted_time.report_time_growth(arm, target_laws.NESTED))
 
 
 def assess_slowdown(arm: Arm, baseline: Arm | None) -> Finding:
-    """The time over that of uniform choice, pooled over the sizes, compared with the reference."""
+    """Returns the finding on the time divided by that of uniform choice. The ratio is pooled over
+    the sizes, and compared with the reference's."""
     if baseline is None:
         return CLAIM.finding(
             SLOWDOWN, arm, blocks=("not run: no runs of push under the same conditions",)
@@ -397,10 +423,12 @@ def assess_slowdown(arm: Arm, baseline: Arm | None) -> Finding:
         return outside
     if max(arm.sizes) < SLOWDOWN_FROM:
         assumed = f"there are {SLOWDOWN_FROM} hosts or more, so that the slowdown shows"
-        return _size_series.outside(CLAIM, SLOWDOWN, arm, assumed, f"{max(arm.sizes)} hosts")
+        return _size_series.report_unmet_assumption(
+            CLAIM, SLOWDOWN, arm, assumed, f"{max(arm.sizes)} hosts"
+        )
     sizes = [n for n in arm.sizes if n >= SLOWDOWN_FROM and n in baseline.sizes]
     blocks = (*arm.blocks(), *baseline.blocks())
-    pairs = {n: (_finite(arm, n), _finite(baseline, n)) for n in sizes}
+    pairs = {n: (_list_finite_values(arm, n), _list_finite_values(baseline, n)) for n in sizes}
     if not pairs or any(len(x) < 2 for pair in pairs.values() for x in pair):
         blocks = blocks or ("too few runs reached every node",)
     if blocks:
@@ -422,15 +450,15 @@ def assess_slowdown(arm: Arm, baseline: Arm | None) -> Finding:
         predicted=predicted,
         measured=pooled,
         unit=f"T over T of {baseline.protocol}, N={sizes[0]}..{sizes[-1]}",
-        margin=_around(CLAIM.parts[SLOWDOWN].margin, predicted),
+        margin=_scale_margin(CLAIM.parts[SLOWDOWN].margin, predicted),
         notes=(", ".join(f"N={n}: {r.value:.2f}" for n, r in ratios.items()),),
     )
 
 
-def _finite(arm: Arm, nodes: int, column: str = "rounds_to_all") -> list[float]:
+def _list_finite_values(arm: Arm, nodes: int, column: str = "rounds_to_all") -> list[float]:
     return [value for value in arm.values(column, nodes) if math.isfinite(value)]
 
 
-def _reference_time(nodes: int, conditions: Mapping[str, Any], aware: bool) -> Estimate:
+def _estimate_reference_time(nodes: int, conditions: Mapping[str, Any], aware: bool) -> Estimate:
     drawn = rules.reference_sample(nodes, conditions, topology_aware=aware)
     return estimates.mean(drawn.rounds_to_all)

@@ -28,7 +28,7 @@ from testbed.analysis.theory import k_ary_tree
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import selection
 from testbed.analysis.verdicts._curves import curve
-from testbed.analysis.verdicts._size_series import too_few_sizes
+from testbed.analysis.verdicts._size_series import list_size_blocks
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler
 from testbed.analysis.verdicts.selection import Arm
@@ -123,37 +123,39 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     protocol = stand_in.get(PROTOCOL, PROTOCOL)
     findings = CLAIM.each(
-        selection.arms([_rows(t, i) for i, t in enumerate(tables)], protocol), assess
+        selection.arms([_tabulate_tree_runs(t, i) for i, t in enumerate(tables)], protocol), assess
     )
     because = f"no stream of {protocol} as a K-ary tree in which a node is killed"
     return findings or CLAIM.not_run(*RUNS, because=because)
 
 
-def _rows(tables: RunTables, place: int) -> pd.DataFrame:
+def _tabulate_tree_runs(tables: RunTables, place: int) -> pd.DataFrame:
     runs = selection.arm_rows(metrics.per_run(tables), tables, place)
     runs = runs[runs["kind"] == "stream"]
     return runs.merge(cut_off_nodes.trees(tables), on="run")
 
 
 def assess(arm: Arm) -> list[Finding]:
-    """The findings from runs, on one arm."""
+    """Returns the findings on the depth, the load and the cut-off nodes in one arm's runs."""
     rows, k = arm.healthy, int(arm.options["k"])
-    blocks = arm.blocks(LEAST_RUNS) + too_few_sizes(arm, sizes=LEAST_SIZES)
+    blocks = arm.blocks(LEAST_RUNS) + list_size_blocks(arm, sizes=LEAST_SIZES)
     if (rows["multicasts"] < 1).any():
         blocks += ("nothing was sent between the kill and the first repair of the tree",)
     if blocks:
         return [CLAIM.finding(part, arm, blocks=blocks) for part in RUNS]
     hops = rows["most_hops"] - [k_ary_tree.bound(n, k) for n in rows["nodes"]]
     return [
-        _asserted(arm, DEPTH_RUNS, hops, "hops beyond ceil(log_K N)", "most_hops"),
-        _asserted(
+        _assess_worst_run(arm, DEPTH_RUNS, hops, "hops beyond ceil(log_K N)", "most_hops"),
+        _assess_worst_run(
             arm, LOAD_RUNS, rows["most_receivers"] - k, "receivers beyond K", "most_receivers"
         ),
-        _asserted(arm, CUT_RUNS, rows["wrong"], "nodes wrongly cut off or not", "cut"),
+        _assess_worst_run(arm, CUT_RUNS, rows["wrong"], "nodes wrongly cut off or not", "cut"),
     ]
 
 
-def _asserted(arm: Arm, part: str, excess: pd.Series[float], unit: str, column: str) -> Finding:
+def _assess_worst_run(
+    arm: Arm, part: str, excess: pd.Series[float], unit: str, column: str
+) -> Finding:
     measured = Estimate(float(excess.max()), 0.0)
     sizes = arm.healthy.groupby("nodes")[column].max()
     worst = {n: Estimate(float(most), 0.0) for n, most in sizes.items()}
@@ -185,8 +187,8 @@ class _Spread(NamedTuple):
     missed: int
 
 
-def _spread(nodes: int, k: int, dead: Sequence[int] = ()) -> _Spread:
-    """Runs the protocol with node 0 as the source."""
+def _simulate_multicast(nodes: int, k: int, dead: Sequence[int] = ()) -> _Spread:
+    """Passes one multicast from node 0 through the tree protocol's objects, without a network."""
     group, options, rng = (range(nodes),), TreeOptions(k=k, repair="none"), Random(0)
     members = [Tree(View(me, group, group), options, rng) for me in range(nodes)]
     waiting = deque([(0, 0, members[0].multicast(b"payload", 0.0))])
@@ -208,10 +210,13 @@ def _spread(nodes: int, k: int, dead: Sequence[int] = ()) -> _Spread:
 
 
 def model(engines: ModelSampler) -> list[Finding]:
-    trees = {(n, k): _spread(n, k) for k in ARITIES for n in SIZES}
+    trees = {(n, k): _simulate_multicast(n, k) for k in ARITIES for n in SIZES}
     deep = sum(tree.depth > k_ary_tree.bound(n, k) for (n, k), tree in trees.items())
     broad = sum(tree.most_copies > k for (_, k), tree in trees.items())
-    shares = [_spread(size, k, dead=[1]).missed * k / (size - 1) for size, k in _full()]
+    shares = [
+        _simulate_multicast(size, k, dead=[1]).missed * k / (size - 1)
+        for size, k in _list_full_trees()
+    ]
     worst = max(shares, key=lambda share: abs(share - 1))
     stated = {"protocol": "tree", "arities": list(ARITIES), "sizes": [SIZES[0], SIZES[-1]]}
     measured = {DEPTH: float(deep), LOAD: float(broad), CUT: worst}
@@ -233,6 +238,7 @@ def model(engines: ModelSampler) -> list[Finding]:
     ]
 
 
-def _full() -> list[tuple[int, int]]:
-    """Full trees of depth 2, in which every child of the root has as many nodes below it."""
+def _list_full_trees() -> list[tuple[int, int]]:
+    """Returns the size and arity of full trees of depth 2, in which all subtrees of the root are
+    equal."""
     return [(sum(k**level for level in range(3)), k) for k in ARITIES]

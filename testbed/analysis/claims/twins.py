@@ -127,7 +127,7 @@ _SAME_RECORDS = Part(
 )
 
 
-def _part(protocol: str, statistic: str) -> str:
+def _name_part(protocol: str, statistic: str) -> str:
     return f"{protocol}: {statistic}"
 
 
@@ -148,14 +148,14 @@ CLAIM = Claim(
         "a replay has the seed and the losses of its run",
     ),
     parts={
-        _part(protocol, name): Part(
+        _name_part(protocol, name): Part(
             margin=statistic.margin, reason=statistic.reason, plot="twins", check=True
         )
         for (protocol, name), statistic in _COMPARED.items()
     }
     | dict.fromkeys(_REPLAY_PARTS.values(), _REPLAY)
     | {_RECORDS: _SAME_RECORDS},
-    rests_on=(*(_part(*each) for each in _COMPARED), *_REPLAY_PARTS.values()),
+    rests_on=(*(_name_part(*each) for each in _COMPARED), *_REPLAY_PARTS.values()),
     refuted_if="this is a check. It fails if the G-test finds a difference at some size and loss "
     "that a lateness of up to 3% does not explain, at 5% over all tests together, or if a run "
     "differs from its replay with the recorded lateness, or with clock = skip in any record",
@@ -192,7 +192,7 @@ class Cell:
 
 
 def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
-    """All values are ratios to the twin."""
+    """Returns 1 for each part, because hosts and simulation should agree."""
     return dict.fromkeys(CLAIM.parts, 1.0)
 
 
@@ -200,7 +200,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     skipping = [each for each in tables if is_twins_skip(each)]
     others = [each for each in tables if not is_twins_skip(each)]
     findings = _judge_distributions(others, stand_in)
-    if records := _records_finding(skipping):
+    if records := _assess_records(skipping):
         return [*findings, records]
     # The other parts may decide without it, as on a network whose hosts cannot skip.
     leave_out = CLAIM.skipped if any(each.runs for each in findings) else CLAIM.not_run
@@ -214,16 +214,21 @@ def _judge_distributions(tables: Sequence[RunTables], stand_in: Mapping[str, str
         for protocol, _ in _COMPARED
     }
     cells = {
-        _part(protocol, name): _cells(statistic, pairs[protocol])
+        _name_part(protocol, name): _compare_cells(statistic, pairs[protocol])
         for (protocol, name), statistic in _COMPARED.items()
     }
-    cells = _adjusted(cells)
+    cells = _adjust_p_values(cells)
     findings = [
-        _finding(_part(protocol, name), statistic, pairs[protocol], cells[_part(protocol, name)])
+        _assess_statistic(
+            _name_part(protocol, name),
+            statistic,
+            pairs[protocol],
+            cells[_name_part(protocol, name)],
+        )
         for (protocol, name), statistic in _COMPARED.items()
     ]
     return findings + [
-        _replay_finding(part, dissemination(tables, stand_in.get(protocol, protocol)))
+        _assess_replays(part, dissemination(tables, stand_in.get(protocol, protocol)))
         for protocol, part in _REPLAY_PARTS.items()
     ]
 
@@ -240,12 +245,15 @@ def pairs_of(arms: Sequence[Arm]) -> list[tuple[Arm, Arm]]:
     ]
 
 
-def _cells(statistic: Statistic, pairs: Sequence[tuple[Arm, Arm]]) -> list[Cell]:
-    """A cell for each size and loss in which enough runs finished."""
+def _compare_cells(statistic: Statistic, pairs: Sequence[tuple[Arm, Arm]]) -> list[Cell]:
+    """Compares a statistic between hosts and simulation, for each size and loss in which enough
+    runs finished."""
     found = []
     for arm, twin in pairs:
         for nodes in arm.sizes:
-            mine, other = (_finite(each.values(statistic.metric, nodes)) for each in (arm, twin))
+            mine, other = (
+                _keep_finite(each.values(statistic.metric, nodes)) for each in (arm, twin)
+            )
             if min(len(mine), len(other)) >= LEAST_RUNS:
                 found.append(
                     Cell(
@@ -263,23 +271,23 @@ def _cells(statistic: Statistic, pairs: Sequence[tuple[Arm, Arm]]) -> list[Cell]
 
 
 def same(mine: Floats, other: Floats, power: int = 1) -> float:
-    """The p-value of the hypothesis that the two are equal apart from a stretch of the time. It is
-    the largest one over all allowed stretches."""
+    """Returns the p-value of the hypothesis that two samples have one distribution, apart from a
+    stretch of the time. It is the largest one over all of `STRETCH`."""
     return max(estimates.same_distribution(mine, other * (1 + s) ** power) for s in STRETCH)
 
 
-def _finite(values: Floats) -> Floats:
+def _keep_finite(values: Floats) -> Floats:
     return values[np.isfinite(values)]
 
 
-def _adjusted(cells: Mapping[str, Sequence[Cell]]) -> dict[str, list[Cell]]:
-    """Holm's procedure over the cells of all parts."""
+def _adjust_p_values(cells: Mapping[str, Sequence[Cell]]) -> dict[str, list[Cell]]:
+    """Returns the cells, with their p-values adjusted by Holm's procedure over all parts."""
     every = [cell for part in cells.values() for cell in part]
     steps = iter(estimates.holm([cell.p for cell in every], len(every), ALPHA))
     return {part: [replace(c, p=next(steps).p) for c in mine] for part, mine in cells.items()}
 
 
-def _finding(
+def _assess_statistic(
     part: str, statistic: Statistic, pairs: Sequence[tuple[Arm, Arm]], cells: Sequence[Cell]
 ) -> Finding:
     if not pairs:
@@ -290,7 +298,7 @@ def _finding(
     frame = CLAIM.finding(part, first, runs=sum(arm.runs for arm, _ in pairs))
     frame = replace(
         frame,
-        conditions=_pooled_conditions(frame, [arm for arm, _ in pairs]),
+        conditions=_pool_conditions(frame, [arm for arm, _ in pairs]),
         voided=sum(arm.voided for arm, _ in pairs),
         details=tuple(cell.row() for cell in cells),
     )
@@ -319,7 +327,7 @@ def _finding(
     )
 
 
-def _replay_finding(part: str, every_arm: Sequence[Arm]) -> Finding:
+def _assess_replays(part: str, every_arm: Sequence[Arm]) -> Finding:
     arms = [arm for arm in every_arm if "replay" in arm.rows and arm.rows["replay_rounds"].count()]
     if not arms:
         because = (
@@ -332,7 +340,7 @@ def _replay_finding(part: str, every_arm: Sequence[Arm]) -> Finding:
     timed = runs[np.isfinite(runs["rounds_to_all"])]
     differing = runs.loc[runs["replay"] == DIFFERENT, "run"].tolist()
     if differing and not blocks and len(timed) < LEAST_RUNS:
-        return _unexplained(CLAIM.finding(part, arms[0], runs=len(runs)), differing)
+        return _fail_for_differing_runs(CLAIM.finding(part, arms[0], runs=len(runs)), differing)
     if blocks or len(timed) < LEAST_RUNS:
         return CLAIM.finding(part, arms[0], blocks=blocks or (f"only {len(timed)} finished runs",))
     longer = estimates.mean(timed["rounds_to_all"] - timed["replay_rounds"])
@@ -350,11 +358,11 @@ def _replay_finding(part: str, every_arm: Sequence[Arm]) -> Finding:
             "with the recorded lateness",
         ),
     )
-    finding = replace(finding, conditions=_pooled_conditions(finding, arms))
-    return _unexplained(finding, differing) if differing else finding
+    finding = replace(finding, conditions=_pool_conditions(finding, arms))
+    return _fail_for_differing_runs(finding, differing) if differing else finding
 
 
-def _records_finding(tables: Sequence[RunTables]) -> Finding | None:
+def _assess_records(tables: Sequence[RunTables]) -> Finding | None:
     """Compares the runs of `TWINS_SKIP` on hosts with the simulated runs of the same seeds."""
     simulated = [each for each in tables if each.manifest["evidence"] == SIMULATED]
     hosts = [each for each in tables if each.manifest["evidence"] != SIMULATED]
@@ -386,19 +394,19 @@ def _records_finding(tables: Sequence[RunTables]) -> Finding | None:
     return replace(finding, p_support=1.0, p_refute=0.0, refutation=why)
 
 
-def _unexplained(finding: Finding, runs: Sequence[int]) -> Finding:
+def _fail_for_differing_runs(finding: Finding, runs: Sequence[int]) -> Finding:
     why = f"lateness does not explain {len(runs)} of the runs, such as run {runs[0]}"
     return replace(finding, p_support=1.0, p_refute=0.0, refutation=why)
 
 
-def _pooled_conditions(finding: Finding, arms: Sequence[Arm]) -> dict[str, Any]:
+def _pool_conditions(finding: Finding, arms: Sequence[Arm]) -> dict[str, Any]:
     losses = sorted({float(arm.conditions["loss_ratio"]) for arm in arms})
     return {**finding.conditions, "evidence": "emulated and simulated", "loss_ratio": losses}
 
 
 def table(verdicts: Sequence[Verdict]) -> list[list[str]]:
-    """A head, and a row for each protocol, size and loss: hosts / simulator, and the p-value for
-    equal distributions.
+    """Returns a header, and a row for each protocol, size and loss: the means on hosts and in the
+    simulator, and the p-value for equal distributions.
 
     The p-values are adjusted by Holm's procedure. Below 0.05 the two distributions differ.
     """

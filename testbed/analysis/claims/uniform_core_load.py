@@ -96,19 +96,20 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    arms = _size_series.joined(saturated(tables, stand_in.get(PROTOCOL, PROTOCOL)))
+    arms = _size_series.join_size_series(saturated(tables, stand_in.get(PROTOCOL, PROTOCOL)))
     findings = CLAIM.each(arms, assess)
     return findings or CLAIM.not_run(FORM, CONSTANT, because="no saturated run of push")
 
 
 def assess(arm: Arm) -> list[Finding]:
-    """The findings on one arm: form and constant."""
+    """Returns the findings on the growth of an arm's core load, and on its ratio to the
+    prediction."""
     formula = _predicted_load.core_by_size(arm, UNIFORM)
-    if blocks := _predicted_load.blocks(arm, formula):
+    if blocks := _predicted_load.list_blocks(arm, formula):
         return [CLAIM.finding(part, arm, blocks=blocks) for part in (FORM, CONSTANT)]
     growth = _predicted_load.measured_growth(arm)
-    form = replace(_assess_growth(arm, growth), shown=_predicted_load.describe(growth))
-    if _size_series.is_registered_series(arm) and (blocks := _size_series.too_few_sizes(arm)):
+    form = replace(_assess_growth(arm, growth), shown=_predicted_load.describe_core_load(growth))
+    if _size_series.is_registered_series(arm) and (blocks := _size_series.list_size_blocks(arm)):
         return [form, CLAIM.finding(CONSTANT, arm, blocks=blocks)]
     each = (
         f"N={n}: {load.value:.1f}, formula {formula[n]:.1f}" for n, load in growth.means.items()
@@ -118,11 +119,11 @@ def assess(arm: Arm) -> list[Finding]:
         arm,
         summary="the load is as predicted" if form.skipped else "",
         predicted=1.0,
-        measured=_predicted_load.over_prediction(arm, formula),
+        measured=_predicted_load.estimate_ratio_to_prediction(arm, formula),
         each_size={
             f"N={n}": load.scaled(1 / formula[n]) for n, load in growth.means.items() if formula[n]
         },
-        unit=f"packets per round over {_formula_name(arm)}",
+        unit=f"packets per round over {_describe_formula(arm)}",
         notes=(", ".join(each),),
         details=rules.by_size(growth.means),
     )
@@ -130,8 +131,8 @@ def assess(arm: Arm) -> list[Finding]:
 
 
 def _assess_growth(arm: Arm, growth: Growth) -> Finding:
-    """Whether the load grows in proportion to N, whatever its constant."""
-    if too_few := _size_series.without_growth(CLAIM, FORM, arm):
+    """Returns the finding on whether the load grows in proportion to N, whatever its constant."""
+    if too_few := _size_series.report_too_few_sizes(CLAIM, FORM, arm):
         return too_few
     routes = _predicted_load.predicted_growth(arm, UNIFORM)
     predicted, margin = round(routes.exponent.value, 9), CLAIM.parts[FORM].margin
@@ -139,7 +140,7 @@ def _assess_growth(arm: Arm, growth: Growth) -> Finding:
     if growth.law != LINEAR and not low < routes.larger_sizes().exponent.value < high:
         assumed = "a fixed share of the hosts is on each side of the core"
         here = f"the routes predict a load like N^{predicted:.2f}"
-        return _size_series.outside(CLAIM, FORM, arm, assumed, here)
+        return _size_series.report_unmet_assumption(CLAIM, FORM, arm, assumed, here)
     if not (margin.low < predicted < margin.high and arm.meets(*_predicted_load.LECTURES_NETWORK)):
         margin = Interval(*(predicted + bound - 1 for bound in margin))
     measured, unit = growth.exponent, "exponent of packets per round in N"
@@ -160,7 +161,7 @@ def _assess_growth(arm: Arm, growth: Growth) -> Finding:
     )
 
 
-def _formula_name(arm: Arm) -> str:
+def _describe_formula(arm: Arm) -> str:
     if not arm.meets(*_predicted_load.LECTURES_NETWORK):
         return "the prediction from routes and losses"
     lossy = any(reaching_core(arm, nodes) < 1 for nodes in arm.sizes)
@@ -168,7 +169,7 @@ def _formula_name(arm: Arm) -> str:
 
 
 def load(arm: Arm, nodes: int) -> Estimate:
-    """Core packets per round and multicast of one size."""
+    """Returns the measured packets through the core in a round of one multicast, at one size."""
     return arm.core_load(nodes)
 
 
@@ -177,6 +178,6 @@ def expected_load(arm: Arm, nodes: int) -> float:
 
 
 def reaching_core(arm: Arm, nodes: int) -> float:
-    """The share of the packets between the two subnets that is not lost before the core. Both
-    subnets send equally many."""
+    """Returns the share of the packets between the two subnets that is not lost before the core.
+    Both subnets send equally many."""
     return fmean(arm.cell(nodes).reaching_core) if arm.cells else 1.0

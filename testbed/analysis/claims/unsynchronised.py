@@ -91,7 +91,8 @@ CLAIM = Claim(
 
 
 def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
-    """The values at these `sizes`, from the reference and the exact chain."""
+    """Returns each part's value at the `sizes` of these conditions, from the reference and the
+    exact chain."""
     sizes = conditions["sizes"]
     free = [rules.expected_time(n, {**conditions, "timing": "free"}) for n in sizes]
     ratios = [
@@ -113,6 +114,8 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
 
 
 def assess(arm: Arm) -> list[Finding]:
+    """Returns the findings on an arm's growth, on its time compared with synchronous rounds, and on
+    its messages."""
     predicted = predict({**arm.conditions, "sizes": arm.sizes})
     synchronous = {**arm.conditions, "timing": "sync"}
     times = {
@@ -137,19 +140,19 @@ def assess(arm: Arm) -> list[Finding]:
                 ratios,
                 predicted=predicted[part],
                 unit=unit,
-                curves=_curves(arm) if part == PERIODS else (),
+                curves=_make_time_curves(arm) if part == PERIODS else (),
             )
             for part, (unit, ratios) in shown.items()
         ),
     ]
 
 
-def _curves(arm: Arm) -> tuple[Curve, ...]:
-    def expected(timing: str) -> Callable[[int], float]:
+def _make_time_curves(arm: Arm) -> tuple[Curve, ...]:
+    def make_predictor(timing: str) -> Callable[[int], float]:
         return lambda n: rules.expected_time(n, {**arm.conditions, "timing": timing}).value
 
     y, times = rules.ROUNDS_BY_SIZE, {n: rules.mean_time(arm, n) for n in arm.sizes if n <= LARGEST}
     return (
-        curve(y, times, "predicted", expected("free"), name="unsynchronised"),
-        curve(y, dict.fromkeys(times), "predicted for synchronous rounds", expected("sync")),
+        curve(y, times, "predicted", make_predictor("free"), name="unsynchronised"),
+        curve(y, dict.fromkeys(times), "predicted for synchronous rounds", make_predictor("sync")),
     )

@@ -92,7 +92,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         for name in (inn, asking)
         for finding in proportions.findings(
             *(CLAIM, COMPLETE, [arm for arm in proportions.arms(tables, name) if len(arm.healthy)]),
-            _whole,
+            _is_fully_delivered,
             predicted=1.0,
             unit="share of the runs in which all articles arrive everywhere",
         )
@@ -116,7 +116,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
 
 
 def loads(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
-    """The arms of a program, with a row for each count of the core router."""
+    """Returns the arms of a program, with a row for each count of the core router."""
     frames = [
         selection.arm_rows(metrics.per_batch(t), t, i)
         for i, t in selection.tables_with_protocol(tables, protocol)
@@ -124,5 +124,5 @@ def loads(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
     return selection.arms([f[f[LOAD].notna()] for f in frames if LOAD in f], protocol)
 
 
-def _whole(runs: pd.DataFrame) -> pd.Series[bool]:
+def _is_fully_delivered(runs: pd.DataFrame) -> pd.Series[bool]:
     return runs["delivery_ratio"] == 1

@@ -40,12 +40,13 @@ class ExpectedLoad:
 def network_load(
     graph: Graph, law: str, fan_out: int, counting_returns: frozenset[str] | None = None
 ) -> ExpectedLoad:
-    """`law` is "uniform" or "nested", see `target_laws.chances`. For `counting_returns`, see
+    """Returns the expected packets a round at the core, each router and each link while all hosts
+    gossip. `law` is "uniform" or "nested", see `target_laws.chances`. For `counting_returns`, see
     `Conditions`."""
     # The last entries are for -1, beyond the end of a path.
     loads, core, returned = np.zeros(len(graph.places) + 1), 0.0, 0.0
     senders_subnets = np.array([graph.hosts[nodes[0]].subnet for nodes in graph.sender_groups])
-    by_receivers = graph.receiver_groups, routed_paths(graph), _sent(graph, law).T
+    by_receivers = graph.receiver_groups, routed_paths(graph), _compute_traffic_matrix(graph, law).T
     for receivers, paths, sent in zip(*by_receivers, strict=True):
         packets = fan_out * sent * paths.arriving
         np.add.at(loads, paths.routers.ravel(), packets.ravel())
@@ -63,9 +64,10 @@ def network_load(
     )
 
 
-def _sent(graph: Graph, law: str) -> Floats:
-    """The packets a round that get to their first router if b = 1, by the groups of sender and
-    receiver. One sender stands for its group, because all paths within a subnet are equal."""
+def _compute_traffic_matrix(graph: Graph, law: str) -> Floats:
+    """Returns the packets a round that reach their first router if b = 1, with a row for each group
+    of senders and a column for each group of receivers. One sender stands for its group, because
+    all paths within a subnet are equal."""
     receiver_group = np.array(graph.receiver_group)
     sent = np.empty((len(graph.sender_groups), len(graph.receiver_groups)))
     for place, senders in enumerate(graph.sender_groups):

@@ -23,7 +23,7 @@ MOST_ROUNDS = 1000
 
 
 @lru_cache(maxsize=64)
-def rounds_to_all(
+def sample_rounds_to_all(
     graph: Graph,
     law: str,
     fan_out: int,
@@ -32,12 +32,15 @@ def rounds_to_all(
     runs: int,
     sources: tuple[int, ...] = (),
 ) -> Floats:
-    """The times of so many epidemics, in rounds. The same arguments give the same times."""
-    return infection_times(graph, law, fan_out, replacement, round_s, runs, 0, sources)[:, -1]
+    """Simulates `runs` epidemics, and returns the rounds that each took to reach all hosts. The
+    same arguments give the same times."""
+    return sample_infection_times(graph, law, fan_out, replacement, round_s, runs, 0, sources)[
+        :, -1
+    ]
 
 
 @lru_cache(maxsize=64)
-def infection_times(
+def sample_infection_times(
     graph: Graph,
     law: str,
     fan_out: int,
@@ -47,7 +50,8 @@ def infection_times(
     crashed: int = 0,
     sources: tuple[int, ...] = (),
 ) -> Floats:
-    """A row for each epidemic: the rounds at which 1, 2, ... living hosts had the multicast.
+    """Simulates `runs` epidemics, and returns a row for each: the rounds at which 1, 2, ... living
+    hosts had the multicast.
 
     `crashed` random hosts are dead from the start, but not the source. The epidemics begin at the
     `sources` in equal shares, or else at random hosts.
@@ -75,20 +79,23 @@ def infection_times(
             waiting &= ~due
             run, sender = np.nonzero(due)
             for receiver in targets.draw(sender, fan_out, replacement):
-                passing, delay_ms = paths.between(sender, receiver)
+                passing, delay_ms = paths.compute_passing_and_delay(sender, receiver)
                 arrival = tick[run, sender] + delay_ms / (1000 * round_s)
                 arrival[rng.random(len(run)) >= passing] = np.inf
                 np.minimum.at(infected_at.ravel(), run * nodes + receiver, arrival)
     return np.sort(infected_at, axis=1)[:, crashed:]
 
 
-def longest_wait(nested_groups: Iterable[tuple[range, ...]], fan_out: int) -> tuple[float, int]:
-    """The mean rounds between two datagrams from outside, for the group that gets the fewest if all
-    hosts choose topology-aware targets; and the size of that group. Loss is left out.
+def find_longest_wait(
+    nested_groups: Iterable[tuple[range, ...]], fan_out: int
+) -> tuple[float, int]:
+    """Finds the group that gets the fewest datagrams from outside under topology-aware choice, and
+    returns the mean rounds between two of them and the group's size. Loss is left out.
 
     `nested_groups` has the groups of each host or subnet, from the subnet up to all hosts.
     Beside two subnets of 95 hosts, a subnet of 2 waits (95 + 2) / 8 rounds if b = 2:
-    longest_wait([(g, range(192)) for g in (range(2), range(2, 97), range(97, 192))], 2)[0] = 12.1.
+    find_longest_wait([(g, range(192)) for g in (range(2), range(2, 97), range(97, 192))], 2)
+    returns (12.1, 2).
     """
     nested = {*nested_groups}
     inflow = {group: 0.0 for groups in nested for group in groups if group != groups[-1]}
@@ -118,17 +125,18 @@ class _Targets:
         self._rng = rng
 
     def draw(self, senders: Ints, fan_out: int, replacement: bool) -> list[Ints]:
+        """Returns an array for each of a round's sends, with a target for each sender."""
         drawn: list[Ints] = []
         for _ in range(fan_out if replacement else min(fan_out, len(self._sizes) - 1)):
-            targets = self._one(senders)
+            targets = self._draw_one_each(senders)
             while (
                 drawn and not replacement and (again := np.equal(drawn, targets).any(axis=0)).any()
             ):
-                targets[again] = self._one(senders[again])
+                targets[again] = self._draw_one_each(senders[again])
             drawn.append(targets)
         return drawn
 
-    def _one(self, senders: Ints) -> Ints:
+    def _draw_one_each(self, senders: Ints) -> Ints:
         level = (self._rng.random((len(senders), 1)) < self._leaving[senders]).sum(axis=1)
         outer, inner = (senders, level), (senders, level - 1)
         targets = self._starts[outer] + self._rng.integers(self._sizes[outer] - self._sizes[inner])
@@ -148,7 +156,7 @@ class _HostPaths:
             for ways in zip(*((host.send, host.receive) for host in graph.hosts), strict=True)
         )
 
-    def between(self, senders: Ints, receivers: Ints) -> tuple[Floats, Floats]:
+    def compute_passing_and_delay(self, senders: Ints, receivers: Ints) -> tuple[Floats, Floats]:
         routed = self._routed[self._from[senders], self._to[receivers]]
         parts = np.array([self._send[senders], routed, self._receive[receivers]])
         return parts[..., 0].prod(axis=0), parts[..., 1].sum(axis=0)

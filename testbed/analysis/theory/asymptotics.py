@@ -23,7 +23,7 @@ def push_slope(fan_out: int = 1, loss_ratio: float = 0.0) -> float:
 
     Infinite if all datagrams are lost. push_slope() = 2.443, push_slope(1, loss_ratio=0.5) = 4.466
     """
-    rate = fan_out * _kept(loss_ratio)
+    rate = fan_out * _compute_arrival_ratio(loss_ratio)
     return 1.0 / log1p(rate) + 1.0 / rate if rate > 0.0 else inf
 
 
@@ -45,7 +45,7 @@ def push_pull_slope(loss_ratio: float = 0.0, legs: int = 2) -> float:
 
     push_pull_slope() = 0.910 = 1/ln 3 [Karp et al. 2000], push_pull_slope(0.5, legs=1) = 2.281
     """
-    kept, success = _kept(loss_ratio), answered(loss_ratio, legs)
+    kept, success = _compute_arrival_ratio(loss_ratio), answered(loss_ratio, legs)
     if kept == 0.0:
         return inf
     tail = 0.0 if success == 1.0 else 1.0 / (kept - log1p(-success))
@@ -69,7 +69,7 @@ def push_residue(nodes: int, rounds: float, fan_out: int = 1, loss_ratio: float 
     1.1 to 1.35 times for b = 2, and up to 2.3 times for b = 4.
     push_residue(256, 11, fan_out=2) = 0.00173; the exact mean is 0.00217
     """
-    rate = fan_out * _kept(loss_ratio)
+    rate = fan_out * _compute_arrival_ratio(loss_ratio)
     if rate == 0.0:
         return float(nodes - 1)
     return float(exp((1.0 + rate / log1p(rate)) * log(nodes) - rate * rounds))
@@ -87,6 +87,6 @@ def push_rounds_bounds(nodes: int) -> tuple[float, float]:
     )
 
 
-def _kept(loss_ratio: float) -> float:
+def _compute_arrival_ratio(loss_ratio: float) -> float:
     check_ratio("loss_ratio", loss_ratio)
     return 1.0 - loss_ratio

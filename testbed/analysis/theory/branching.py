@@ -25,11 +25,11 @@ def infect_and_die_extinction(fan_out: int, loss_ratio: float = 0.0, sources: in
     z = (1-q+qz)^b, to the power of the number of sources. Domain: fan_out >= 1.
     infect_and_die_extinction(4, loss_ratio=0.5) = 0.0874
     """
-    _check(fan_out, loss_ratio, sources)
+    _check_parameters(fan_out, loss_ratio, sources)
     kept = 1.0 - loss_ratio
     if fan_out * kept <= 1.0:
         return 1.0 if fan_out > 1 or kept < 1.0 else 0.0
-    return _root(lambda z: (loss_ratio + kept * z) ** fan_out) ** sources
+    return _solve_extinction(lambda z: (loss_ratio + kept * z) ** fan_out) ** sources
 
 
 def crash_extinction(
@@ -40,14 +40,17 @@ def crash_extinction(
     An infected node crashes with `crash_ratio` at the start of every round, before it sends:
     z = f + (1-f) z (1-q+qz)^b. crash_extinction(2, crash_ratio=0.1) = 0.1009
     """
-    _check(fan_out, loss_ratio, sources)
+    _check_parameters(fan_out, loss_ratio, sources)
     check_ratio("crash_ratio", crash_ratio)
     if crash_ratio == 0.0:
         return 0.0
     kept, stays = 1.0 - loss_ratio, 1.0 - crash_ratio
     if stays * (1.0 + fan_out * kept) <= 1.0:
         return 1.0
-    return _root(lambda z: crash_ratio + stays * z * (loss_ratio + kept * z) ** fan_out) ** sources
+    return (
+        _solve_extinction(lambda z: crash_ratio + stays * z * (loss_ratio + kept * z) ** fan_out)
+        ** sources
+    )
 
 
 def reach(fan_out: float, loss_ratio: float = 0.0) -> float:
@@ -62,11 +65,11 @@ def reach(fan_out: float, loss_ratio: float = 0.0) -> float:
     mean = fan_out * (1.0 - loss_ratio)
     if mean <= 1.0:
         return 0.0
-    return 1.0 - _root(lambda z: exp(-mean * (1.0 - z)))
+    return 1.0 - _solve_extinction(lambda z: exp(-mean * (1.0 - z)))
 
 
-def _root(offspring: Callable[[float], float]) -> float:
-    """The smallest fixed point in 0..1 of a generating function, by iterating from 0."""
+def _solve_extinction(offspring: Callable[[float], float]) -> float:
+    """Returns the smallest fixed point in 0..1 of a generating function, by iterating from 0."""
     chance = 0.0
     for _ in range(_MAX_STEPS):
         after = offspring(chance)
@@ -76,7 +79,7 @@ def _root(offspring: Callable[[float], float]) -> float:
     return chance
 
 
-def _check(fan_out: int, loss_ratio: float, sources: int) -> None:
+def _check_parameters(fan_out: int, loss_ratio: float, sources: int) -> None:
     check_ratio("loss_ratio", loss_ratio)
     if fan_out < 1 or sources < 1:
         raise ValueError(f"fan_out = {fan_out} and sources = {sources} must be at least 1")

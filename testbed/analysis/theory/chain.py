@@ -31,13 +31,13 @@ class Chain:
 
     @property
     def alive(self) -> int:
-        """The nodes that can be infected: all but the crashed ones."""
+        """The number of nodes that can be infected: all but the crashed ones."""
         return len(self.kernel) - 1
 
     def infected(self, rounds: int, sources: int = 1) -> Floats:
         """The distribution of the number infected, one row for each of round 0..rounds."""
         rows = np.zeros((rounds + 1, self.alive + 1))
-        rows[0, self._checked(sources)] = 1.0
+        rows[0, self._validate_sources(sources)] = 1.0
         for number in range(rounds):
             rows[number + 1] = rows[number] @ self.kernel
         return rows
@@ -62,7 +62,7 @@ class Chain:
         if not 0 < target <= self.alive:
             raise ValueError(f"target = {target} is not within 1..{self.alive}")
         state = np.zeros(self.alive + 1)
-        state[self._checked(sources)] = 1.0
+        state[self._validate_sources(sources)] = 1.0
         reached = [float(state[target:].sum())]
         while reached[-1] < 1.0 - tail:
             state = state @ self.kernel
@@ -78,10 +78,11 @@ class Chain:
         return self.rounds_to(self.alive, sources)
 
     def rounds_to_half(self, sources: int = 1) -> Floats:
-        """The same for the first round after which at least half of the nodes are infected."""
+        """Returns for round 0, 1, 2, ... the probability that it is the first one after which at
+        least half of the nodes are infected."""
         return self.rounds_to((self.alive + 1) // 2, sources)
 
-    def _checked(self, sources: int) -> int:
+    def _validate_sources(self, sources: int) -> int:
         if not 0 < sources <= self.alive:
             raise ValueError(f"sources = {sources} is not within 1..{self.alive}")
         return sources
@@ -107,7 +108,7 @@ def quantile(pmf: Floats, level: float) -> int:
 
 
 def check_nodes(nodes: int, crashed: int) -> int:
-    """The number of nodes that are alive. Raises ValueError unless 2 <= nodes <= MAX_NODES and 0 <=
+    """Returns the number of living nodes. Raises ValueError unless 2 <= nodes <= MAX_NODES and 0 <=
     crashed < nodes."""
     if not 2 <= nodes <= MAX_NODES:
         raise ValueError(

@@ -20,7 +20,7 @@ def mean_sends(nodes: int, loss_ratio: float = 0.0) -> float:
     Domain: nodes >= 2, 0 <= loss_ratio < 1.
     mean_sends(64) = 297.9, mean_sends(64, loss_ratio=0.5) = 595.8
     """
-    return sum(1 / p for p in _chances(nodes, loss_ratio))
+    return sum(1 / p for p in _list_infection_probabilities(nodes, loss_ratio))
 
 
 def sd_sends(nodes: int, loss_ratio: float = 0.0) -> float:
@@ -29,11 +29,11 @@ def sd_sends(nodes: int, loss_ratio: float = 0.0) -> float:
     Domain: as `mean_sends`.
     sd_sends(64) = 78.5
     """
-    return math.sqrt(sum((1 - p) / p**2 for p in _chances(nodes, loss_ratio)))
+    return math.sqrt(sum((1 - p) / p**2 for p in _list_infection_probabilities(nodes, loss_ratio)))
 
 
-def _chances(nodes: int, loss_ratio: float) -> list[float]:
-    """The probability that a send infects somebody, with N-1, N-2, ... 1 nodes left."""
+def _list_infection_probabilities(nodes: int, loss_ratio: float) -> list[float]:
+    """Returns the probabilities that a send infects a node, with N-1, N-2, ... 1 nodes left."""
     if nodes < 2:
         raise ValueError(f"nodes = {nodes} is not at least 2")
     check_ratio("loss_ratio", loss_ratio)

@@ -14,7 +14,8 @@ import math
 
 
 def even_copies(load: float) -> float:
-    """The share delivered, 1 - exp(-1 / load), at most 1 / load. Domain: load > 0.
+    """Returns the share of a stream that is delivered if copies are spread evenly: 1 - exp(-1 /
+    load), which is at most 1 / load. Domain: load > 0.
 
     even_copies(0.5) = 0.865, even_copies(1.0) = 0.632, even_copies(2.5) = 0.330
     """

@@ -13,7 +13,7 @@ def depth(nodes: int, arity: int) -> int:
 
     Domain: nodes >= 1, arity >= 2.
     """
-    _check(nodes, arity)
+    _check_parameters(nodes, arity)
     hops, node = 0, nodes - 1
     while node:
         node, hops = (node - 1) // arity, hops + 1
@@ -21,11 +21,11 @@ def depth(nodes: int, arity: int) -> int:
 
 
 def bound(nodes: int, arity: int) -> int:
-    """The hops that the lecture allows, ceil(log_K N): bound(1000, 2) = 10, bound(8, 2) = 3
+    """Returns the lecture's bound on the depth, ceil(log_K N): bound(1000, 2) = 10, bound(8, 2) = 3
 
     By multiplying, since a rounded logarithm may be a whole number off at powers of K.
     """
-    _check(nodes, arity)
+    _check_parameters(nodes, arity)
     hops, reach = 0, 1
     while reach < nodes:
         hops, reach = hops + 1, reach * arity
@@ -33,20 +33,21 @@ def bound(nodes: int, arity: int) -> int:
 
 
 def most_children(nodes: int, arity: int) -> int:
-    """Children of the node that has the most: most_children(1000, 8) = 8
+    """Returns the largest number of children of any node: most_children(1000, 8) = 8
 
     The first node fills up before the second has any, so it is the root.
     """
-    _check(nodes, arity)
+    _check_parameters(nodes, arity)
     return min(nodes - 1, arity)
 
 
 def cut_off(nodes: int, arity: int, failed: int = 1) -> int:
-    """Nodes that miss a multicast when `failed` does not forward: itself and all below it.
+    """Returns how many nodes miss a multicast when `failed` does not forward: itself and all below
+    it.
 
     cut_off(15, 2) = 7; the root's failure cuts off everybody
     """
-    _check(nodes, arity)
+    _check_parameters(nodes, arity)
     if not 0 <= failed < nodes:
         raise ValueError(f"failed = {failed} is not within 0..{nodes - 1}")
     first, last, total = failed, failed, 0
@@ -57,11 +58,11 @@ def cut_off(nodes: int, arity: int, failed: int = 1) -> int:
 
 
 def below(nodes: int, arity: int, top: int) -> list[int]:
-    """The nodes below one, level by level: below(15, 2, 1) = [3, 4, 7, 8, 9, 10]
+    """Returns the descendants of `top`, level by level: below(15, 2, 1) = [3, 4, 7, 8, 9, 10]
 
     Domain: 0 <= top < nodes.
     """
-    _check(nodes, arity)
+    _check_parameters(nodes, arity)
     subtree, next_ones = [], [top]
     while next_ones:
         children = [range(arity * node + 1, arity * node + arity + 1) for node in next_ones]
@@ -70,6 +71,6 @@ def below(nodes: int, arity: int, top: int) -> list[int]:
     return subtree
 
 
-def _check(nodes: int, arity: int) -> None:
+def _check_parameters(nodes: int, arity: int) -> None:
     if nodes < 1 or arity < 2:
         raise ValueError(f"nodes = {nodes} must be at least 1 and arity = {arity} at least 2")

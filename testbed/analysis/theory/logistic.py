@@ -26,13 +26,14 @@ def infected(nodes: int, time: ArrayLike, fan_out: float = 1.0, loss_ratio: floa
     """
     import numpy as np
 
-    growth = _growth(nodes, fan_out, loss_ratio)
+    growth = _compute_growth_rate(nodes, fan_out, loss_ratio)
     return np.asarray(nodes / (1 + (nodes - 1) * np.exp(-growth * np.asarray(time, dtype=float))))
 
 
 def infected_at(nodes: int, time: float, fan_out: float = 1.0, loss_ratio: float = 0.0) -> float:
-    """`infected` at a single time. It needs no numpy, so a page can use it in a browser."""
-    growth = _growth(nodes, fan_out, loss_ratio)
+    """Returns the number of infected nodes at a single time, by the logistic curve. It needs no
+    numpy, so a page can use it in a browser."""
+    growth = _compute_growth_rate(nodes, fan_out, loss_ratio)
     return nodes / (1 + (nodes - 1) * math.exp(-growth * time))
 
 
@@ -42,14 +43,14 @@ def time_to(nodes: int, reached: float, fan_out: float = 1.0, loss_ratio: float 
     Half of them at about ln n / b, all but one at about 2 ln n / b.
     time_to(256, 128) = 5.52, time_to(256, 255) = 11.04
     """
-    growth = _growth(nodes, fan_out, loss_ratio)
+    growth = _compute_growth_rate(nodes, fan_out, loss_ratio)
     if not 1 <= reached < nodes:
         raise ValueError(f"reached = {reached} is not within 1..{nodes} (the model never ends)")
     return math.log((nodes - 1) * reached / (nodes - reached)) / growth
 
 
-def _growth(nodes: int, fan_out: float, loss_ratio: float) -> float:
-    """beta (n+1): how fast the infected multiply while they are few."""
+def _compute_growth_rate(nodes: int, fan_out: float, loss_ratio: float) -> float:
+    """Returns beta (n+1), the rate at which the infected multiply while they are few."""
     if nodes < 2:
         raise ValueError(f"nodes = {nodes} is not at least 2")
     if not fan_out > 0:

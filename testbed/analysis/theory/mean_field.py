@@ -31,7 +31,8 @@ def mean_field(
     crashed: int = 0,
     sources: float = 1.0,
 ) -> Floats:
-    """The infected after each of round 0..rounds, for the protocol push, pull or push_pull.
+    """Returns the number of infected nodes after each of round 0..rounds, by the deterministic
+    recurrence for the protocol push, pull or push_pull.
 
     Parameters as for the chains, at any size; ValueError for another protocol.
     mean_field("push", 64, rounds=6) ends with 36.97; the exact mean is 36.82

@@ -22,13 +22,15 @@ Floats = NDArray[np.float64]
 
 
 def exchange_loss(loss_ratio: float) -> float:
-    """The probability that a digest brings no multicast: exchange_loss(0.1) = 0.271"""
+    """Returns the probability that a digest, its solicitation or the retransmission is lost:
+    exchange_loss(0.1) = 0.271"""
     check_ratio("loss_ratio", loss_ratio)
     return float(1.0 - (1.0 - loss_ratio) ** 3)
 
 
 def first_phase(nodes: int, loss_ratio: float = 0.0, shared_loss_ratio: float = 0.0) -> Floats:
-    """The probabilities that 0, 1, ... `nodes` nodes, the source among them, have it at once.
+    """Returns the probabilities that 0, 1, ... `nodes` nodes, counting the source, have the
+    multicast before any gossip.
 
     first_phase(3, loss_ratio=0.5)[1:] = [0.25, 0.5, 0.25]
     """
@@ -51,7 +53,7 @@ def delivered(
     shared_loss_ratio: float = 0.0,
     send_loss_ratio: float = 0.0,
 ) -> Floats:
-    """The probabilities that 0, 1, ... `nodes` nodes have the multicast in the end.
+    """Returns the probabilities that 0, 1, ... `nodes` nodes have the multicast in the end.
 
     `loss_ratio` is the loss of every datagram at its receiver. `shared_loss_ratio` is the loss of
     the first copy next to the source; 1 means that there is no phase 1. `send_loss_ratio` is the

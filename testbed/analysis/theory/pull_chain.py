@@ -42,7 +42,8 @@ def pull_chain(
 def unpulled(
     nodes: int, alive: int, fan_out: int, *, replacement: bool, loss_ratio: float, legs: int
 ) -> Floats:
-    """Row i: the distribution of the number still susceptible, with i infected at the start."""
+    """Returns a table whose row i is the distribution of the number of susceptible nodes after a
+    round of pulls that began with i infected nodes."""
     infected = np.arange(alive + 1)
     miss = missed(
         nodes - 1,
@@ -58,7 +59,8 @@ def unpulled(
 
 
 def answered(loss_ratio: float, legs: int) -> float:
-    """The probability that a pull from an infected node succeeds: answered(0.5, 2) = 0.25"""
+    """Returns the probability that a pull from an infected node succeeds: answered(0.5, 2) =
+    0.25"""
     check_ratio("loss_ratio", loss_ratio)
     if legs not in (1, 2):
         raise ValueError(f"legs = {legs} is not 1 or 2, the datagrams of a pull that can be lost")

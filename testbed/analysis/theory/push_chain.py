@@ -41,7 +41,7 @@ def push_chain(
 def spread(
     table: Floats, nodes: int, fan_out: int, *, replacement: bool, loss_ratio: float
 ) -> None:
-    """Lets each row's infected nodes push, in place.
+    """Applies one round of pushes to a table of probabilities, in place.
 
     `table[i, u]` is the probability, with i nodes infected at the round's start, that u of the
     susceptible ones are not hit yet. Sender number t acts in all rows i >= t at once.

@@ -19,8 +19,8 @@ def feedback_coin_residue(k: float) -> float:
     ds/dt = -si, di/dt = si - (1-s)i/k give s = e^(-(k+1)(1-s)). Domain: k > 0.
     feedback_coin_residue(1) = 0.2032, feedback_coin_residue(2) = 0.0595
     """
-    _check(k)
-    return _final_size(k + 1.0)
+    _check_k(k)
+    return _solve_final_size(k + 1.0)
 
 
 def blind_coin_residue(k: float) -> float:
@@ -29,16 +29,16 @@ def blind_coin_residue(k: float) -> float:
     ds/dt = -si, di/dt = si - i/k give s = e^(-k(1-s)), 1 up to k = 1: then it never takes off.
     blind_coin_residue(1) = 1, blind_coin_residue(2) = 0.2032
     """
-    _check(k)
-    return _final_size(k)
+    _check_k(k)
+    return _solve_final_size(k)
 
 
 def infective(susceptible: float, k: float) -> float:
-    """The infective fraction when `susceptible` are left, for feedback and coin.
+    """Returns the infective fraction when `susceptible` are left, for feedback and coin.
 
     i(s) = (k+1)/k (1-s) + (1/k) ln s. infective(0.5, 1) = 0.3069, which is its maximum for k=1
     """
-    _check(k)
+    _check_k(k)
     if not 0.0 < susceptible <= 1.0:
         raise ValueError(f"susceptible = {susceptible} is not within 0 (excluded)..1")
     return (k + 1.0) / k * (1.0 - susceptible) + log(susceptible) / k
@@ -74,7 +74,7 @@ def push_coin_residue(k: float, nodes: int) -> float:
     leaves out fewer nodes than the differential equations, in which contacts follow one another.
     push_coin_residue(1, 1000) = 0.1745, push_coin_residue(2, 1000) = 0.0499
     """
-    _check(k)
+    _check_k(k)
     if nodes < 2:
         raise ValueError(f"nodes = {nodes} is less than 2")
     susceptible, active = 1.0 - 1.0 / nodes, 1.0 / nodes
@@ -94,7 +94,7 @@ def push_counter_residue(k: int, nodes: int) -> float:
     counter; the k-th unnecessary one in a row ends the gossip.
     push_counter_residue(1, 1000) = 0.1745, push_counter_residue(2, 1000) = 0.0368
     """
-    _check(k)
+    _check_k(k)
     if nodes < 2:
         raise ValueError(f"nodes = {nodes} is less than 2")
     susceptible = 1.0 - 1.0 / nodes
@@ -109,8 +109,8 @@ def push_counter_residue(k: int, nodes: int) -> float:
     return susceptible
 
 
-def _final_size(strength: float) -> float:
-    """The smallest root of s = exp(-strength (1-s)); 1 up to strength 1."""
+def _solve_final_size(strength: float) -> float:
+    """Returns the smallest root of s = exp(-strength (1-s)); 1 up to strength 1."""
     if strength <= 1.0:
         return 1.0
     susceptible = 0.0
@@ -119,6 +119,6 @@ def _final_size(strength: float) -> float:
     return susceptible
 
 
-def _check(k: float) -> None:
+def _check_k(k: float) -> None:
     if not k > 0:
         raise ValueError(f"k = {k} is not above 0")

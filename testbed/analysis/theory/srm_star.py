@@ -15,14 +15,15 @@ from testbed.simulator.rounds.distinct_hits import check_ratio
 
 
 def requests(group: int, c2: float) -> float:
-    """The expected number of requests, exact: 1 + n w - w^n, n = group - 1 receivers, w = 1/C2.
+    """Returns the expected number of requests, exact: 1 + n w - w^n, n = group - 1 receivers, w =
+    1/C2.
 
     A timer at T fires unless another was below T - d, so E = n P(T < M + w), M the least of n-1
     uniforms. Domain: group >= 2, c2 > 0; up to c2 = 1 nothing is suppressed. The paper's
     1 + (group-2)/c2 is smaller by 1/c2 in a large group.
     requests(64, c2=2) = 32.5, where the paper's approximation gives 32
     """
-    receivers = _receivers(group, c2)
+    receivers = _count_receivers(group, c2)
     if c2 <= 1.0:
         return float(receivers)
     window = 1.0 / c2
@@ -30,8 +31,9 @@ def requests(group: int, c2: float) -> float:
 
 
 def published_requests(group: int, c2: float) -> float:
-    """The paper's approximation of it, 1 + (group-2)/C2: published_requests(64, c2=2) = 32"""
-    _receivers(group, c2)
+    """Returns the paper's approximation of the expected requests, 1 + (group-2)/C2:
+    published_requests(64, c2=2) = 32"""
+    _count_receivers(group, c2)
     return 1.0 + (group - 2) / c2
 
 
@@ -40,12 +42,12 @@ def request_delay(group: int, c1: float, c2: float) -> float:
 
     request_delay(64, c1=2, c2=2) = 2.031
     """
-    receivers = _receivers(group, c2)
+    receivers = _count_receivers(group, c2)
     return c1 + c2 / (receivers + 1)
 
 
 def provoked(group: int, loss_ratio: float) -> float:
-    """The probability that a packet is lost by some receiver, each with `loss_ratio`.
+    """Returns the probability that a packet is lost by some receiver, each with `loss_ratio`.
 
     1 - (1-p)^(group-1): provoked(1000, loss_ratio=0.01) = 0.99996, so nearly every packet costs
     the group at least one request and one repair, heard by all.
@@ -57,7 +59,8 @@ def provoked(group: int, loss_ratio: float) -> float:
 
 
 def messages(group: int, loss_ratio: float, c2: float, d2: float) -> float:
-    """The expected number of requests and repairs for a packet that each receiver loses by itself.
+    """Returns the expected number of requests and repairs for a packet that each receiver loses by
+    itself.
 
     Those that lost it request it, and then the others repair it, with timers uniform in a window of
     D2 d. Both follow `requests`. Requests and repairs themselves are not lost here.
@@ -71,7 +74,7 @@ def messages(group: int, loss_ratio: float, c2: float, d2: float) -> float:
     return total
 
 
-def _receivers(group: int, c2: float) -> int:
+def _count_receivers(group: int, c2: float) -> int:
     if group < 2:
         raise ValueError(f"group = {group} has no receiver")
     if not c2 > 0:

@@ -27,8 +27,9 @@ _REPORTS = {
 _NOTICES = ("noticed", "seconds_to_last_notice")
 
 
-def with_missing_reports(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> pd.DataFrame:
-    """The rows with an infinite time where the failure report that a bound is about is missing.
+def mark_missing_reports(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> pd.DataFrame:
+    """Returns the rows with an infinite time where the failure report that a bound is about is
+    missing.
 
     A run that ends with its multicasts keeps the time of the last report that it has.
     """
@@ -43,15 +44,17 @@ def with_missing_reports(bound: Bound, rows: pd.DataFrame, tables: RunTables) ->
     return rows.assign(**{bound.metric: rows[bound.metric].mask(missing, math.inf)})
 
 
-def undecided(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> pd.Series[bool]:
-    """For rows of `metrics.per_run`: whether a longer run could have had either result."""
-    least = _least_value(bound, rows, tables)
+def flag_undecided_runs(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> pd.Series[bool]:
+    """Returns for each row of `metrics.per_run` whether the run ended too early to tell if it keeps
+    the bound."""
+    least = _find_lower_limits(bound, rows, tables)
     spared = (rows["faults_unplayed"] > 0) & rows[bound.metric].map(bound.keeps)
     return spared | (least < (bound.least or 0) if bound.most is None else least <= bound.most)
 
 
-def _least_value(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> pd.Series[float]:
-    """The lower limit of each value that is not final; NaN for the other values."""
+def _find_lower_limits(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> pd.Series[float]:
+    """Returns a lower limit for each value of the bound's metric that could still have grown; NaN
+    for the final values."""
     values, run = rows[bound.metric], rows["run"]
     if bound.metric in _REPORTS:
         waited_s = run.map(membership.seconds_waited(tables, _REPORTS[bound.metric]))

@@ -24,7 +24,7 @@ _OF_LIVE_HOSTS = ("residue", "coverage", "reached_all", "delivery_ratio")
 
 
 def describe_scope(bound: Bound, tables: RunTables, index: int) -> dict[str, Any]:
-    """Returns the claim with all that the testbed adds to it in one cell, as plain values: when its
+    """Returns a user's claim and its scope in one cell, as plain values. The scope says when the
     metric was counted, over which hosts, and the length of a round if that decides the figure."""
     cell, runs = cell_conditions.of(tables)[index], metrics.per_run(tables)
     runs = runs[(runs["cell"] == index) & ~runs["voided"].astype(bool)]
@@ -34,7 +34,9 @@ def describe_scope(bound: Bound, tables: RunTables, index: int) -> dict[str, Any
     return scope | {
         "window": _describe_window(bound.metric, tables, runs, cell),
         "counted_hosts": _describe_hosts(bound.metric, runs),
-        "round_s": max(cell.rounds_s) if _depends_on_round(bound.metric, runs, cell) else None,
+        "round_s": max(cell.rounds_s)
+        if _depends_on_round_length(bound.metric, runs, cell)
+        else None,
     }
 
 
@@ -61,9 +63,9 @@ def _describe_hosts(metric: str, runs: pd.DataFrame) -> str:
     return _LIVE_ONLY if traits(metric).is_infinite_if_missed or metric in _OF_LIVE_HOSTS else ""
 
 
-def _depends_on_round(metric: str, runs: pd.DataFrame, cell: Conditions) -> bool:
-    """Seconds follow the round unless the protocol forwards at once. Times and counts in rounds
-    follow it if hops take time."""
+def _depends_on_round_length(metric: str, runs: pd.DataFrame, cell: Conditions) -> bool:
+    """Whether the metric's value depends on the length of a round. Seconds follow the round unless
+    the protocol forwards at once. Times and counts in rounds follow it if hops take time."""
     if cell.is_program or not cell.rounds_s:
         return False
     if "second" in metrics.load(metric).UNIT:

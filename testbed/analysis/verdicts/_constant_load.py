@@ -19,21 +19,23 @@ _FLAT = 0.1
 
 
 def assess(claim: Claim, part: str, arm: Arm) -> Finding:
-    """The finding on a series of saturated runs. It states their law even without a verdict."""
+    """Returns the finding on whether the core's load is O(1) in a series of saturated runs. It
+    states the law of the load even without a verdict."""
     expected = _predicted_load.core_by_size(arm, target_laws.NESTED)
-    if blocks := _predicted_load.blocks(arm, expected):
+    if blocks := _predicted_load.list_blocks(arm, expected):
         return claim.finding(part, arm, blocks=blocks)
     growth = _predicted_load.measured_growth(arm)
     finding = (
-        _network_that_raises_the_load(claim, part, arm, growth)
-        or _size_series.without_growth(claim, part, arm, rules.LEAST_SPAN)
+        _skip_if_network_raises_load(claim, part, arm, growth)
+        or _size_series.report_too_few_sizes(claim, part, arm, rules.LEAST_SPAN)
         or assess_exponent(claim, part, arm, growth, _predicted_load.exponent(expected))
     )
-    return replace(finding, shown=_predicted_load.describe(growth))
+    return replace(finding, shown=_predicted_load.describe_core_load(growth))
 
 
 def assess_exponent(claim: Claim, part: str, arm: Arm, growth: Growth, predicted: float) -> Finding:
-    """The finding on whether these loads are constant. `predicted` is theory's exponent."""
+    """Returns the finding on whether the exponent of the loads in N is low enough for O(1).
+    `predicted` is theory's exponent."""
     if not growth.has_enough_sizes:
         idle = min(growth.means, key=lambda n: growth.means[n].value)
         return claim.finding(part, arm, blocks=(f"N={idle}: no packet crossed the core",))
@@ -53,11 +55,11 @@ def assess_exponent(claim: Claim, part: str, arm: Arm, growth: Growth, predicted
     )
 
 
-def _network_that_raises_the_load(
+def _skip_if_network_raises_load(
     claim: Claim, part: str, arm: Arm, growth: Growth
 ) -> Finding | None:
-    """The finding that theory itself predicts a growing load on these networks. A protocol whose
-    load is constant even there is judged as usual."""
+    """Returns a skipped finding if theory itself predicts a growing load on the arm's networks;
+    otherwise None. A protocol whose load is constant even there is judged as usual."""
     routes = _predicted_load.predicted_growth(arm, target_laws.NESTED)
     if growth.law == CONSTANT or len(arm.sizes) < 2:
         return None
@@ -73,11 +75,12 @@ def _network_that_raises_the_load(
         here = "a subnet is attached to the core; set lan=switched"
     else:
         assumed = "a fixed share of the packets between subnets gets to the core"
-    return _size_series.outside(claim, part, arm, assumed, here)
+    return _size_series.report_unmet_assumption(claim, part, arm, assumed, here)
 
 
-def highest(arms: Sequence[Arm]) -> float:
-    """The highest saturated load at any size, if the runs show that it is O(1); otherwise 0."""
+def find_highest_constant_load(arms: Sequence[Arm]) -> float:
+    """Returns the highest saturated load at any size, among the arms whose load is shown to be
+    O(1); 0 if there is no such arm."""
     judged = [_predicted_load.measured_growth(arm) for arm in arms if not arm.blocks(least=1)]
     constant = [growth for growth in judged if growth.law == CONSTANT]
     return max((load.value for each in constant for load in each.means.values()), default=0.0)

@@ -24,8 +24,8 @@ def curve(
     x: str = "hosts N",
     log: str = "x",
 ) -> Curve:
-    """The curve through `means`, which are by their place on the x axis. A place without a mean
-    has only a prediction. `Curve` describes the other arguments."""
+    """Returns a curve of measured `means`, which are keyed by their x value, beside their
+    prediction. An x without a mean has only a prediction. `Curve` describes the other arguments."""
     points = []
     for place, mean in sorted(means.items()):
         value, low, high = (mean.value, *mean.interval(CURVE_LEVEL)) if mean else (math.nan,) * 3

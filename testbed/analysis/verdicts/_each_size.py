@@ -22,9 +22,11 @@ RUNS_TO_SHOW_REACH = math.ceil(math.log(1 - LEVEL) / math.log(COMPLETE))
 """59 runs without a missed host show that share."""
 
 
-def check(fields: Mapping[str, Any], each: Mapping[str, Estimate | Proportion]) -> dict[str, Any]:
-    """The fields of a finding on all sizes together, after a test of `each` size against the same
-    margin. The keys of `each` name the sizes, such as "N=64".
+def apply_size_tests(
+    fields: Mapping[str, Any], each: Mapping[str, Estimate | Proportion]
+) -> dict[str, Any]:
+    """Tests `each` size against the margin of a finding on all sizes together, and returns the
+    finding's updated fields. The keys of `each` name the sizes, such as "N=64".
 
     A size that is surely outside refutes the part, and its figure replaces the pooled one. Half of
     the error rate is for the pooled figure, and the sizes share the other half.
@@ -42,7 +44,8 @@ def check(fields: Mapping[str, Any], each: Mapping[str, Estimate | Proportion]) 
 
 
 def report_deliveries(arm: Arm) -> dict[str, Any]:
-    """The fields of a finding on the deliveries of streams. Each size needs two runs or more."""
+    """Returns the fields of a finding on the delivery ratio of an arm's streams. Each size needs
+    two runs or more."""
     return {
         "predicted": 1.0,
         "measured": estimates.mean(arm.healthy["delivery_ratio"]),
@@ -65,43 +68,47 @@ class Reach:
 
     @classmethod
     def from_arm(cls, arm: Arm, column: str = "rounds_to_all") -> Reach:
-        """`column` is infinite for a run that missed a host."""
+        """Counts an arm's runs that reached their goal, by size. `column` is a time that is
+        infinite for the other runs."""
         times = {nodes: arm.values(column, nodes) for nodes in arm.sizes}
         shares = {n: Proportion(int(np.isfinite(t).sum()), len(t)) for n, t in times.items()}
         return cls(shares, "half of the nodes" if column == "rounds_to_half" else cls.goal)
 
     def pooled(self, smallest: int = 0) -> Proportion:
-        """The runs of this size and of all larger ones."""
+        """Returns the share of complete runs, over the size `smallest` and all larger ones."""
         shares = [share for nodes, share in self.shares.items() if nodes >= smallest]
         return Proportion(sum(s.successes for s in shares), sum(s.trials for s in shares))
 
     @property
     def shown_up_to(self) -> int:
-        """The largest size for which the runs show the share; 0 if there is none. The runs of
-        larger groups count for a size, because a larger group has more hosts to miss."""
-        return max((nodes for nodes in self.shares if _shows_reach(self.pooled(nodes))), default=0)
+        """The largest size for which the share of complete runs is shown to exceed `COMPLETE`; 0 if
+        there is none. The runs of larger groups count for a size, because a larger group has more
+        hosts to miss."""
+        return max((nodes for nodes in self.shares if _proves_reach(self.pooled(nodes))), default=0)
 
     @property
     def unproven(self) -> list[int]:
-        """The sizes at which a run missed a host, and the runs do not show the share. The worst is
-        first."""
+        """The sizes at which a run missed a host, and the share of complete runs is not shown to
+        exceed `COMPLETE`. The worst is first."""
         unproven = [
             nodes
             for nodes, share in self.shares.items()
-            if share.successes < share.trials and not _shows_reach(share)
-            if share.value <= COMPLETE or not _shows_reach(self.pooled(nodes))
+            if share.successes < share.trials and not _proves_reach(share)
+            if share.value <= COMPLETE or not _proves_reach(self.pooled(nodes))
         ]
         return sorted(unproven, key=lambda nodes: self.shares[nodes].p_below(COMPLETE))
 
     @property
     def p_support(self) -> float:
-        """An unproven size has a p-value above 0.05, so the part cannot hold."""
+        """The p-value for a share of complete runs above `COMPLETE`. It exceeds 0.05 if a size is
+        `unproven`."""
         shares = [self.pooled(), *(self.shares[nodes] for nodes in self.unproven)]
         return max(share.p_above(COMPLETE) for share in shares)
 
     @property
     def p_refute(self) -> float:
-        """As in `check`."""
+        """The p-value for a share of complete runs below `COMPLETE`, pooled or at some size. The
+        error rate is divided as in `apply_size_tests`."""
         sizes = len(self.shares)
         p_pooled = self.pooled().p_below(COMPLETE)
         if sizes < 2:
@@ -110,7 +117,7 @@ class Reach:
         return min(1.0, 2 * min(p_pooled, p_worst))
 
     def describe(self) -> str:
-        """The count of all runs, and that of the worst size if it is `unproven`."""
+        """Says how many runs were complete: over all sizes, and at the worst `unproven` size."""
         pooled = self.pooled()
         text = f"{pooled.successes} of {pooled.trials} runs reached {self.goal}"
         if not self.unproven or len(self.shares) < 2:
@@ -121,16 +128,17 @@ class Reach:
 
     @property
     def refutation(self) -> str:
-        """For a part about a time."""
+        """The reason why missed hosts refute a part about the dissemination time."""
         return f"T is infinite: only {self.describe()}"
 
     @property
     def further_test(self) -> str:
-        """For a part whose figure is not the share, see `Finding.further_test`."""
+        """The test of reach in words, for `Finding.further_test` of a part with another figure."""
         return f"{COMPLETE:.0%} reliable: {self.describe()}"
 
     def report(self, unit: str = "") -> dict[str, Any]:
-        """The fields of a finding. Its figure is that of the worst size if that is `unproven`."""
+        """Returns the fields of a finding on the share of complete runs. Its figure is that of the
+        worst `unproven` size, if there is one."""
         measured, unit = self.pooled(), unit or f"share of runs that reach {self.goal}"
         if self.unproven and len(self.shares) > 1:
             measured, unit = self.shares[self.unproven[0]], f"{unit}, at N={self.unproven[0]}"
@@ -145,5 +153,5 @@ class Reach:
         }
 
 
-def _shows_reach(share: Proportion) -> bool:
+def _proves_reach(share: Proportion) -> bool:
     return share.p_above(COMPLETE) < 1 - LEVEL

@@ -16,7 +16,7 @@ import numpy as np
 from testbed.analysis.queries.cell_conditions import Conditions, loss_in_words
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate
-from testbed.analysis.theory._network_time import infection_times
+from testbed.analysis.theory._network_time import sample_infection_times
 from testbed.analysis.theory.target_laws import UNIFORM, Floats
 from testbed.analysis.verdicts import _predicted_time, _size_series, infection_curves, rules
 from testbed.analysis.verdicts import assumptions as assume
@@ -50,9 +50,10 @@ PERIODS = np.arange(0.0, 80.0)
 
 
 def select_arms(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
-    """The disseminations of a protocol. A network is one arm, also if its subnets vary with N.
-    The factors need no fan-out, so a protocol without one is compared with the lecture's push."""
-    return [*map(like_push, _size_series.joined(dissemination(tables, protocol)))]
+    """Returns a protocol's arms of disseminations. A network is one arm, also if its subnets vary
+    with N. The factors need no fan-out, so a protocol without one is compared with the lecture's
+    push."""
+    return [*map(like_push, _size_series.join_size_series(dissemination(tables, protocol)))]
 
 
 def find_counterpart(arm: Arm, arms: Sequence[Arm], **changed: Any) -> Arm | None:
@@ -60,30 +61,32 @@ def find_counterpart(arm: Arm, arms: Sequence[Arm], **changed: Any) -> Arm | Non
     for other in arms:
         wanted = {**arm.conditions, **changed, "subnets": other.conditions["subnets"]}
         is_alike = other.matches(replace(arm, conditions=wanted), but=("network",))
-        if is_alike and share_network(arm, other):
+        if is_alike and have_same_network(arm, other):
             return other
     return None
 
 
 def uniform_choice(arm: Arm) -> dict[str, Any]:
-    """The conditions for the reference without a network. Subnets mean nothing to push."""
+    """Returns an arm's conditions for the reference that has no network. They have two subnets,
+    because the subnets do not matter to push."""
     return {**arm.conditions, "subnets": 2}
 
 
-def expected_time(arm: Arm, nodes: int, crashed: int = 0) -> Estimate:
-    """The mean rounds until all living hosts have the multicast; nan if some never get it."""
+def predict_time_to_all(arm: Arm, nodes: int, crashed: int = 0) -> Estimate:
+    """Returns the predicted mean rounds until all living hosts have the multicast, on the arm's
+    network; nan if some never get it."""
     if arm.meets(*assume.LOSS_RATIO_ONLY):
         return rules.expected_time(nodes, uniform_choice(arm), crashed)
-    times = _draw_on_network(arm, nodes, crashed)[:, -1]
+    times = _sample_on_network(arm, nodes, crashed)[:, -1]
     return estimates.mean(times) if np.isfinite(times).all() else Estimate(math.nan, math.nan)
 
 
-def expected_rounds_until(left: float, arm: Arm, nodes: int, crashed: int = 0) -> float:
-    """The rounds until `left` living hosts lack the multicast on average."""
+def predict_rounds_until(left: float, arm: Arm, nodes: int, crashed: int = 0) -> float:
+    """Returns the predicted rounds until `left` living hosts lack the multicast on average."""
     if arm.meets(*assume.LOSS_RATIO_ONLY):
         missing = rules.expected_missing(nodes, uniform_choice(arm), PERIODS, crashed)
     else:
-        missing = infection_curves.missing(_draw_on_network(arm, nodes, crashed), PERIODS).mean(0)
+        missing = infection_curves.missing(_sample_on_network(arm, nodes, crashed), PERIODS).mean(0)
     return interpolate_rounds(left, missing)
 
 
@@ -95,14 +98,15 @@ def interpolate_rounds(left: float, missing: Floats) -> float:
     return float(np.interp(-math.log(left), -np.log(missing[some]), PERIODS[some], right=math.nan))
 
 
-def _draw_on_network(arm: Arm, nodes: int, crashed: int) -> Floats:
+def _sample_on_network(arm: Arm, nodes: int, crashed: int) -> Floats:
+    """Returns the infection times of reference epidemics on the arm's network, a row for each."""
     round_s = _predicted_time.median_round_s(arm, nodes)
     choice = UNIFORM, int(arm.conditions["fan_out"]), bool(arm.conditions["replacement"])
     runs, sources = rules.reference_runs(nodes), _predicted_time.list_sources(arm, nodes)
-    return infection_times(arm.cell(nodes).graph, *choice, round_s, runs, crashed, sources)
+    return sample_infection_times(arm.cell(nodes).graph, *choice, round_s, runs, crashed, sources)
 
 
-def share_network(one: Arm, other: Arm) -> bool:
+def have_same_network(one: Arm, other: Arm) -> bool:
     """Whether two arms ran on the same network, apart from `loss_ratio`. The text of a network from
     a file includes that loss, so the texts cannot be compared."""
     pairs = [(a, b) for a in one.cells for b in other.cells if a.nodes == b.nodes]
@@ -118,7 +122,8 @@ def share_network(one: Arm, other: Arm) -> bool:
 
 
 def skip_if_network_dominates(finding: Finding, arm: Arm) -> Finding:
-    """Skips a factor if the network puts the reference's own factor outside the margin.
+    """Returns the finding, marked as skipped if the network's delay or unequal loss puts the
+    predicted factor outside the margin.
 
     Loss and dead hosts lengthen the wait for a message, but not its way. So with long delays, the
     factor is smaller than the lecture's although the protocol is right. Very unequal losses move

@@ -22,20 +22,21 @@ DECISIVE_SPAN = 256
 """With a largest size of so many times the smallest, the means can tell log N from N^(1/4)."""
 
 
-def without(tables: Sequence[RunTables]) -> list[RunTables]:
-    """The run directories other than those of the larger sizes."""
+def drop_larger_sizes(tables: Sequence[RunTables]) -> list[RunTables]:
+    """Returns the run directories except those of the experiment `larger_sizes`."""
     return [t for t in tables if t.manifest.get("experiment", {}).get("name") != EXPERIMENT]
 
 
-def series(claim: Claim, part: str, tables: Sequence[RunTables], protocol: str) -> list[Arm]:
-    """The series of disseminations, with the larger sizes unless these break an assumption. For
-    example, a horizon that the user has set may be too short for them."""
-    usual = without(tables)
-    arms = _size_series.joined(dissemination(tables, protocol))
+def select_series(claim: Claim, part: str, tables: Sequence[RunTables], protocol: str) -> list[Arm]:
+    """Returns a protocol's arms of disseminations, including the larger sizes unless these break an
+    assumption of the part. For example, a horizon that the user has set may be too short for
+    them."""
+    usual = drop_larger_sizes(tables)
+    arms = _size_series.join_size_series(dissemination(tables, protocol))
     larger = [place for place, each in enumerate(tables) if all(each is not t for t in usual)]
     extended = [arm for arm in arms if arm.rows["directory"].isin(larger).any()]
     if any(claim.outside(part, arm) for arm in extended):
-        return _size_series.joined(dissemination(usual, protocol))
+        return _size_series.join_size_series(dissemination(usual, protocol))
     return [
         replace(arm, rows=arm.rows.assign(**{EXPERIMENT: arm.rows["directory"].isin(larger)}))
         for arm in arms
@@ -43,6 +44,6 @@ def series(claim: Claim, part: str, tables: Sequence[RunTables], protocol: str) 
 
 
 def must_rule_out_fourth_root(arm: Arm) -> bool:
-    """Whether sizes were added to a `series` until it can rule out N^(1/4)."""
+    """Whether an arm includes the larger sizes, and spans enough to tell log N from N^(1/4)."""
     extended = EXPERIMENT in arm.rows and arm.rows[EXPERIMENT].any()
     return bool(extended) and max(arm.sizes) >= DECISIVE_SPAN * min(arm.sizes)

@@ -38,8 +38,9 @@ _STUCK_ROUNDS = 20
 
 
 def list_laws(tables: RunTables, cell: int, *, forwards_at_once: bool) -> Iterator[dict[str, Any]]:
-    """Yields an entry for each law and comparison that is about the cell, or has it as a baseline.
-    The protocol beside a program has none of its own, unless nothing else ran."""
+    """Yields the evidence of a cell for each claimed law or comparison that is about the cell, or
+    has it as a baseline. No claim is about the protocol that ran beside a program, unless nothing
+    else ran."""
     conditions, extra = cell_conditions.of(tables)[cell], _remedies.get_extra_protocol(tables)
     protocol, kind = conditions.protocol, conditions.run.kind
     laws = [
@@ -55,7 +56,7 @@ def list_laws(tables: RunTables, cell: int, *, forwards_at_once: bool) -> Iterat
     blocks = [*unchecked([tables], protocol), *Arm(protocol, {}, runs).blocks(least=1)]
     periods = [timer.period_rounds(runs["round_s"].min()) for timer in conditions.timers]
     round_s = float(runs["round_s"].max())
-    late = _remedies.avoid_late_runs(conditions, runs) if blocks else None
+    late = _remedies.suggest_skipping_clock(conditions, runs) if blocks else None
     for bound in laws:
         is_known = bound.metric in metrics.names()
         is_counted = is_known and metrics.load(bound.metric).OF == "batch"
@@ -74,7 +75,7 @@ def list_laws(tables: RunTables, cell: int, *, forwards_at_once: bool) -> Iterat
             "timer_rounds": math.ceil(max(periods, default=0)),
             "is_stuck": _is_stuck(tables, runs, max(periods, default=0)),
             "blocks": [obstacle.reason] if obstacle else [*blocks],
-            "change": _remedies.to_fields(obstacle.change if obstacle else late),
+            "change": _remedies.serialize_change(obstacle.change if obstacle else late),
             "doubts": [],
             "remedies": {},
             **_claim_scope.describe_scope(bound, tables, cell),
@@ -82,18 +83,20 @@ def list_laws(tables: RunTables, cell: int, *, forwards_at_once: bool) -> Iterat
         if bound.baseline:
             entry["differs_in"] = _cell_choice.list_unmet(bound.baseline, conditions)
         if kind == "saturated" and len(tables.batches):
-            batches = _load_samples.with_short_runs(_load_samples.batches(tables))
+            batches = _load_samples.mark_short_runs(_load_samples.annotate_batches(tables))
             batches = batches[(batches["cell"] == cell) & ~batches["voided"].astype(bool)]
             batches = batches.drop(columns="load_omissions")  # they are about the core
             if bound.metric in batches or metric_kind == "peak":
-                batches = _load_samples.with_trend(tables, batches, bound.metric)
-            entry["blocks"] += _load_samples.blocks(batches)
-            entry["doubts"] += _load_samples.doubts(batches)
+                batches = _load_samples.mark_metric_omissions(tables, batches, bound.metric)
+            entry["blocks"] += _load_samples.list_blocks(batches)
+            entry["doubts"] += _load_samples.list_doubts(batches)
             entry["remedies"] |= _load_samples.suggest_settings(tables, cell, batches)
             if not entry["change"] and (
                 metric := _load_samples.suggest_metric(batches, bound.metric)
             ):
-                entry["change"] = _remedies.to_fields(_remedies.measure_spread(bound, metric))
+                entry["change"] = _remedies.serialize_change(
+                    _remedies.change_to_latency_experiment(bound, metric)
+                )
         elif is_rate or is_counted:
             entry["unfired_timer"] = _independent_runs.find_unfired_timer(tables, cell)
         if metric_kind == "time" and forwards_at_once and _has_instant_hops(conditions):
@@ -115,13 +118,15 @@ def _is_stuck(tables: RunTables, runs: pd.DataFrame, timer_rounds: float) -> boo
 
 
 def _has_instant_hops(cell: cell_conditions.Conditions) -> bool:
-    """Even a chain of all hosts then takes no time, or only that of the machine's processors."""
+    """Whether a hop can have no delay, check time or queue. Even a chain of all hosts then takes no
+    time, or only that of the machine's processors."""
     return not (cell.delay_ms[0] or cell.run.check_ms or cell.has_queues)
 
 
 def _may_fill_link(tables: RunTables, cell: int) -> bool:
-    """Behind a full link, every load is constant. Without recorded sends, only the counters of the
-    links between routers show it."""
+    """Whether some link of a cell may have been used to its capacity. Behind a full link, every
+    load is constant. Without recorded sends, only the counters of the links between routers show
+    it."""
     if use := cell_conditions.of(tables)[cell].link_use:
         return use.busy_ratio >= 1 or use.may_overflow
     links = (load for load in loads.by_cell(tables, "link") if load.cell == cell)

@@ -107,8 +107,9 @@ _LOADS = {"core_": _CORE} | {
 
 
 @cached_frame
-def batches(tables: RunTables) -> pd.DataFrame:
-    """Returns `metrics.per_batch` with the `COLUMNS`, and with what `list_omissions` reads.
+def annotate_batches(tables: RunTables) -> pd.DataFrame:
+    """Returns `metrics.per_batch` with the `COLUMNS`, and with the columns that `list_omissions`
+    reads.
 
     For a row's cell, `omissions` has keys of `_OMISSIONS`, and `load_omissions` those that apply
     only to the core's load. `timer` has the omission of a timer that biases the load.
@@ -149,7 +150,8 @@ def _has_no_load(rows: pd.DataFrame) -> bool:
 
 
 def _find_missed_load(cell: Conditions, rows: pd.DataFrame, load: _Load) -> Iterator[str]:
-    """Yields the omissions of a saturated cell that concern the spread of the multicast."""
+    """Yields the keys of `_OMISSIONS` that say why a saturated cell may miss the load of the
+    multicast's spread."""
     has_core = rows["core_packets"].notna().any()
     if cell.is_steady or load.per_round not in rows or (load is _CORE and not has_core):
         return
@@ -167,8 +169,8 @@ def _find_load(metric: str) -> _Load | None:
 
 
 def list_omissions(rows: pd.DataFrame) -> list[Omission]:
-    """Returns what the load in some rows of `batches` leaves out. Several directories together may
-    have enough runs."""
+    """Returns the reasons why the load in some rows of `annotate_batches` may be biased or
+    incomplete. Several directories together may have enough runs."""
     texts = {*rows.get("omissions", ()), *rows.get("load_omissions", ())}
     keys = {key for text in texts for key in text.split()} - {"other_runs"}
     if any(rows.get("has_memory", ())) and has_single_run(rows):
@@ -184,18 +186,20 @@ def list_omissions(rows: pd.DataFrame) -> list[Omission]:
     return found
 
 
-def blocks(rows: pd.DataFrame) -> tuple[str, ...]:
-    """Returns the reasons against any verdict on the load in some rows of `batches`."""
+def list_blocks(rows: pd.DataFrame) -> tuple[str, ...]:
+    """Returns the reasons against any verdict on the load in some rows of `annotate_batches`."""
     return tuple(each.reason for each in list_omissions(rows) if each.blocks)
 
 
-def doubts(rows: pd.DataFrame) -> tuple[str, ...]:
-    """Returns the reasons against support."""
+def list_doubts(rows: pd.DataFrame) -> tuple[str, ...]:
+    """Returns the reasons against supporting a claim on the load in these rows. They still allow a
+    refutation."""
     return tuple(each.reason for each in list_omissions(rows) if not each.blocks)
 
 
 def suggest_settings(tables: RunTables, cell: int, rows: pd.DataFrame) -> dict[str, int]:
-    """Returns settings against the `blocks` and `doubts` of a cell's valid rows of `batches`."""
+    """Returns the settings with which to measure a cell's load again without its omissions. `rows`
+    are the cell's valid rows of `annotate_batches`."""
     longer = 4 * cell_conditions.of(tables)[cell].run.warmup_rounds
     return {
         name: max(value, longer) if omission.settings is _WARM_UP else value
@@ -206,21 +210,22 @@ def suggest_settings(tables: RunTables, cell: int, rows: pd.DataFrame) -> dict[s
 
 def suggest_metric(rows: pd.DataFrame, metric: str) -> str:
     """Returns the metric of the experiment latency that includes what saturated runs miss of this
-    load; "" if they miss nothing. The rows are those of `with_trend`."""
+    load; "" if they miss nothing. The rows are those of `mark_metric_omissions`."""
     load = _find_load(metric)
     is_needed = any(omission.needs_spread for omission in list_omissions(rows))
     return load.per_multicast if load and is_needed else ""
 
 
 def has_doubted_load(tables: RunTables) -> bool:
-    """Returns whether some cell has one of the `REASONS`."""
-    return any(list_omissions(rows) for _, rows in batches(tables).groupby("cell"))
+    """Returns whether the saturated load of some cell has an `Omission`."""
+    return any(list_omissions(rows) for _, rows in annotate_batches(tables).groupby("cell"))
 
 
-def with_trend(tables: RunTables, rows: pd.DataFrame, metric: str) -> pd.DataFrame:
-    """Returns some valid rows of `batches`, with the omissions of this metric in place of those of
-    the core's load. Bytes, or the packets of one router, can rise while the packets through the
-    core stay the same, and first copies may load a link but not the core."""
+def mark_metric_omissions(tables: RunTables, rows: pd.DataFrame, metric: str) -> pd.DataFrame:
+    """Returns valid rows of `annotate_batches` with `load_omissions` found for this metric, such as
+    a trend, in place of those of the core's packets. Bytes, or the packets of one router, can rise
+    while the packets through the core stay the same, and first copies may load a link but not the
+    core."""
     keys: list[str] = []
     load = _find_load(metric)
     for index in rows["cell"].unique():
@@ -233,15 +238,16 @@ def with_trend(tables: RunTables, rows: pd.DataFrame, metric: str) -> pd.DataFra
     return rows.assign(load_omissions=" ".join(keys))
 
 
-def with_short_runs(rows: pd.DataFrame) -> pd.DataFrame:
-    """Returns some rows of `batches`, with a doubt also on runs that the user has made short. A
-    number's bound is about these very rounds, but a law of growth is about the protocol."""
+def mark_short_runs(rows: pd.DataFrame) -> pd.DataFrame:
+    """Returns rows of `annotate_batches` in which runs that are too short for a slow timer cast a
+    doubt, even if the user chose their length. A number's bound is about these very rounds, but a
+    law of growth is about the protocol."""
     return rows.assign(omissions=rows["omissions"].str.replace("slow_timers", "short"))
 
 
-def rate(rows: pd.DataFrame, counts: ArrayLike, exposures: ArrayLike) -> Estimate:
-    """Returns the events per unit of exposure, from a count for each row of `batches`."""
-    if any(rows.get("has_memory", ())) and (runs := _number_runs(rows)).nunique() > 1:
+def estimate_rate(rows: pd.DataFrame, counts: ArrayLike, exposures: ArrayLike) -> Estimate:
+    """Returns the events per unit of exposure, from a count for each row of `annotate_batches`."""
+    if any(rows.get("has_memory", ())) and (runs := _assign_run_numbers(rows)).nunique() > 1:
         return estimates.mean(_independent_runs.rates_by_run(counts, exposures, runs))
     return estimates.rate(counts, exposures)
 
@@ -249,12 +255,12 @@ def rate(rows: pd.DataFrame, counts: ArrayLike, exposures: ArrayLike) -> Estimat
 def core_rate(rows: pd.DataFrame) -> Estimate:
     """Returns the packets through the core in a round of one multicast."""
     rows = select_measured(rows)
-    return rate(rows, rows["core_packets"], rows["rounds"] * rows["runs"])
+    return estimate_rate(rows, rows["core_packets"], rows["rounds"] * rows["runs"])
 
 
 def select_measured(rows: pd.DataFrame) -> pd.DataFrame:
-    """Returns the rows of `batches` that count in the table's load: not those after all hosts fell
-    silent. If the table has no such load, it returns all rows."""
+    """Returns the rows of `annotate_batches` that have a core load, which leaves out those after
+    all hosts fell silent. If the table has no such load, it returns all rows."""
     if _CORE.per_round in rows and (is_measured := rows[_CORE.per_round].notna()).any():
         return rows[is_measured]
     return rows
@@ -267,8 +273,8 @@ def has_single_run(rows: pd.DataFrame) -> bool:
 
 def count_runs(rows: pd.DataFrame) -> pd.Series[int]:
     """Returns the number of independent runs of each size."""
-    return _number_runs(rows).groupby(rows["nodes"].to_numpy()).nunique()
+    return _assign_run_numbers(rows).groupby(rows["nodes"].to_numpy()).nunique()
 
 
-def _number_runs(rows: pd.DataFrame) -> pd.Series[int]:
+def _assign_run_numbers(rows: pd.DataFrame) -> pd.Series[int]:
     return rows.groupby([name for name in ("directory", "sample") if name in rows]).ngroup()

@@ -8,25 +8,26 @@ from testbed.analysis.stats._growth import SQRT, Growth
 MORE_RUNS = "more repeats would tell"
 
 
-def describe(growth: Growth, subject: str) -> str:
-    """How the `subject` grows. Beside log N stand the faster laws that are not ruled out."""
+def describe_growth(growth: Growth, subject: str) -> str:
+    """Returns a sentence on how the `subject` grows. For log N, it names the faster laws that are
+    not ruled out."""
     sentence = growth.describe(subject)
     if growth.law != _growth.LOG:
         return sentence
     faster = [law for law in growth.not_ruled_out if law != "log log N"]
-    return f"{sentence}, which cannot rule out {_either(faster)}" if faster else sentence
+    return f"{sentence}, which cannot rule out {_join_with_or(faster)}" if faster else sentence
 
 
-def doubts(growth: Growth, rule_out: str = SQRT) -> list[str]:
-    """The reason against O(log N), if it must also beat the law `rule_out`. A mean that is constant
-    or falls is O(log N), too."""
+def list_doubts(growth: Growth, rule_out: str = SQRT) -> list[str]:
+    """Returns at most one reason why the means do not show O(log N), or do not rule out the law
+    `rule_out`. A mean that is constant or falls is O(log N), too."""
     if not growth.has_enough_sizes:
         return ["no law can be fitted to a mean of 0"]
     falls = growth.exponent.interval(_growth.LEVEL).high < 0 and not growth.still_rises
     if growth.law == _growth.CONSTANT or falls:
         return []
     if growth.exceeds_log or growth.sqrt_wins:
-        return [_misfit(growth)]
+        return [_describe_misfit(growth)]
     if not growth.log_fits:
         return [f"the runs scatter too much to show that log N fits; {MORE_RUNS}"]
     rival = rule_out if growth.law == _growth.LOG else SQRT
@@ -35,16 +36,17 @@ def doubts(growth: Growth, rule_out: str = SQRT) -> list[str]:
     return []
 
 
-def remedy(growth: Growth) -> str:
-    """What helps if log N surely does not fit. Otherwise "", because more runs may help."""
+def suggest_remedy(growth: Growth) -> str:
+    """Returns advice if a mean is 0, or if log N surely does not fit. Otherwise returns "", because
+    more runs may help."""
     if any(mean.value == 0 for mean in growth.means.values()):
         return "the multicast took no time; give the links a delay"
-    if growth.has_enough_sizes and doubts(growth) and growth.surely_exceeds_log:
+    if growth.has_enough_sizes and list_doubts(growth) and growth.surely_exceeds_log:
         return "look for a step of the protocol, or a path, that takes longer in larger groups"
     return ""
 
 
-def _misfit(growth: Growth) -> str:
+def _describe_misfit(growth: Growth) -> str:
     largest = max(growth.means)
     rival = ", and sqrt N fits far better" if growth.sqrt_wins else ""
     text = (
@@ -57,8 +59,9 @@ def _misfit(growth: Growth) -> str:
     return f"{text}; larger sizes would tell if that is chance"
 
 
-def notes(growth: Growth) -> list[str]:
-    """The evidence on the law, for the page."""
+def list_notes(growth: Growth) -> list[str]:
+    """Returns notes for the report's page: how well log N fits, and which rival laws are ruled
+    out."""
     if not growth.has_enough_sizes:
         return []
     low, high = growth.excess.interval(2 * _growth.LEVEL - 1)
@@ -75,11 +78,11 @@ def notes(growth: Growth) -> list[str]:
             "a further term that grows like N is ruled out only if it exceeds that interval"
         )
     if open_laws := growth.not_ruled_out:
-        lines.append(f"{growth.size_range} cannot rule out {_either(open_laws)}")
+        lines.append(f"{growth.size_range} cannot rule out {_join_with_or(open_laws)}")
     if ruled_out := [law for law in _growth.RIVALS if law not in open_laws]:
         lines.append(f"{growth.size_range} rule out {', '.join(ruled_out)}")
     return lines
 
 
-def _either(laws: list[str]) -> str:
+def _join_with_or(laws: list[str]) -> str:
     return " or ".join(filter(None, [", ".join(laws[:-1]), laws[-1]]))

@@ -18,7 +18,8 @@ RESERVE = 2
 def choose_factor(
     runs: int, more: int, interval: Interval | None, margin: Interval | None
 ) -> float:
-    """How many times the `runs` are likely to decide, if `more` is the estimate or 0.
+    """Returns the factor by which to multiply the `runs` for a likely verdict. `more` is the
+    estimated number of further runs, or 0 if there is no estimate.
 
     For a value near a bound, it is the factor that makes the interval half as wide as the margin,
     if that is less than the estimate. A one-sided margin counts as 10% to each side of its bound.
@@ -37,7 +38,8 @@ def choose_factor(
 
 
 def scale(settings: Mapping[str, int], factor: float) -> dict[str, int]:
-    """The settings times the factor, rounded up to two digits; none if that adds no runs."""
+    """Returns the settings times the factor, rounded up to two digits; none if that adds no
+    runs."""
     scaled = {}
     for name, value in settings.items() if factor > 1 else ():
         step = 10 ** max(0, len(str(math.ceil(factor * value))) - 2)
@@ -46,6 +48,6 @@ def scale(settings: Mapping[str, int], factor: float) -> dict[str, int]:
 
 
 def describe(settings: Mapping[str, int]) -> str:
-    """The advice in words; "" if there is none."""
+    """Returns advice such as "about 80 repeats at each size would decide"; "" without settings."""
     amounts = " and ".join(f"{value:,} {name}" for name, value in settings.items())
     return amounts and f"about {amounts} at each size would decide"

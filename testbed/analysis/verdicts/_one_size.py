@@ -19,8 +19,8 @@ REACH = "reach at one size"
 
 
 def judge_reach(claim: Claim, growth: str, arms: Iterable[Arm]) -> list[Finding]:
-    """A finding on each arm that has a single size, and meets the assumptions of the part
-    `growth`."""
+    """Returns a finding on whether multicasts reach every host, for each arm that has a single size
+    and meets the assumptions of the part `growth`."""
     part = Part(
         margin=Interval(COMPLETE, math.inf),
         reason="share of the runs that reach every host",
@@ -29,12 +29,13 @@ def judge_reach(claim: Claim, growth: str, arms: Iterable[Arm]) -> list[Finding]
     )
     claim = replace(claim, parts={REACH: part})
     single, _ = claim.split([arm for arm in arms if len(arm.sizes) == 1], REACH)
-    return [claim.finding(REACH, arm, blocks=arm.blocks(), **_count(arm)) for arm in single]
+    return [claim.finding(REACH, arm, blocks=arm.blocks(), **_report_reach(arm)) for arm in single]
 
 
-def _count(arm: Arm) -> dict[str, Any]:
-    """If no run missed a host, the finding states just that, however few the runs are. Otherwise
-    the share of the runs is tested, as for several sizes."""
+def _report_reach(arm: Arm) -> dict[str, Any]:
+    """Returns the fields of a finding on how many runs reached every host. If no run missed a host,
+    the finding states just that, however few the runs are. Otherwise the share of the runs is
+    tested, as for several sizes."""
     (nodes,) = arm.sizes
     complete = Reach.from_arm(arm).pooled()
     if not complete.trials:

@@ -12,12 +12,12 @@ import numpy as np
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats._growth import FOURTH_ROOT, SQRT
 from testbed.analysis.stats.estimates import Estimate, Interval
-from testbed.analysis.theory._network_time import longest_wait, rounds_to_all
+from testbed.analysis.theory._network_time import find_longest_wait, sample_rounds_to_all
 from testbed.analysis.theory.target_laws import NESTED, UNIFORM
 from testbed.analysis.verdicts import _larger_sizes, rules, user_protocols
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts._predicted_load import LAWS, LECTURES_NETWORK
-from testbed.analysis.verdicts._size_series import too_few_sizes
+from testbed.analysis.verdicts._size_series import list_size_blocks
 from testbed.analysis.verdicts.selection import Arm
 
 MODELLED = (
@@ -40,13 +40,14 @@ RANDOM_SOURCES_REMEDY = 'give measure_spread source="random"'
 
 
 def reference_time(arm: Arm, nodes: int, law: str) -> Estimate:
-    """The mean rounds until all hosts have the multicast; nan if the reference does not finish."""
-    if _is_plain(arm, law):
-        return _on_two_subnets(arm, nodes, law)
+    """Returns the mean rounds until all hosts have the multicast in the reference simulation of the
+    arm's network; nan if an epidemic does not finish."""
+    if _can_use_two_subnet_reference(arm, law):
+        return _estimate_time_on_two_subnets(arm, nodes, law)
     stated, cell = user_protocols.like_push(arm).conditions, arm.cell(nodes)
     runs = int(np.clip(100_000 // nodes, 50, 2000))  # the times of large groups scatter less
     choice = law, int(stated["fan_out"]), bool(stated["replacement"])
-    times = rounds_to_all(
+    times = sample_rounds_to_all(
         cell.graph, *choice, median_round_s(arm, nodes), runs, list_sources(arm, nodes)
     )
     return estimates.mean(times) if np.isfinite(times).all() else Estimate(math.nan, math.nan)
@@ -80,20 +81,20 @@ def reference_exponent(arm: Arm, law: str) -> float:
     return estimates.exponent(arm.sizes, [reference_time(arm, n, law) for n in arm.sizes]).value
 
 
-def _is_plain(arm: Arm, law: str) -> bool:
-    """Whether the times are those of two equal subnets without delay."""
+def _can_use_two_subnet_reference(arm: Arm, law: str) -> bool:
+    """Whether the arm's times should be those of two equal subnets without delay."""
     shape = law == UNIFORM or arm.meets(*LECTURES_NETWORK)
     return shape and arm.meets(*assume.LOSS_RATIO_ONLY)
 
 
-def _on_two_subnets(arm: Arm, nodes: int, law: str) -> Estimate:
+def _estimate_time_on_two_subnets(arm: Arm, nodes: int, law: str) -> Estimate:
     stated = {**user_protocols.like_push(arm).conditions, "subnets": 2}
     drawn = rules.reference_sample(nodes, stated, topology_aware=law == NESTED)
     return estimates.mean(drawn.rounds_to_all)
 
 
-def growth(arm: Arm, law: str) -> dict[str, Any]:
-    """The fields of a finding on T = O(log N), by `rules.log_growth`.
+def report_time_growth(arm: Arm, law: str) -> dict[str, Any]:
+    """Returns the fields of a finding on whether the time is O(log N), by `rules.log_growth`.
 
     The bounds of that rule are for two equal subnets. With more subnets, the smallest groups have
     few hosts in each, and the exponent is higher although T = a + c ln N: over 8..256 hosts it is
@@ -102,17 +103,19 @@ def growth(arm: Arm, law: str) -> dict[str, Any]:
     """
     rival = FOURTH_ROOT if _larger_sizes.must_rule_out_fourth_root(arm) else SQRT
     log_growth = partial(rules.log_growth, arm, rule_out=rival)
-    sizes, plain = arm.sizes, _is_plain(arm, law)
+    sizes, plain = arm.sizes, _can_use_two_subnet_reference(arm, law)
     modelled, registered = arm.meets(*MODELLED), plain or arm.meets(*LECTURES_NETWORK)
     # A model of rounds has no network, and its groups may be too large for a reference.
-    unfit = too_few_sizes(arm, rules.LEAST_SPAN) or any(cell.engine for cell in arm.cells)
+    unfit = list_size_blocks(arm, rules.LEAST_SPAN) or any(cell.engine for cell in arm.cells)
     if len(sizes) < 2 or (unfit and not plain) or (registered and not modelled):
         return log_growth().report(math.nan)
     expected = reference_exponent(arm, law)
     predicted = expected if modelled else math.nan
     if registered:
         return log_growth().report(predicted)
-    usual = estimates.exponent(sizes, [_on_two_subnets(arm, n, law) for n in sizes]).value
+    usual = estimates.exponent(
+        sizes, [_estimate_time_on_two_subnets(arm, n, law) for n in sizes]
+    ).value
     higher = max(0.0, round(expected - usual, 2))
     if law == NESTED and (cause := _find_starved_group(arm)):
         if _begins_in_starved_group(arm):
@@ -120,7 +123,7 @@ def growth(arm: Arm, law: str) -> dict[str, Any]:
             instead = f"here most began in the group that is hardest to reach ({cause})"
             skipped = f"it assumes that {assumed}; {instead}; {RANDOM_SOURCES_REMEDY}"
             return {"skipped": skipped, "assumption": assumed}
-        return _growth_with_starved_group(arm, log_growth(), predicted, usual, cause)
+        return _report_growth_with_starved_group(arm, log_growth(), predicted, usual, cause)
     fields = log_growth(higher_by=higher).report(predicted)
     fields = {"margin": Interval(-math.inf, rules.EXPONENT_SUPPORTS + higher)} | fields
     misses_hosts = fields["margin"].low == rules.COMPLETE
@@ -145,7 +148,7 @@ def _find_starved_group(arm: Arm) -> str:
     smallest, largest = arm.sizes[0], arm.sizes[-1]
     fan_out = int(user_protocols.like_push(arm).conditions["fan_out"])
     (first, _), (last, hosts) = (
-        longest_wait(map(arm.cell(nodes).graph.groups, range(nodes)), fan_out)
+        find_longest_wait(map(arm.cell(nodes).graph.groups, range(nodes)), fan_out)
         for nodes in (smallest, largest)
     )
     if last <= first * (largest / smallest) ** rules.EXPONENT_REFUTES:
@@ -157,19 +160,22 @@ def _find_starved_group(arm: Arm) -> str:
 
 
 def _begins_in_starved_group(arm: Arm) -> bool:
-    """Returns whether most of the largest runs were spared the longest wait."""
+    """Returns whether most runs of the largest size began in a group as large as the one that waits
+    longest for a datagram from outside."""
     nodes = arm.sizes[-1]
     graph, sources = arm.cell(nodes).graph, list_sources(arm, nodes)
-    _, hosts = longest_wait(map(graph.groups, range(nodes)), fan_out=1)
+    _, hosts = find_longest_wait(map(graph.groups, range(nodes)), fan_out=1)
     return 2 * sum(hosts in map(len, graph.groups(source)) for source in sources) > len(sources)
 
 
-def _growth_with_starved_group(
+def _report_growth_with_starved_group(
     arm: Arm, grown: rules.LogGrowth, predicted: float, usual: float, cause: str
 ) -> dict[str, Any]:
-    """The lecture's protocol is not O(log N) here, so the bounds do not rise. The runs confirm that
-    if their exponent is above the `usual` one of equal subnets. Another protocol may serve the
-    small group better, so this rule judges it only if log N surely does not fit."""
+    """Returns the fields of a finding on the time, for a network with a group that rarely gets a
+    datagram from outside. The lecture's protocol is not O(log N) there, so the bounds do not rise.
+    The runs confirm that if their exponent is above the `usual` one of equal subnets. Another
+    protocol may serve the small group better, so this rule judges it only if log N surely does not
+    fit."""
     fields = grown.report(predicted)
     is_starved = arm.protocol in LAWS or grown.exceeds_log
     if not is_starved or grown.exponent is None or fields["measured"] is not grown.exponent:

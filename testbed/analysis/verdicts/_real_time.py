@@ -53,21 +53,24 @@ def is_copy(tables: RunTables) -> bool:
 
 
 def compare(tables: Sequence[RunTables]) -> list[Comparison]:
-    """A comparison for each cell in real time among these runs."""
+    """Compares each cell of the experiment `real_time` with its original, which skipped idle
+    time."""
     return [
-        _compare(real, index, tables)
+        _compare_cell(real, index, tables)
         for real in filter(is_copy, tables)
         for index in cell_conditions.of(real)
     ]
 
 
-def _compare(real: RunTables, index: int, tables: Sequence[RunTables]) -> Comparison:
+def _compare_cell(real: RunTables, index: int, tables: Sequence[RunTables]) -> Comparison:
     cells = cell_conditions.of(real)
     cell = cells[index]
     saturated = cell.run.kind == "saturated"
     subject = cell.protocol, cell.nodes, "core load" if saturated else "rounds"
-    for skipped, other in _originals(cell, tables) if _is_healthy(real, index) else ():
-        if found := (_loads if saturated else _rounds)(skipped, other, real, index):
+    for skipped, other in _find_originals(cell, tables) if _is_healthy(real, index) else ():
+        if found := (_compare_core_loads if saturated else _compare_rounds)(
+            skipped, other, real, index
+        ):
             value, difference = found
             margin = max(MARGIN * value, 0 if saturated else MAX_LATE_SHARE)
             disagrees = difference.p_outside(-margin, margin) <= ERROR_RATE / len(cells)
@@ -75,9 +78,12 @@ def _compare(real: RunTables, index: int, tables: Sequence[RunTables]) -> Compar
     return Comparison(*subject)
 
 
-def _originals(cell: Conditions, tables: Sequence[RunTables]) -> Iterator[tuple[RunTables, int]]:
-    """The cells of which this one is a copy, if they may be judged. A copy may have a number for
-    the round that is "auto" in its original."""
+def _find_originals(
+    cell: Conditions, tables: Sequence[RunTables]
+) -> Iterator[tuple[RunTables, int]]:
+    """Yields the directory and index of each healthy cell that skipped idle time, and otherwise has
+    the conditions of this cell. A copy may have a number for the round that is "auto" in its
+    original."""
     for each in tables:
         for index, other in cell_conditions.of(each).items():
             differences = cell_conditions.differences([cell, other], ["clock"])
@@ -91,10 +97,11 @@ def _is_healthy(tables: RunTables, cell: int) -> bool:
     return bool(tables.runs.loc[tables.runs["cell"] == cell, "voided"].mean() <= MAX_VOIDED_SHARE)
 
 
-def _rounds(
+def _compare_rounds(
     skipped: RunTables, original: int, real: RunTables, copy: int
 ) -> tuple[float, Estimate] | None:
-    """The mean with skipping, and what real time adds to it."""
+    """Returns the mean rounds to the last delivery with skipped idle time, and the mean that real
+    time adds; None for fewer than two common seeds."""
     rounds = _rounds_by_seed(skipped, original)
     added = (_rounds_by_seed(real, copy) - rounds).dropna()
     return (float(rounds[added.index].mean()), estimates.mean(added)) if len(added) > 1 else None
@@ -107,13 +114,14 @@ def _rounds_by_seed(tables: RunTables, cell: int) -> pd.Series[float]:
     return rounds
 
 
-def _loads(
+def _compare_core_loads(
     skipped: RunTables, original: int, real: RunTables, copy: int
 ) -> tuple[float, Estimate] | None:
-    """The same as `_rounds`. Equal seeds only make the true error smaller than the stated one."""
+    """Returns the core's load with skipped idle time, and the load that real time adds; None if a
+    load is missing. Equal seeds only make the true error smaller than the stated one."""
     rates = []
     for tables, cell in (skipped, original), (real, copy):
-        rows = _load_samples.batches(tables)
+        rows = _load_samples.annotate_batches(tables)
         rows = rows[(rows["cell"] == cell) & ~rows["voided"]]
         if rows.empty or rows["core_packets"].isna().any():  # a network without a core
             return None

@@ -47,7 +47,7 @@ class Obstacle(NamedTuple):
     change: Change | None = None
 
 
-def to_fields(change: Change | None) -> dict[str, Any] | None:
+def serialize_change(change: Change | None) -> dict[str, Any] | None:
     """Returns a change as the plain values that rows and verdicts store."""
     return change._asdict() if change else None
 
@@ -58,9 +58,11 @@ def change_metric(action: str, bound: Bound, metric: str) -> Change:
     return Change(action, {}, claim=claim, replaces=str(bound))
 
 
-def count_multicasts(bound: Bound, per_multicast: str, packets: float = 1.0) -> Change | None:
-    """Returns the change from a claim on a rate to one on the metric `per_multicast`; None if that
-    takes no bound. `packets` is the packets a round in one unit of the rate."""
+def change_to_per_multicast(
+    bound: Bound, per_multicast: str, packets: float = 1.0
+) -> Change | None:
+    """Returns the change from a claim on a rate to one on the metric `per_multicast`; None if the
+    limit cannot be converted. `packets` is the packets a round in one unit of the rate."""
     action, other = "Judge the packets a multicast", replace(bound, metric=per_multicast)
     if is_number(bound):
         if not (other.of_mean and 0 < packets < math.inf):
@@ -72,9 +74,12 @@ def count_multicasts(bound: Bound, per_multicast: str, packets: float = 1.0) -> 
     return Change(action, {}, claim=format_typed(other), replaces=str(bound))
 
 
-def measure_spread(bound: Bound, per_multicast: str, packets: float = 1.0) -> Change | None:
-    """Returns `count_multicasts` in the experiment latency, whose runs include the first copies."""
-    change = count_multicasts(bound, per_multicast, packets)
+def change_to_latency_experiment(
+    bound: Bound, per_multicast: str, packets: float = 1.0
+) -> Change | None:
+    """Returns the change that judges the metric `per_multicast` in the experiment latency, whose
+    runs include the first copies; None if the limit cannot be converted."""
+    change = change_to_per_multicast(bound, per_multicast, packets)
     return change._replace(experiment="latency", replaces="") if change else None
 
 
@@ -88,7 +93,7 @@ def _explain_missing_rate(bound: Bound, cell: Conditions, batches: pd.DataFrame)
         return None
     packets = 1.0 if bound.metric.endswith("packets_per_round") else math.nan
     reason = f"runs that end within a round have no {bound.metric}"
-    return Obstacle(reason, count_multicasts(bound, total, packets))
+    return Obstacle(reason, change_to_per_multicast(bound, total, packets))
 
 
 def get_extra_protocol(tables: RunTables) -> str:
@@ -98,7 +103,7 @@ def get_extra_protocol(tables: RunTables) -> str:
 
 
 def find_obstacle(bound: Bound, tables: RunTables, index: int) -> Obstacle | None:
-    """Returns why a cell is unfit for a claim, however its runs went."""
+    """Returns why a cell cannot decide a claim, however its runs went; None if it can."""
     cell = cell_conditions.of(tables)[index]
     extra = tables.manifest.get("experiment", {}).get("baseline", "")
     is_wanted = _cell_choice.is_about(bound, cell, extra) or _cell_choice.is_baseline(bound, cell)
@@ -147,8 +152,9 @@ def find_missing_metric(bound: Bound, cell: Conditions) -> Obstacle | None:
     return None
 
 
-def avoid_late_runs(cell: Conditions, runs: pd.DataFrame) -> Change | None:
-    """Returns the remedy if some of a cell's runs are void because the machine was too slow."""
+def suggest_skipping_clock(cell: Conditions, runs: pd.DataFrame) -> Change | None:
+    """Returns the change to `clock = "skip"` if some of a cell's runs are void because the machine
+    was too slow; otherwise None."""
     were_late = "causes" in runs and runs["causes"].str.contains(void_reasons.LATE).any()
     if cell.is_program or cell.skips_idle_time or not were_late:
         return None

@@ -18,15 +18,18 @@ from testbed.analysis.verdicts.verdict import ALPHA, Finding
 from testbed.records.tables import RunTables
 
 
-def count_draws(findings: Sequence[Finding], tables: Sequence[RunTables]) -> list[Finding]:
-    """Widens the findings on each replacement that has not passed the check of its targets."""
+def widen_for_shared_faults(
+    findings: Sequence[Finding], tables: Sequence[RunTables]
+) -> list[Finding]:
+    """Returns the findings, with wider intervals where runs of a replacement protocol shared a draw
+    of random faults. A protocol that has passed the check of its targets is exempt."""
     passed = {
         (each.own, each.evidence)
         for each in findings
         if each.part == target_check.CHECK and each.p_support <= ALPHA < each.p_refute
     }
     return [
-        _widen(each, *_count_runs_and_draws(each, tables))
+        _widen_interval(each, *_count_runs_and_draws(each, tables))
         if each.own and each.conditions.get("faults") and (each.own, each.evidence) not in passed
         else each
         for each in findings
@@ -43,7 +46,9 @@ def _count_runs_and_draws(finding: Finding, tables: Sequence[RunTables]) -> tupl
     return len(draws), len({*draws})
 
 
-def _widen(finding: Finding, runs: int, draws: int) -> Finding:
+def _widen_interval(finding: Finding, runs: int, draws: int) -> Finding:
+    """Returns the finding as if it had only as many independent runs as `draws`. It is blocked if
+    it is then undecided, or cannot be widened."""
     measured, margin = finding.measured, finding.margin
     if draws == runs or finding.blocks or finding.skipped:
         return finding

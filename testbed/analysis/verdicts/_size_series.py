@@ -19,23 +19,24 @@ from testbed.analysis.verdicts.verdict import Finding
 from topologies.parts._setting_names import impairs_level
 
 
-def joined(arms: Sequence[Arm]) -> list[Arm]:
+def join_size_series(arms: Sequence[Arm]) -> list[Arm]:
     """Joins the arms that are one network at different sizes. They differ in their number of
     subnets, or in a parameter that sets the size, such as `hosts_per_subnet`."""
     series: list[list[Arm]] = []
     for arm in arms:
-        free = {"round_s", *_sizing(arm, arms)}
+        free = {"round_s", *_find_sizing_parameters(arm, arms)}
         for members in series:
-            if all(_continues(arm, other, free) for other in members):
+            if all(_continues_series(arm, other, free) for other in members):
                 members.append(arm)
                 break
         else:
             series.append([arm])
-    return [_together(members) if members[1:] else members[0] for members in series]
+    return [_merge_arms(members) if members[1:] else members[0] for members in series]
 
 
-def _sizing(arm: Arm, arms: Sequence[Arm]) -> set[str]:
-    """The parameters of a topology that have another value at each size, as names of settings."""
+def _find_sizing_parameters(arm: Arm, arms: Sequence[Arm]) -> set[str]:
+    """Returns the parameters of a topology that have another value at each size, as names of
+    settings."""
     own, names = arm.cells[0], set()
     cells = [cell for each in arms for cell in each.cells if cell.topology == own.topology]
     levels = {name for name, value in own.parameters.items() if impairs_level(name, value)}
@@ -46,12 +47,13 @@ def _sizing(arm: Arm, arms: Sequence[Arm]) -> set[str]:
     return names
 
 
-def _continues(arm: Arm, other: Arm, free: set[str]) -> bool:
+def _continues_series(arm: Arm, other: Arm, free: set[str]) -> bool:
     return {*arm.sizes}.isdisjoint(other.sizes) and len(selection.alike([arm, other], free)) == 1
 
 
-def _together(arms: Sequence[Arm]) -> Arm:
-    """The arms as one. A condition or parameter in which they differ is None."""
+def _merge_arms(arms: Sequence[Arm]) -> Arm:
+    """Returns one arm with the rows of all these arms. A condition or parameter in which they
+    differ is None."""
     conditions, parameters = (
         {
             name: value if all(each.get(name) == value for each in stated) else None
@@ -68,9 +70,9 @@ def _together(arms: Sequence[Arm]) -> Arm:
     )
 
 
-def too_few_sizes(arm: Arm, span: int = 1, sizes: int = rules.LEAST_SIZES) -> tuple[str, ...]:
-    """A reason against a verdict on growth, which needs so many `sizes`, and a largest size of
-    `span` times the smallest."""
+def list_size_blocks(arm: Arm, span: int = 1, sizes: int = rules.LEAST_SIZES) -> tuple[str, ...]:
+    """Returns a reason against a verdict on growth, or (). The verdict needs so many `sizes`, and a
+    largest size of `span` times the smallest."""
     if len(arm.sizes) >= sizes and max(arm.sizes) >= span * min(arm.sizes):
         return ()
     largest = f", the largest {span} times the smallest" if span > 1 else ""
@@ -78,7 +80,7 @@ def too_few_sizes(arm: Arm, span: int = 1, sizes: int = rules.LEAST_SIZES) -> tu
 
 
 def enough_sizes(sizes: Sequence[int]) -> list[int]:
-    """These sizes, with as few doublings of them as a law of growth needs."""
+    """Returns these sizes, with as few doublings added as a verdict on growth needs."""
     enough = sorted(sizes)
     while enough[-1] < rules.LEAST_SPAN * enough[0]:
         enough.append(2 * enough[-1])
@@ -91,29 +93,34 @@ def enough_sizes(sizes: Sequence[int]) -> list[int]:
 def is_registered_series(arm: Arm) -> bool:
     """Whether an arm is a series of the shipped `two_subnets`. Its constants are registered for a
     whole series. On other networks they are judged at whatever sizes there are."""
-    return len(arm.sizes) > 1 and _is_registered(arm)
+    return len(arm.sizes) > 1 and _is_on_shipped_two_subnets(arm)
 
 
-def _is_registered(arm: Arm) -> bool:
+def _is_on_shipped_two_subnets(arm: Arm) -> bool:
     shipped = all(cell.topology == "two_subnets" and not cell.network for cell in arm.cells)
     return shipped and arm.meets(*LECTURES_NETWORK)
 
 
-def without_growth(claim: Claim, part: str, arm: Arm, span: int = 1) -> Finding | None:
-    """The finding on growth if the sizes cannot show it. On `two_subnets` it stays open. Another
-    network may have no further sizes, so the claim is judged without this part."""
-    if not (blocks := too_few_sizes(arm, span)):
+def report_too_few_sizes(claim: Claim, part: str, arm: Arm, span: int = 1) -> Finding | None:
+    """Returns the finding on growth if the sizes are too few to show it; otherwise None. On
+    `two_subnets` it stays open. Another network may have no further sizes, so the claim is judged
+    without this part."""
+    if not (blocks := list_size_blocks(arm, span)):
         return None
-    if _is_registered(arm):
+    if _is_on_shipped_two_subnets(arm):
         return claim.finding(part, arm, blocks=blocks)
     assumed = (
         f"there are several sizes to show growth: {rules.LEAST_SIZES} or more, the largest "
         f"{rules.LEAST_SPAN} times the smallest"
     )
-    return outside(claim, part, arm, assumed, f"only {', '.join(map(str, arm.sizes))} hosts")
+    return report_unmet_assumption(
+        claim, part, arm, assumed, f"only {', '.join(map(str, arm.sizes))} hosts"
+    )
 
 
-def outside(claim: Claim, part: str, arm: Arm, assumed: str, instead: str) -> Finding:
-    """The finding that a series as a whole does not meet an assumption."""
+def report_unmet_assumption(
+    claim: Claim, part: str, arm: Arm, assumed: str, instead: str
+) -> Finding:
+    """Returns the skipped finding for a series that has `instead` where a part has `assumed`."""
     unmet = assume.Assumption(assumed, lambda _: False, lambda _: instead)
     return claim.outside(part, arm, also=[unmet]) or claim.finding(part, arm, skipped=instead)

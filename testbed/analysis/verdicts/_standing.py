@@ -40,7 +40,7 @@ OK, FAILED, UNDECIDED = 0, 3, 4
 
 @dataclass(frozen=True)
 class Standing:
-    """The standing of one claim, or of a user's protocol by that claim."""
+    """The overall result of one claim, or of a user's protocol by that claim."""
 
     claim: Claim | None
     """None for the bounds of an experiment, and for a claim that only an older version had."""
@@ -78,8 +78,8 @@ class Standing:
 
     @property
     def fails_a_check(self) -> bool:
-        """Whether a failed check stands in the way. For a user's protocol, it does so only if a
-        deciding verdict names that check as a reason."""
+        """Whether a failed check keeps the claim from being supported. For a user's protocol, it
+        does so only if a deciding verdict names that check as a reason."""
         checks = tuple(row.part for row in self.rows if row.check and row.p_refute <= ALPHA)
         if not self.own:
             return bool(checks)
@@ -93,10 +93,10 @@ class Standing:
 
 
 def decide_standing(claim: Claim | None, rows: Sequence[Verdict]) -> Standing:
-    """The standing of a claim, from the verdicts on its parts."""
-    title_parts = _title_parts(claim, rows)
+    """Returns the overall result of a claim, from the verdicts on its parts."""
+    title_parts = _list_title_parts(claim, rows)
     outside = [row for row in rows if row.assumption and not lacks_sizes(claim, row)]
-    deciding = [row for row in rows if _counts(claim, row, bool(outside))]
+    deciding = [row for row in rows if _counts_for_standing(claim, row, bool(outside))]
     held = [row for row in deciding if row.verdict in (SUPPORTED, VERIFIED)]
     held = [row for row in held if not row.check or row.part in title_parts]
     missing = [part for part in title_parts if not _is_judged(part, rows, deciding, outside)]
@@ -140,20 +140,20 @@ def exit_statuses(standings: Sequence[Standing], *, named: bool) -> list[int]:
 
 
 def against_expectation(row: Verdict) -> Verdict:
-    """The verdict as it counts if refutations may be expected: such a one as support, and support
-    in its place as a refutation."""
+    """Swaps support and refutation in a verdict whose part is expected to be refuted. Other
+    verdicts are returned unchanged."""
     if row.expected != REFUTED or row.verdict in (INCONCLUSIVE, NOT_RUN):
         return row
     return replace(row, verdict=SUPPORTED if row.verdict == REFUTED else REFUTED)
 
 
 def worst(statuses: Sequence[int]) -> int:
-    """A refutation beats an open claim."""
+    """Returns the worst exit status. A refutation is worse than an open claim."""
     return FAILED if FAILED in statuses else max(statuses, default=OK)
 
 
 def subject(standing: Standing) -> str:
-    """The standing as a clause: "C1 holds", or "your mine does what C1 says"."""
+    """Returns the standing as a clause: "C1 holds", or "your mine does what C1 says"."""
     claim, yours = standing.id, f"your {standing.own}"
     if not standing.own:
         return f"{claim} {standing.word}"
@@ -171,8 +171,9 @@ def subject(standing: Standing) -> str:
 
 
 def findings_against(standing: Standing) -> list[str]:
-    """What the runs showed of the title's parts that do not hold, if these have one result each.
-    For an open claim, what is missing: the best guess of its runs may well be the claim itself."""
+    """Returns sentences on why a claim does not hold: what the runs showed of the title's refuted
+    or unjudged parts, if each part has one verdict. For an open claim it says what is missing,
+    because the best guess of its runs may well be the claim itself."""
     if standing.word == IS_OPEN:
         return [] if standing.fails_a_check else [_describe_missing(standing.failed)]
     rows = [row for row in standing.rows if row.part in standing.title_parts and not row.from_model]
@@ -203,7 +204,8 @@ def lacks_sizes(claim: Claim | None, row: Verdict) -> bool:
     return bool(part and part.needs_sizes and row.verdict == NOT_RUN and has_one_size(row))
 
 
-def _title_parts(claim: Claim | None, rows: Sequence[Verdict]) -> list[str]:
+def _list_title_parts(claim: Claim | None, rows: Sequence[Verdict]) -> list[str]:
+    """Returns the parts that must hold for the claim's title to hold."""
     found = dict.fromkeys(row.part for row in rows)
     if claim is None or not claim.rests_on:
         return [*found]
@@ -211,10 +213,10 @@ def _title_parts(claim: Claim | None, rows: Sequence[Verdict]) -> list[str]:
     return [next((part for part in parts if part in found), parts[0]) for parts in choices]
 
 
-def _counts(claim: Claim | None, row: Verdict, runs_are_outside: bool) -> bool:
-    """A model knows nothing of conditions that put the runs outside the assumptions. A user's
-    protocol may differ from the lecture's in its constants. A check of such a protocol counts only
-    by the doubts that it casts on other parts."""
+def _counts_for_standing(claim: Claim | None, row: Verdict, runs_are_outside: bool) -> bool:
+    """Whether a verdict has a say in the claim's standing. A model knows nothing of conditions that
+    put the runs outside the assumptions. A user's protocol may differ from the lecture's in its
+    constants. A check of such a protocol counts only by the doubts that it casts on other parts."""
     if row.verdict == NOT_RUN or (row.from_model and runs_are_outside):
         return False
     part = claim.parts.get(row.part) if claim else None

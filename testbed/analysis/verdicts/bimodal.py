@@ -62,8 +62,8 @@ class Histogram:
 
 
 def histograms(tables: RunTables, protocol: str = PROTOCOL) -> list[Histogram]:
-    """A histogram for each cell of the protocol that the theory models and that has a healthy
-    run."""
+    """Returns a histogram for each cell of the protocol that the theory models and that has a
+    healthy run."""
     reached = tables.deliveries.groupby("run")["host"].nunique()
     results = []
     for cell in tables.manifest["experiment"].get("cells", ()):
@@ -75,11 +75,15 @@ def histograms(tables: RunTables, protocol: str = PROTOCOL) -> list[Histogram]:
             losses = host.receive.loss_ratio, host.send.loss_ratio
             of_each = reached.reindex(healthy).fillna(0).astype(int)
             counts = np.bincount(of_each, minlength=cell["nodes"] + 1)
-            results.append(Histogram(cell, runs, *losses, counts, _exact(cell, *losses)))
+            results.append(
+                Histogram(cell, runs, *losses, counts, _compute_exact_distribution(cell, *losses))
+            )
     return results
 
 
-def _exact(cell: Mapping[str, Any], loss_ratio: float, send_loss_ratio: float) -> Floats:
+def _compute_exact_distribution(
+    cell: Mapping[str, Any], loss_ratio: float, send_loss_ratio: float
+) -> Floats:
     options = cell["options"]
     return pbcast.delivered(
         cell["nodes"],
@@ -102,7 +106,7 @@ def _is_modelled(cell: Mapping[str, Any], protocol: str) -> bool:
     )
 
 
-def _loses_alike_at_hosts(cell: cell_conditions.Conditions) -> bool:
+def _has_equal_loss_only_at_hosts(cell: cell_conditions.Conditions) -> bool:
     graph = cell.graph
     ends = {(host.receive.loss_ratio, host.send.loss_ratio) for host in graph.hosts}
     return len(ends) == 1 and not any(
@@ -115,7 +119,9 @@ REQUIRES = (
     assume.setting("independent_rounds", False),
     assume.setting("retransmission_limit", 0),
     assume.NO_FAULTS,
-    assume.Assumption("only the links of hosts lose packets, all alike", _loses_alike_at_hosts),
+    assume.Assumption(
+        "only the links of hosts lose packets, all alike", _has_equal_loss_only_at_hosts
+    ),
     *(assume.NO_BURSTS, assume.NO_CORRUPTION, assume.NO_DUPLICATES, assume.ONE_PACKET),
     *(assume.WIRED, *assume.INSTANT),
     assume.Assumption(

@@ -64,7 +64,7 @@ _MAX_ADVISED_RUNS = 10_000
 
 
 def judge(tables: RunTables) -> list[Verdict]:
-    """A verdict for each bound in each cell; none if the experiment expects nothing.
+    """Returns a verdict for each bound in each cell; none if the experiment expects nothing.
 
     The experiment's baseline is not judged. If nothing else ran, the bounds stay open. The
     `details` of a verdict have a row for each of its cells.
@@ -77,7 +77,7 @@ def judge(tables: RunTables) -> list[Verdict]:
     cells = [arm.at_size(nodes) for arm in selected for nodes in arm.sizes]
     verdicts = []
     for bound, cell in product(bounds, cells):
-        if _cell_choice.is_about(bound, cell_conditions.of(tables)[_get_index(cell)], extra):
+        if _cell_choice.is_about(bound, cell_conditions.of(tables)[_get_cell_index(cell)], extra):
             verdict = _judge_cell(bound, cell, tables)
             has_namesake = any(str(each) == str(bound) for each in bounds[: bounds.index(bound)])
             share = f" in {100 * bound.share:.10g}% of the runs" if has_namesake else ""
@@ -85,16 +85,16 @@ def judge(tables: RunTables) -> list[Verdict]:
     return verdicts
 
 
-def _get_index(cell: Arm) -> int:
+def _get_cell_index(cell: Arm) -> int:
     return int(cell.rows["cell"].iloc[0])
 
 
 def _judge_cell(bound: Bound, cell: Arm, tables: RunTables) -> Verdict:
     """Returns the verdict on one cell. If it is open, its details have the `change` to make."""
-    index = _get_index(cell)
+    index = _get_cell_index(cell)
     finding, change = (_judge_mean if bound.of_mean else _judge_runs)(bound, cell, tables)
     if cell.blocks(least=1):
-        change = _remedies.avoid_late_runs(cell_conditions.of(tables)[index], cell.rows)
+        change = _remedies.suggest_skipping_clock(cell_conditions.of(tables)[index], cell.rows)
     scope = _claim_scope.describe_scope(bound, tables, index)
     finding = replace(
         finding,
@@ -108,7 +108,7 @@ def _judge_cell(bound: Bound, cell: Arm, tables: RunTables) -> Verdict:
     if verdict.verdict != INCONCLUSIVE:
         change = None
     elif bound.of_mean and not (change or finding.blocks or finding.doubts):
-        change = _add_runs_to_mean(verdict)
+        change = _suggest_runs_for_mean(verdict)
     runs = finding.measured.trials if isinstance(finding.measured, Proportion) else 0
     about: dict[str, Any] = {
         "metric": bound.metric,
@@ -116,13 +116,14 @@ def _judge_cell(bound: Bound, cell: Arm, tables: RunTables) -> Verdict:
         "limits": bound.limits,
         "runs": runs,
     }
-    about |= {**scope, "change": _remedies.to_fields(change)}
+    about |= {**scope, "change": _remedies.serialize_change(change)}
     details = tuple({"cell": int(each), **about} for each in cell.rows["cell"].unique())
     return replace(verdict, details=details)
 
 
 def _list_hints(bound: Bound, scope: Mapping[str, Any]) -> Iterator[str]:
-    """Yields a note for each way in which the bound may say something else than was meant."""
+    """Yields a note for each likely misunderstanding of the bound, such as a share that was given
+    in percent."""
     if scope["counted_hosts"] == _claim_scope.WITH_DEAD:
         yield "dead hosts lower this mean; most_sends counts the messages of the busiest host"
     is_too_high = (bound.least or 0) > 1 or (bound.least is None and 1 <= (bound.most or 0) <= 100)
@@ -131,8 +132,9 @@ def _list_hints(bound: Bound, scope: Mapping[str, Any]) -> Iterator[str]:
         yield f"a share is 0 to 1; if you meant percent, write {limit:g}%"
 
 
-def _add_runs_to_mean(verdict: Verdict) -> Change | None:
-    """Returns the runs that are likely to decide a bound on a mean; None at the limit."""
+def _suggest_runs_for_mean(verdict: Verdict) -> Change | None:
+    """Returns the change of `repeats` that is likely to decide a bound on a mean; None if the mean
+    is too close to its limit."""
     if verdict.needs:
         return Change("Add runs", {"repeats": verdict.needs["repeats"]})
     interval = Interval(verdict.low, verdict.high)
@@ -146,10 +148,10 @@ def _add_runs_to_mean(verdict: Verdict) -> Change | None:
 def _judge_runs(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, Change | None]:
     """Tests the share of a cell's runs that keep a bound. Also returns the remedy if it is open."""
     rows, [nodes] = cell.rows, cell.sizes
-    healthy, known, trials = _censoring.with_missing_reports(bound, cell.healthy, tables), [], 0
+    healthy, known, trials = _censoring.mark_missing_reports(bound, cell.healthy, tables), [], 0
     if bound.metric in rows and len(valued := healthy.dropna(subset=bound.metric)):
-        undecided = _censoring.undecided(bound, valued, tables)
-        late_s = _deciding_lateness(bound, valued[~undecided], tables)
+        undecided = _censoring.flag_undecided_runs(bound, valued, tables)
+        late_s = _find_decisive_lateness(bound, valued[~undecided], tables)
         undecided = undecided | valued.index.isin(late_s.index)
         known, trials = valued[bound.metric][~undecided].tolist(), len(valued)
     kept = Proportion(sum(map(bound.keeps, known)), len(known))
@@ -200,19 +202,19 @@ def _judge_runs(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, Ch
         stated += " as sent"
         left_out += ("this is what hosts sent, and not what the core counted",)
     is_decided = blocks or min(p_support, p_refute) <= ALPHA
-    doubts: tuple[str, ...] = () if is_decided else (_remedy(kept, bound.share),)
+    doubts: tuple[str, ...] = () if is_decided else (_describe_runs_needed(kept, bound.share),)
     if doubts:
-        change = _add_runs_to_share(bound, kept, cell.runs)
+        change = _suggest_runs_for_share(bound, kept, cell.runs)
     if doubts and draws:
         doubts = (_fault_draws.describe_shortage(trials, draws),)
         repeats = max(cell.runs, count_needed_runs(bound))
         change = Change("Run them one by one", {"concurrent": 1, "repeats": repeats})
     if bound.metric == _PEAK and conditions.run.kind == "saturated":
         # Later rounds may have a higher peak, but they cannot undo the one that was seen.
-        batches = _load_samples.with_trend(tables, _select_batches(cell, tables), _PEAK)
+        batches = _load_samples.mark_metric_omissions(tables, _select_batches(cell, tables), _PEAK)
         omissions = _load_samples.list_omissions(batches)
         if reasons := tuple(each.reason for each in omissions if each.blocks or each.needs_spread):
-            doubts, change = reasons, _measure_load_again(bound, cell, batches, tables)
+            doubts, change = reasons, _suggest_load_remedy(bound, cell, batches, tables)
     finding = Finding(
         claim=BOUND,
         part=str(bound),
@@ -236,7 +238,7 @@ def _judge_runs(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, Ch
         blocks=blocks,
         doubts=doubts,
         refutation="; ".join(
-            [f"{broken} of {trials} runs broke it{_span(bound, known)}", *left_out]
+            [f"{broken} of {trials} runs broke it{_describe_violations(bound, known)}", *left_out]
         ),
         notes=left_out,
         runs=cell.runs,
@@ -246,8 +248,9 @@ def _judge_runs(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, Ch
     return finding, change
 
 
-def _add_runs_to_share(bound: Bound, kept: Proportion, runs: int) -> Change | None:
-    """Without a break, the needed runs are known exactly. Otherwise they are an estimate."""
+def _suggest_runs_for_share(bound: Bound, kept: Proportion, runs: int) -> Change | None:
+    """Returns the change of `repeats` that would decide a bound on a share of the runs; None if too
+    many are needed. The number is exact if no run broke the bound, and otherwise an estimate."""
     needed = runs_needed(kept, bound.share)
     if needed is None or (kept.successes < kept.trials and needed > _MAX_ADVISED_RUNS):
         return None
@@ -260,8 +263,8 @@ def _add_runs_to_share(bound: Bound, kept: Proportion, runs: int) -> Change | No
 def _explain_early_end(
     bound: Bound, rows: pd.DataFrame, short: int, trials: int, tables: RunTables
 ) -> tuple[str, Change]:
-    """Says that so many runs were too short, with the settings that make these `rows` longer. A
-    time is known to be over its limit once a run has lasted that long."""
+    """Returns the reason that `short` runs ended too early, and the change that makes the runs in
+    `rows` longer. A time is known to be over its limit once a run has lasted that long."""
     run, round_s = cell_conditions.of(tables)[rows["cell"].iloc[0]].run, rows["round_s"].min()
     rounds = 4 * math.ceil(
         max(run.horizon_rounds, rows["run"].map(outcomes.watched_rounds(tables)).max())
@@ -279,8 +282,11 @@ def _explain_early_end(
     return reason, Change("Let them run longer", settings)
 
 
-def _deciding_lateness(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> pd.Series[float]:
-    """The lateness of each run that would be on the other side of the bound without it."""
+def _find_decisive_lateness(
+    bound: Bound, rows: pd.DataFrame, tables: RunTables
+) -> pd.Series[float]:
+    """Returns the delay that the testbed added, for each run in which that delay may have moved the
+    value across the bound."""
     measured, late = rows[bound.metric], _polling.find_waits(tables, bound.metric, rows["run"])
     if _LATENESS.get(bound.metric) in rows:
         late = rows[_LATENESS[bound.metric]].fillna(0)
@@ -293,7 +299,7 @@ def _deciding_lateness(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> p
 
 def _judge_mean(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, Change | None]:
     """Tests the mean of a load. Also returns the remedy, if more runs alone would not decide it."""
-    values, place, among = _measured_loads(bound.metric, cell, tables)
+    values, place, among = _collect_load_samples(bound.metric, cell, tables)
     unit = display(bound.metric).axis_unit
     least = -math.inf if bound.least is None else bound.least
     margin = Interval(least, math.inf if bound.most is None else bound.most)
@@ -322,9 +328,11 @@ def _judge_mean(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, Ch
     p_refute = min(1.0, 2 * mean.p_below(margin.low), 2 * among * mean.p_above(margin.high))
     if mean.se == 0:  # also a load that is exactly the bound
         p_support, p_refute = (0.0, 1.0) if bound.keeps(mean.value) else (1.0, 0.0)
-    batches = _load_samples.with_trend(tables, _select_batches(cell, tables), bound.metric)
-    blocks = (*cell.blocks(least=1), *_load_samples.blocks(batches))
-    change = _measure_load_again(bound, cell, batches, tables)
+    batches = _load_samples.mark_metric_omissions(
+        tables, _select_batches(cell, tables), bound.metric
+    )
+    blocks = (*cell.blocks(least=1), *_load_samples.list_blocks(batches))
+    change = _suggest_load_remedy(bound, cell, batches, tables)
     cut_short = cell.healthy[_costs.is_cut_short(cell.healthy) & display(bound.metric).cost]
     if len(cut_short) and (mean.value < least if bound.most is None else mean.value <= bound.most):
         # The cost could still have grown into the bound, or out of it.
@@ -343,7 +351,7 @@ def _judge_mean(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, Ch
         p_support=p_support,
         p_refute=p_refute,
         blocks=blocks,
-        doubts=_load_samples.doubts(batches),
+        doubts=_load_samples.list_doubts(batches),
         notes=(
             *missing.notes,
             *([_load_samples.SINGLE_RUN] if len(values) > len(cell.healthy) else []),
@@ -353,7 +361,7 @@ def _judge_mean(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, Ch
     return finding, change
 
 
-def _measure_load_again(
+def _suggest_load_remedy(
     bound: Bound, cell: Arm, batches: pd.DataFrame, tables: RunTables
 ) -> Change | None:
     """Returns the remedy for the doubts about a saturated load; None if there are none."""
@@ -363,20 +371,22 @@ def _measure_load_again(
         if bound.metric != per_round:  # a limit in bytes or bits
             means = batches.reindex(columns=[per_round, bound.metric]).mean()
             packets = means[per_round] / means[bound.metric] if means[bound.metric] else math.nan
-        return _remedies.measure_spread(bound, metric, packets)
-    settings = _load_samples.suggest_settings(tables, _get_index(cell), batches)
+        return _remedies.change_to_latency_experiment(bound, metric, packets)
+    settings = _load_samples.suggest_settings(tables, _get_cell_index(cell), batches)
     return Change("Measure it again", settings) if settings else None
 
 
 def _select_batches(cell: Arm, tables: RunTables) -> pd.DataFrame:
-    """Returns the valid rows of `_load_samples.batches`."""
-    batches = _load_samples.batches(tables)
+    """Returns the valid rows of `_load_samples.annotate_batches`."""
+    batches = _load_samples.annotate_batches(tables)
     return batches[batches["cell"].isin(cell.rows["cell"]) & ~batches["voided"].astype(bool)]
 
 
-def _measured_loads(metric: str, cell: Arm, tables: RunTables) -> tuple[list[float], str, int]:
-    """The measurements of a load, the name of their place, and the number of places among which it
-    was the busiest."""
+def _collect_load_samples(
+    metric: str, cell: Arm, tables: RunTables
+) -> tuple[list[float], str, int]:
+    """Returns the measurements of a load, the name of their place, and the number of places among
+    which it was the busiest."""
     if not metric.startswith("busiest"):
         batches = _select_batches(cell, tables)
         place = "the core" if metric.startswith("core") else "the links between groups"
@@ -388,8 +398,8 @@ def _measured_loads(metric: str, cell: Arm, tables: RunTables) -> tuple[list[flo
     return values, next(iter(busiest["label"]), ""), max(busiest["among"], default=1)
 
 
-def _span(bound: Bound, values: Iterable[float]) -> str:
-    """The least and the greatest value that broke a bound, for the end of a sentence."""
+def _describe_violations(bound: Bound, values: Iterable[float]) -> str:
+    """Returns the end of a sentence, such as ", with 9 to 12", on the values that broke a bound."""
     broke = sorted(value for value in values if not bound.keeps(value))
     finite = [*filter(math.isfinite, broke)]
     ends = dict.fromkeys(f"{value:.4g}" for value in (*finite[:1], *finite[-1:]))
@@ -399,8 +409,8 @@ def _span(bound: Bound, values: Iterable[float]) -> str:
     return f", {' or '.join(ways)}" if ways else ""
 
 
-def _remedy(kept: Proportion, share: float) -> str:
-    """The number of runs that would decide, if further runs break the bound as often."""
+def _describe_runs_needed(kept: Proportion, share: float) -> str:
+    """Says how many more runs would decide, if further runs break the bound as often."""
     needed = runs_needed(kept, share)
     if needed is None:
         return f"about as many runs broke it as may; more than {MOST_RUNS:,} runs would decide"

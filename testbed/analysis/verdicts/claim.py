@@ -156,8 +156,9 @@ class Claim:
         return (part in self.parts and self.parts[part].experiments) or self.experiments
 
     def outside(self, part: str, *arms: Arm, also: Sequence[Assumption] = ()) -> Finding | None:
-        """The finding that names the first assumption of a part that one of these arms does not
-        meet; None if all hold. For the part `ALL`, only the claim's own assumptions count."""
+        """Returns a skipped finding that names the first assumption of a part that one of these
+        arms does not meet; None if all hold. For the part `ALL`, only the claim's own assumptions
+        count."""
         own = self.parts[part].requires if part in self.parts else ()
         for assumption in (DATAGRAMS, *self.requires, *also, *own):
             for arm in arms:
@@ -171,14 +172,15 @@ class Claim:
                         *([part] if part in self.parts else []),
                         because=f"it {'; '.join(reason)}",
                     )
-                    stated = _stated(arm) | {"runs": 0, "voided": 0}
+                    stated = _make_arm_fields(arm) | {"runs": 0, "voided": 0}
                     return replace(finding, assumption=assumption.text, **stated)
         return None
 
     def split(
         self, arms: Iterable[Arm], part: str = ALL, also: Sequence[Assumption] = ()
     ) -> tuple[list[Arm], list[Finding]]:
-        """The arms that meet the assumptions, and a finding on each other one."""
+        """Returns the arms that meet the part's assumptions, and a skipped finding for each other
+        arm."""
         checked = [(arm, self.outside(part, arm, also=also)) for arm in arms]
         return [arm for arm, why in checked if why is None], [why for _, why in checked if why]
 
@@ -188,7 +190,8 @@ class Claim:
         assess: Callable[[Arm], Finding | Sequence[Finding]],
         part: str = ALL,
     ) -> list[Finding]:
-        """Assesses each arm that meets the assumptions. For the others, names what fails."""
+        """Returns the findings of `assess` on each arm that meets the part's assumptions, followed
+        by a skipped finding for each other arm."""
         fit, outside = self.split(arms, part)
         findings: list[Finding] = []
         for answer in map(assess, fit):
@@ -196,11 +199,12 @@ class Claim:
         return findings + outside
 
     def finding(self, part: str, arm: Arm | None = None, **measured: Any) -> Finding:
-        """A finding on one part, with its registered data and the conditions of the arm.
+        """Returns a finding on one part, with its registered data and the conditions of the arm.
 
         If there is a `measured` number, it is tested against the margin, unless the claim gives its
         own `p_support` and `p_refute`. If that number pools sizes, `each_size` has theirs, see
-        `_each_size.check`. If the arm does not meet the assumptions, the part is not judged.
+        `_each_size.apply_size_tests`. If the arm does not meet the assumptions, the part is not
+        judged.
         """
         if arm is not None and (outside := self.outside(part, arm)):
             return outside
@@ -214,15 +218,15 @@ class Claim:
             frame["p_support"], frame["p_refute"] = margin_p_values(
                 frame["measured"], frame["margin"]
             )
-        frame = _each_size.check(frame, each_size)
+        frame = _each_size.apply_size_tests(frame, each_size)
         if arm is not None:
-            frame = _stated(arm) | frame
+            frame = _make_arm_fields(arm) | frame
             if registered.needs_sizes and frame.get("blocks"):
-                frame["remedy"] = _more_sizes_by_parameters(arm)
+                frame["remedy"] = _suggest_more_sizes(arm)
             if frame.get("p_refute", 1) <= ALPHA and {"cell", "seed"} <= {*arm.rows}:
                 runs = arm.unfinished
                 frame["unfinished_runs"] = frozenset(zip(runs["cell"], runs["seed"], strict=True))
-            if not registered.check and (doubts := _load_samples.doubts(arm.healthy)):
+            if not registered.check and (doubts := _load_samples.list_doubts(arm.healthy)):
                 frame["doubts"] = (*frame.get("doubts", ()), *doubts)
             timed = LONG_HORIZON in (*self.requires, *registered.requires)
             if timed and "measured" in frame and (missed := len(arm.unfinished)):
@@ -250,7 +254,7 @@ class Claim:
         curves: tuple[Curve, ...] = (),
         expected: Mapping[str, float] | None = None,
     ) -> Finding:
-        """A finding on the geometric mean of ratios of arms, which are named for the notes.
+        """Returns a finding on the geometric mean of `ratios`, whose keys label them in the notes.
 
         It states the conditions of the first arm, and is blocked if one of them must not be judged.
         Each ratio is also tested alone, unless theory's `expected` value for it is outside the
@@ -300,7 +304,8 @@ class Claim:
         evidence: str = "simulated",
         **more: Any,
     ) -> Finding:
-        """A finding from samples of an engine, compared with the margin of the part."""
+        """Returns a finding that compares an estimate from a model's samples with the part's
+        margin."""
         return self.finding(
             part,
             conditions={**conditions, "evidence": evidence},
@@ -312,37 +317,38 @@ class Claim:
         )
 
     def skipped(self, *parts: str, because: str) -> list[Finding]:
-        """Findings for parts that are not judged, with the reason. Without parts, one finding for
-        all."""
+        """Returns a finding with this reason for each part that is not judged. Without parts,
+        returns one finding for the whole claim."""
         findings = [self.finding(part, skipped=because) for part in parts or list(self.parts)[:1]]
         return findings if parts else [replace(findings[0], part=ALL, plot="", margin=None)]
 
     def not_run(self, *parts: str, because: str) -> list[Finding]:
-        """Findings for parts without runs."""
+        """Returns a blocked finding with this reason for each part that has no runs."""
         return [self.finding(part, blocks=(f"not run: {because}",)) for part in parts]
 
 
-def _stated(arm: Arm) -> dict[str, Any]:
-    """The fields of a finding that describe its runs."""
+def _make_arm_fields(arm: Arm) -> dict[str, Any]:
+    """Returns the fields of a finding that describe its runs."""
     return {
         "conditions": {
             "protocol": arm.protocol,
             **arm.conditions,
             "options": arm.options,
-            **({"parameters": varied} if (varied := _name_parameters(arm)) else {}),
+            **({"parameters": varied} if (varied := _label_varied_parameters(arm)) else {}),
             "sizes": arm.sizes,
         },
         "runs": arm.runs,
         "voided": arm.voided,
         "evidence": arm.conditions["evidence"],
         "from_model": any(cell.engine for cell in arm.cells),
-        "length": _length(arm),
+        "length": _find_run_length_settings(arm),
         "clock": _host_clock.name_for_cells(arm.cells),
     }
 
 
-def _more_sizes_by_parameters(arm: Arm) -> str:
-    """The remedy for too few sizes if `hosts_per_subnet` sets them, because `nodes` cannot then."""
+def _suggest_more_sizes(arm: Arm) -> str:
+    """Returns the remedy for too few sizes if `hosts_per_subnet` sets them; otherwise "". The usual
+    remedy, `nodes`, does not work then."""
     sizes = arm.sizes
     if not any(cell.parameters.get("hosts_per_subnet") for cell in arm.cells):
         return ""
@@ -351,8 +357,9 @@ def _more_sizes_by_parameters(arm: Arm) -> str:
     return "add sizes: give more values of subnets, or give nodes in place of hosts_per_subnet"
 
 
-def _name_parameters(arm: Arm) -> dict[str, Any]:
-    """The parameters that tell the arm from others. A text has its name: `core = r1`."""
+def _label_varied_parameters(arm: Arm) -> dict[str, Any]:
+    """Returns the topology's parameters in which the arm differs from others. A text value includes
+    its name: `core = r1`."""
     named = {}
     for name in arm.varied_parameters:
         if isinstance(value := arm.parameters[name], str) and not {"=", "#"} & {*value}:
@@ -362,8 +369,9 @@ def _name_parameters(arm: Arm) -> dict[str, Any]:
     return named
 
 
-def _length(arm: Arm) -> dict[str, int]:
-    """The setting that the user raises for more runs, with its largest value at any size."""
+def _find_run_length_settings(arm: Arm) -> dict[str, int]:
+    """Returns the settings that give an arm more data, `repeats` or `rounds`, each with its largest
+    value at any size."""
     if not arm.cells or arm.rows.empty:
         return {}
     rows = arm.rows

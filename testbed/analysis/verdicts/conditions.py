@@ -22,18 +22,18 @@ LONGEST = 160
 
 
 def parameters(tables: RunTables) -> dict[int, dict[str, Any]]:
-    """The topology's parameters, by cell; empty if the manifest has no cells."""
+    """Returns the topology's parameters, by cell; empty if the manifest has no cells."""
     return {cell["index"]: worded_parameters(cell["parameters"]) for cell in _cells(tables)}
 
 
 def worded_parameters(values: Mapping[str, Any]) -> dict[str, Any]:
-    """The parameters of one topology, as names of cells show them."""
+    """Returns the parameters of one topology, as names of cells show them."""
     return _worded(pair for pair in values.items() if pair not in _ALL_LATER)
 
 
 def qualified(parameters: Mapping[str, Any], taken: Collection[str]) -> dict[str, Any]:
-    """Renames the parameters whose names other conditions have `taken`. The `fan_out` of a
-    hierarchy is not that of the protocol."""
+    """Returns the parameters, with the prefix "topology." on each name that is in `taken`. The
+    `fan_out` of a hierarchy is not that of the protocol."""
     return {
         f"topology.{name}" if name in taken else name: value for name, value in parameters.items()
     }
@@ -45,10 +45,10 @@ def _cells(tables: RunTables) -> Sequence[Cell]:
 
 
 def _worded(values: Iterable[tuple[str, Any]]) -> dict[str, Any]:
-    return {name: _word(name, value) for name, value in values}
+    return {name: _format_parameter(name, value) for name, value in values}
 
 
-def _word(name: str, value: Any) -> Any:
+def _format_parameter(name: str, value: Any) -> Any:
     if value is None or value == "":
         return ""
     if len(text := str(value)) > LONGEST:

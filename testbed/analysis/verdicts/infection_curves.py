@@ -15,7 +15,7 @@ Floats = NDArray[np.float64]
 
 
 def missing(infected_at: Floats, times: Floats) -> Floats:
-    """The number of nodes without the multicast, by run and time.
+    """Returns the number of nodes without the multicast, by run and time.
 
     A row of `infected_at` has the times at which the nodes of a run got it, in ascending order.
     """

@@ -41,21 +41,23 @@ class ModelSampler:
         self._samples: dict[str, Any] = {}
 
     def runs(self, wanted: int) -> int:
-        """The number of runs that are drawn if a claim asks for `wanted`."""
+        """Returns the number of runs that are drawn if a claim asks for `wanted`."""
         return max(2, round(wanted * self.factor))
 
     def rounds(self, runs: int, *, keep_nodes: bool = False, **conditions: Any) -> InfectionCurves:
-        """Synchronous rounds; `conditions` are the fields of `EpidemicParameters`, targets may
-        repeat.
+        """Samples epidemics in synchronous rounds. `conditions` are the fields of
+        `EpidemicParameters`; by default, targets may repeat.
 
         `keep_nodes` keeps each node's round of infection, for groups of up to `PER_NODE`.
         """
         conditions = {"replacement": True, **conditions}
         mixing = EpidemicParameters(**conditions)
         if mixing.nodes > PER_NODE or (mixing.nodes == PER_NODE and not keep_nodes):
-            return self._draw("counts", runs, conditions, lambda n, s: counts.spread(mixing, n, s))
+            return self._draw_cached(
+                "counts", runs, conditions, lambda n, s: counts.spread(mixing, n, s)
+            )
         name = "rounds, each node" if keep_nodes else "rounds"
-        return self._draw(
+        return self._draw_cached(
             name,
             runs,
             conditions,
@@ -65,9 +67,9 @@ class ModelSampler:
     def arm(
         self, runs: Mapping[int, int], protocol: str = "push", *, crashed: float = 0.0, **given: Any
     ) -> Arm:
-        """Synchronous rounds as an arm. `runs` has the number of runs for each size, which `rounds`
-        draws. `crashed` is the share of the nodes that are dead from the start.
-        """
+        """Samples epidemics in synchronous rounds, and returns them as an arm. `runs` has the
+        number of runs for each size, which `rounds` draws. `crashed` is the share of the nodes that
+        are dead from the start."""
         frames = []
         for nodes, wanted in runs.items():
             asked = {**given, "nodes": nodes, "protocol": protocol}
@@ -87,8 +89,9 @@ class ModelSampler:
         return Arm(str(stated.pop("protocol")), stated, rows)
 
     def free(self, runs: int, **conditions: Any) -> reference.Sample:
-        """`free` timing; `conditions` are the arguments of `reference.sample`."""
-        return self._draw(
+        """Samples epidemics with unsynchronised timers. `conditions` are the arguments of
+        `reference.sample`."""
+        return self._draw_cached(
             "reference",
             runs,
             conditions,
@@ -96,21 +99,26 @@ class ModelSampler:
         )
 
     def rumor(self, runs: int, **conditions: Any) -> rumor.RumorOutcome:
-        """Rumor mongering in cycles; `conditions` are the fields of `RumorParameters`."""
+        """Samples rumor mongering in cycles. `conditions` are the fields of `RumorParameters`."""
         spreads = rumor.RumorParameters(**conditions)
-        return self._draw("rumor", runs, conditions, lambda n, s: rumor.spread(spreads, n, s))
+        return self._draw_cached(
+            "rumor", runs, conditions, lambda n, s: rumor.spread(spreads, n, s)
+        )
 
     def median(self, runs: int, *, nodes: int) -> median.MedianOutcome:
-        """Push-pull with the median-counter rule, which starts at one of `nodes` nodes."""
-        return self._draw("median", runs, {"nodes": nodes}, lambda n, s: median.spread(nodes, n, s))
+        """Samples push-pull with the median-counter rule, from one source among `nodes` nodes."""
+        return self._draw_cached(
+            "median", runs, {"nodes": nodes}, lambda n, s: median.spread(nodes, n, s)
+        )
 
     def star(self, runs: int, **conditions: Any) -> srm_star.Requests:
-        """Requests of an SRM star; `conditions` are the arguments of `srm_star.sample`."""
-        return self._draw(
+        """Samples the requests of an SRM star. `conditions` are the arguments of
+        `srm_star.sample`."""
+        return self._draw_cached(
             "srm_star", runs, conditions, lambda n, s: srm_star.sample(n, s, **conditions)
         )
 
-    def _draw(
+    def _draw_cached(
         self, engine: str, runs: int, conditions: Mapping[str, Any], draw: Callable[[int, int], T]
     ) -> T:
         runs = self.runs(runs)
@@ -133,7 +141,8 @@ def conditions(
     retention: str = "forever",
     **more: Any,
 ) -> dict[str, Any]:
-    """The conditions of a finding on samples. Targets may repeat unless stated otherwise."""
+    """Returns the conditions of a finding on samples. Targets may repeat unless stated
+    otherwise."""
     return {
         "protocol": protocol,
         "timing": timing,
@@ -146,8 +155,8 @@ def conditions(
 
 
 def arm(stated: Mapping[str, Any], times: Mapping[int, Floats]) -> Arm:
-    """An arm from times by size, for the rules about growth. A time is infinite if the run left out
-    a node."""
+    """Returns an arm from times by size, for the rules about growth. A time is infinite if the run
+    left out a node."""
     frames = [
         pd.DataFrame({"nodes": n, "rounds_to_all": t, "voided": False, "unhealthy": ""})
         for n, t in times.items()

@@ -26,7 +26,8 @@ from topologies.parts._setting_names import impairs_level
 
 @selection.cached_arms
 def arms(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
-    """The arms of a protocol, for single multicasts and streams, with a row for each run."""
+    """Returns the arms of a protocol, for single multicasts and streams, with a row for each
+    run."""
     frames = [
         selection.arm_rows(metrics.per_run(t), t, i)
         for i, t in selection.tables_with_protocol(tables, protocol)
@@ -35,12 +36,12 @@ def arms(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
 
 
 def with_fault(tables: Sequence[RunTables], protocol: str, kind: str) -> list[Arm]:
-    """Those of `arms` that have a fault of this kind, and healthy runs."""
+    """Returns the arms of a protocol that have a fault of this kind, and healthy runs."""
     return [arm for arm in arms(tables, protocol) if arm.has_fault(kind) and len(arm.healthy)]
 
 
 def cell_of(tables: Sequence[RunTables], arm: Arm) -> Mapping[str, Any]:
-    """The manifest's entry for the first cell of an arm."""
+    """Returns the manifest's entry for the first cell of an arm."""
     first = arm.rows.iloc[0]
     cells = tables[first["directory"]].manifest["experiment"]["cells"]
     match: Mapping[str, Any] = next(cell for cell in cells if cell["index"] == first["cell"])
@@ -48,7 +49,7 @@ def cell_of(tables: Sequence[RunTables], arm: Arm) -> Mapping[str, Any]:
 
 
 def by_evidence(arms: Sequence[Arm]) -> list[list[Arm]]:
-    """The arms on hosts, and the simulated ones."""
+    """Groups arms by their evidence: on hosts, or simulated."""
     groups: dict[str, list[Arm]] = {}
     for arm in arms:
         groups.setdefault(str(arm.conditions["evidence"]), []).append(arm)
@@ -56,8 +57,9 @@ def by_evidence(arms: Sequence[Arm]) -> list[list[Arm]]:
 
 
 def by_conditions(arms: Sequence[Arm]) -> list[list[Arm]]:
-    """Groups of arms with the same evidence, timing, links and settings of `[run]`. Within a group
-    are the variants that a claim names together: protocols, options, topologies, faults, losses."""
+    """Groups the arms that have the same evidence, timing, links and settings of `[run]`. Within a
+    group are the variants that a claim names together: protocols, options, topologies, faults,
+    losses."""
     shared = {"timing", "network", *networks.UNIMPAIRED, *(f.name for f in fields(RunSettings))}
     settings = [pair for arm in arms for cell in arm.cells for pair in cell.settings.items()]
     shared |= {name for name, value in settings if impairs_level(name, value)}
@@ -73,11 +75,12 @@ def findings(
     predicted: float,
     unit: str,
 ) -> list[Finding]:
-    """The share of the runs in which something happened, compared with the margin of the part."""
+    """Returns findings on the share of the runs for which `happened` is true: one for each group of
+    comparable arms, and a skipped one for each arm outside the part's assumptions."""
     arms, outside = claim.split(arms, part)
     results = []
     for group in by_conditions(arms):
-        each = {_named(arm, group): happened(arm.healthy) for arm in group}
+        each = {_label_arm(arm, group): happened(arm.healthy) for arm in group}
         total = Proportion(
             sum(int(values.sum()) for values in each.values()), sum(map(len, each.values()))
         )
@@ -97,7 +100,7 @@ def findings(
 
 
 def pooled(arms: Sequence[Arm]) -> dict[str, Any]:
-    """The fields of a finding about several arms together."""
+    """Returns the `runs`, `voided` and `blocks` of a finding about several arms together."""
     return {
         "runs": sum(arm.runs for arm in arms),
         "voided": sum(arm.voided for arm in arms),
@@ -105,8 +108,8 @@ def pooled(arms: Sequence[Arm]) -> dict[str, Any]:
     }
 
 
-def _named(arm: Arm, arms: Sequence[Arm]) -> str:
-    """How an arm differs from the others."""
+def _label_arm(arm: Arm, arms: Sequence[Arm]) -> str:
+    """Returns the conditions in which an arm differs from the others, or else its protocol."""
     every = [{**each.conditions, "options": each.options} for each in arms]
     return (
         selection.distinguishing_conditions({**arm.conditions, "options": arm.options}, every)

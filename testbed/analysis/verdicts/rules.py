@@ -100,7 +100,7 @@ class LogGrowth:
 
 
 def by_size(means: Mapping[int, estimates.Estimate]) -> tuple[Mapping[str, Any], ...]:
-    """The `details` of a finding on growth: the mean at each size, see `Part.by_size`."""
+    """Returns the `details` of a finding on growth: the mean at each size, see `Part.by_size`."""
     return tuple({"nodes": int(n), "mean": float(mean.value)} for n, mean in means.items())
 
 
@@ -112,7 +112,7 @@ def log_growth(
     subject: str = "the time",
     rule_out: str = _growth.SQRT,
 ) -> LogGrowth:
-    """Judges the growth of a time, or of the `subject` that another column has.
+    """Tests whether an arm's time grows like log N. Another `column` needs its own `subject`.
 
     Supported: more than `COMPLETE` of the runs reach every node, see `_each_size.Reach`; the
     exponent is below `EXPONENT_SUPPORTS`; and the means are constant, or log N fits them and beats
@@ -133,7 +133,9 @@ def log_growth(
     has_means = not blocks and all(len(t) > 1 for t in finished.values())
     means = {n: estimates.mean(t) for n, t in finished.items()} if has_means else {}
     growth = _growth.Growth(means)
-    shown = _log_law.describe(growth, subject) if growth.has_enough_sizes and not doubts else ""
+    shown = (
+        _log_law.describe_growth(growth, subject) if growth.has_enough_sizes and not doubts else ""
+    )
     has_sizes = len(times) >= LEAST_SIZES and max(times) >= LEAST_SPAN * min(times)
     if not has_sizes and reach.p_refute > _growth.SURE_ALPHA:  # missed hosts need no series
         blocks.append(
@@ -143,8 +145,8 @@ def log_growth(
     measured, p_exponent = None, (1.0, 1.0)
     if means and has_sizes and not blocks:
         measured = growth.exponent
-        doubts += _log_law.doubts(growth, rule_out)
-        notes += _log_law.notes(growth)
+        doubts += _log_law.list_doubts(growth, rule_out)
+        notes += _log_law.list_notes(growth)
         p_exponent = (
             measured.p_below(EXPONENT_SUPPORTS + higher_by),
             measured.p_above(EXPONENT_REFUTES + higher_by),
@@ -174,7 +176,7 @@ def log_growth(
         notes=tuple(notes),
         details=by_size(means) if measured else (),
         shown=shown,
-        remedy="" if blocks else _log_law.remedy(growth),
+        remedy="" if blocks else _log_law.suggest_remedy(growth),
         reach=of_reach,
         exceeds_log=bool(measured) and growth.has_enough_sizes and growth.surely_exceeds_log,
     )
@@ -202,7 +204,7 @@ def has_reference(arm: Arm) -> bool:
 
 
 def mean_of(arm: Arm, column: str, nodes: int) -> estimates.Estimate:
-    """The mean of a column over the runs of a size; nan for fewer than two."""
+    """Returns the mean of a column over the runs of a size; nan for fewer than two."""
     values = arm.values(column, nodes)
     return estimates.mean(values) if len(values) > 1 else estimates.Estimate(math.nan, math.nan)
 
@@ -218,7 +220,7 @@ def expected_time(
     """The mean time until push has reached every node but those that `crashed` before the start.
     It is exact in synchronous rounds, and drawn by the reference otherwise."""
     if conditions["timing"] == "sync":
-        time, _ = _exact(nodes, crashed, *(conditions[name] for name in _OF_CHAIN))
+        time, _ = _solve_push_chain(nodes, crashed, *(conditions[name] for name in _OF_CHAIN))
         return estimates.Estimate(time, 0.0)
     drawn = reference_sample(nodes, conditions, topology_aware=False, crashed=crashed)
     return estimates.mean(drawn.rounds_to_all)
@@ -227,10 +229,10 @@ def expected_time(
 def expected_missing(
     nodes: int, conditions: Mapping[str, Any], times: Floats, crashed: int = 0
 ) -> Floats:
-    """The mean number of living nodes without the multicast at these times, from the same sources
-    as `expected_time`."""
+    """Returns the expected number of living nodes without the multicast at these times. It is exact
+    in synchronous rounds, and drawn by the reference otherwise."""
     if conditions["timing"] == "sync":
-        _, missing = _exact(nodes, crashed, *(conditions[name] for name in _OF_CHAIN))
+        _, missing = _solve_push_chain(nodes, crashed, *(conditions[name] for name in _OF_CHAIN))
         return np.asarray(missing[times.astype(int)])
     drawn = reference_sample(nodes, conditions, topology_aware=False, crashed=crashed)
     return np.asarray(infection_curves.missing(drawn.infected_at, times).mean(axis=0) - crashed)
@@ -241,10 +243,11 @@ _CHAIN_ROUNDS = 100
 
 
 @lru_cache(maxsize=64)
-def _exact(
+def _solve_push_chain(
     nodes: int, crashed: int, fan_out: int, replacement: bool, loss_ratio: float
 ) -> tuple[float, Floats]:
-    """The mean time to all nodes, and the mean number of missing nodes after each round."""
+    """Returns the exact mean rounds until push has reached all nodes, and the mean number of
+    missing nodes after each round."""
     chain = push_chain(
         nodes, int(fan_out), replacement=replacement, loss_ratio=loss_ratio, crashed=crashed
     )
@@ -268,7 +271,7 @@ def reference_sample(
 
 
 def geometric_mean(ratios: Sequence[float]) -> float:
-    """The prediction for a `pooled_ratio`; nan without ratios."""
+    """Returns the geometric mean of plain numbers; nan if there are none."""
     return math.exp(sum(map(math.log, ratios)) / len(ratios)) if ratios else math.nan
 
 
@@ -282,7 +285,8 @@ def pooled_ratio(ratios: Sequence[estimates.Estimate]) -> estimates.Estimate:
 def against_oracle(
     arm: Arm, column: str, oracle: Callable[[int], estimates.Estimate]
 ) -> dict[int, estimates.Estimate]:
-    """Measured mean over predicted mean, for each size in which runs finished."""
+    """Returns the ratio of a column's measured mean to the oracle's, for each size in which at
+    least two runs finished."""
     ratios = {}
     for nodes in arm.sizes:
         values = arm.values(column, nodes)

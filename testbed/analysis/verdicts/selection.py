@@ -81,11 +81,11 @@ class Arm:
         return sorted(int(n) for n in self.rows["nodes"].unique())
 
     def cell(self, nodes: int) -> Conditions:
-        """The conditions of one size."""
+        """Returns the conditions of one size."""
         return next(cell for cell in self.cells if cell.nodes == nodes)
 
     def at_size(self, nodes: int) -> Arm:
-        """The arm with only the rows of one size."""
+        """Returns the arm with only the rows of one size."""
         cells = tuple(cell for cell in self.cells if cell.nodes == nodes)
         return replace(self, rows=self.rows[self.rows["nodes"] == nodes], cells=cells)
 
@@ -109,7 +109,8 @@ class Arm:
 
     @property
     def unfinished_cells(self) -> list[Conditions]:
-        """The cells of the `unfinished` runs, each with the horizon to which all of these grew."""
+        """The cells of the `unfinished` runs. If a cell's horizon was extended, it is replaced by
+        the length that all its unfinished runs had."""
         rows, cells = self.unfinished, []
         for cell in self.cells:
             if len(runs := rows[rows["nodes"] == cell.nodes]):
@@ -122,6 +123,7 @@ class Arm:
 
     @property
     def healthy(self) -> pd.DataFrame:
+        """The rows that are not voided."""
         voided = self.rows["voided"].to_numpy(bool)
         return self.rows[~voided] if voided.any() else self.rows.copy(deep=False)
 
@@ -132,26 +134,27 @@ class Arm:
 
     @property
     def voided(self) -> int:
+        """The number of voided rows."""
         return int(self.rows["voided"].sum())
 
     def values(self, column: str, nodes: int) -> NDArray[np.float64]:
-        """One number for each healthy row of a size."""
-        return self._of_size(column, nodes).to_numpy(dtype=float)
+        """Returns a column's values in the healthy rows of one size."""
+        return self._select_healthy_column(column, nodes).to_numpy(dtype=float)
 
-    def _of_size(self, column: str, nodes: int) -> pd.Series[Any]:
+    def _select_healthy_column(self, column: str, nodes: int) -> pd.Series[Any]:
         rows = self.rows
         wanted = (rows["nodes"].to_numpy() == nodes) & ~rows["voided"].to_numpy(bool)
         return rows[column].take(np.flatnonzero(wanted))
 
     def curves(self, nodes: int) -> NDArray[np.float64]:
-        """A row for each healthy run of a size: when 1, 2, ... correct nodes had the multicast, in
-        periods; infinite for those that never had it.
-        """
-        of_size = self._of_size("infected_at", nodes)
+        """Returns a row for each healthy run of a size: the periods after which 1, 2, ... correct
+        nodes had the multicast. A time is infinite for a node that never had it."""
+        of_size = self._select_healthy_column("infected_at", nodes)
         return np.array(of_size.dropna().tolist(), dtype=float)
 
     def core_load(self, nodes: int | None = None) -> estimates.Estimate:
-        """Packets through the core router in a round of one multicast: of a size, or of all."""
+        """Returns the packets through the core in a round of one multicast, at one size or over
+        all."""
         rows = self.healthy if nodes is None else self.healthy[self.healthy["nodes"] == nodes]
         return _load_samples.core_rate(rows)
 
@@ -163,26 +166,30 @@ class Arm:
         same = self.parameters == other.parameters and all(
             self.conditions[name] == other.conditions[name] for name in CONDITIONS
         )
-        free = {*_beside_run(self, other), *but}
-        return alike and same and _one_series(self.cells, other.cells, free)
+        free = {*_list_free_settings(self, other), *but}
+        return alike and same and _are_one_series(self.cells, other.cells, free)
 
     def blocks(self, least: int = LEAST_RUNS) -> tuple[str, ...]:
-        """Reasons against any verdict on the arm."""
+        """Returns the reasons against any verdict on the arm, such as too many voided runs, or
+        fewer than `least` healthy runs of a size."""
         reasons = list(dict.fromkeys(text for text in self.rows["unhealthy"] if text))
         for nodes, cell in self.rows.groupby("nodes"):
             share = cell["voided"].mean()
             name = f"{self.protocol} N={nodes}"
             if share > MAX_VOIDED_SHARE:
-                reasons.append(f"{name}: {share:.0%} of {len(cell)} voided{_example(cell)}")
+                reasons.append(
+                    f"{name}: {share:.0%} of {len(cell)} voided{_describe_void_reason(cell)}"
+                )
             elif (left := int((~cell["voided"].astype(bool)).sum())) < least:
                 reasons.append(
                     f"{name}: {left} healthy runs, fewer than {least}; raise the repeats"
                 )
-        return (*reasons, *_load_samples.blocks(self.rows))
+        return (*reasons, *_load_samples.list_blocks(self.rows))
 
 
-def _beside_run(*arms: Arm) -> set[str]:
-    """All settings but the network's file, a script's label, and those of `[run]` that change the
+def _list_free_settings(*arms: Arm) -> set[str]:
+    """Returns the names of the settings that `Arm.matches` leaves out when it compares cells. These
+    are all but the network's file, a script's label, and the settings of `[run]` that change the
     course of a run."""
     cells = [cell for arm in arms for cell in arm.cells]
     run = {each.name for each in fields(RunSettings)} - {*cell_conditions.WINDOW}
@@ -193,15 +200,15 @@ def _beside_run(*arms: Arm) -> set[str]:
 
 
 def alike(arms: Sequence[Arm], but: Collection[str]) -> list[list[Arm]]:
-    """Groups of arms that may be compared, because they differ only in these settings, in their
-    sizes, and in how long they were watched."""
+    """Groups the arms that differ only in the settings `but`, in their sizes, and in how long their
+    runs were observed."""
     free = (*but, *cell_conditions.WINDOW)
     groups: list[list[Arm]] = []
     for arm in arms:
         for group in groups:
             first = group[0]
             same = first.conditions.get("evidence") == arm.conditions.get("evidence")
-            if same and _one_series(first.cells, arm.cells, free):
+            if same and _are_one_series(first.cells, arm.cells, free):
                 group.append(arm)
                 break
         else:
@@ -209,8 +216,9 @@ def alike(arms: Sequence[Arm], but: Collection[str]) -> list[list[Arm]]:
     return groups
 
 
-def _example(cell: pd.DataFrame) -> str:
-    """The first reason for which a row was voided, if there is one."""
+def _describe_void_reason(cell: pd.DataFrame) -> str:
+    """Returns the end of a sentence on voided runs, with the first recorded reason if there is
+    one."""
     reasons = [text for text in cell.get("reasons", ()) if text]
     return f", e.g. {first_reasons(reasons[0])}" if reasons else ", more than 5% allows no verdict"
 
@@ -224,7 +232,7 @@ def cached_arms(select: Select) -> Select:
     by_tables: WeakKeyDictionary[RunTables, dict[str, list[Arm]]] = WeakKeyDictionary()
 
     @wraps(select)
-    def known(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
+    def select_cached(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
         cache = by_tables.setdefault(tables[0], {}) if len(tables) == 1 else {}
         if protocol not in cache:
             cache[protocol] = select(tables, protocol)
@@ -233,20 +241,23 @@ def cached_arms(select: Select) -> Select:
             for arm in cache[protocol]
         ]
 
-    return known
+    return select_cached
 
 
 @cached_arms
 def dissemination(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
-    """Arms of runs that start at one node. There is a row for each run, with its metrics and its
-    curve."""
-    frames = [_runs(t).assign(directory=i) for i, t in tables_with_protocol(tables, protocol)]
+    """Returns a protocol's arms of single multicasts from one node. There is a row for each run,
+    with its metrics and its infection curve."""
+    frames = [
+        _tabulate_runs(t).assign(directory=i) for i, t in tables_with_protocol(tables, protocol)
+    ]
     return arms([f[(f["sources"] != "all") & (f["kind"] != "stream")] for f in frames], protocol)
 
 
 @cached_frame
-def _runs(tables: RunTables) -> pd.DataFrame:
-    """The `arm_rows` runs of a directory with their metrics and curves, for `dissemination`."""
+def _tabulate_runs(tables: RunTables) -> pd.DataFrame:
+    """Returns a row for each run of a directory, with its metrics, its infection curve and the
+    columns of `arm_rows`."""
     rows = metrics.per_run(tables).merge(curves(tables), how="left", on="run")
     if "script" in tables.manifest:  # an experiment draws its sources
         rows["chosen_source"] = rows["run"].map(tables.deliveries.groupby("run")["origin"].first())
@@ -278,7 +289,7 @@ def link_loss(tables: Sequence[RunTables], rows: pd.DataFrame) -> tuple[float, f
 
 
 def cells_of(tables: Sequence[RunTables], rows: pd.DataFrame) -> Iterator[Mapping[str, Any]]:
-    """The cells of an arm's rows, as the manifests have them."""
+    """Yields the manifests' entries for the cells of an arm's rows."""
     wanted = set(zip(rows["directory"], rows["cell"], strict=True))
     for place, one in enumerate(tables):
         for cell in one.manifest.get("experiment", {}).get("cells", ()):
@@ -287,21 +298,21 @@ def cells_of(tables: Sequence[RunTables], rows: pd.DataFrame) -> Iterator[Mappin
 
 
 def saturated(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
-    """Arms of batches in which every node spreads the multicast. There is a row for each part of a
-    batch, with the metrics of batches."""
-    return arms([f[f["sources"] == "all"] for f in _batches(tables, protocol)], protocol)
+    """Returns a protocol's arms in which every node spreads the multicast. There is a row for each
+    part of a batch, with the metrics of batches."""
+    return arms([f[f["sources"] == "all"] for f in _iterate_batch_rows(tables, protocol)], protocol)
 
 
 def spreading(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
     """Arms with the packets that the core forwarded while multicasts spread from single nodes, or
     while there were none."""
-    return arms([f[f["sources"] != "all"] for f in _batches(tables, protocol)], protocol)
+    return arms([f[f["sources"] != "all"] for f in _iterate_batch_rows(tables, protocol)], protocol)
 
 
-def _batches(tables: Sequence[RunTables], protocol: str) -> Iterator[pd.DataFrame]:
+def _iterate_batch_rows(tables: Sequence[RunTables], protocol: str) -> Iterator[pd.DataFrame]:
     for place, one in tables_with_protocol(tables, protocol):
         if len(one.batches):
-            rows = arm_rows(_load_samples.batches(one), one, place)
+            rows = arm_rows(_load_samples.annotate_batches(one), one, place)
             yield rows[rows["kind"] != "stream"]
 
 
@@ -312,8 +323,8 @@ def tables_with_protocol(tables: Sequence[RunTables], protocol: str) -> list[tup
 
 
 def arm_rows(frame: pd.DataFrame, tables: RunTables, place: int) -> pd.DataFrame:
-    """The rows of one run directory with the columns that an arm needs. `place` is the index of the
-    directory."""
+    """Returns the rows of one run directory, with the added columns that an arm needs. `place` is
+    the index of the directory."""
     # Unexplained datagrams concern all runs, but a script knows and voids those that lost them.
     # Voided runs are counted for each cell.
     unexplained = () if "script" in tables.manifest else tables.health.get("unexplained", ())
@@ -331,7 +342,7 @@ def arm_rows(frame: pd.DataFrame, tables: RunTables, place: int) -> pd.DataFrame
 
 
 def arms(frames: Sequence[pd.DataFrame], protocol: str) -> list[Arm]:
-    """The arms of a protocol among `arm_rows` rows."""
+    """Groups a protocol's rows by their conditions into arms. The frames come from `arm_rows`."""
     chosen = [f[f["protocol"] == protocol] for f in frames]
     chosen = [f for f in chosen if len(f)]
     if not chosen:
@@ -341,7 +352,7 @@ def arms(frames: Sequence[pd.DataFrame], protocol: str) -> list[Arm]:
     selected = [
         Arm(
             protocol,
-            _conditions(key),
+            _name_conditions(key),
             series,
             options=json.loads(str(key[-2])),
             parameters=json.loads(str(key[-1])),
@@ -350,16 +361,16 @@ def arms(frames: Sequence[pd.DataFrame], protocol: str) -> list[Arm]:
         )
         for key, group in rows.groupby(keys, dropna=False, sort=True)
         for _, labelled in group.groupby(group["conditions"].map(_get_label), sort=False)
-        for series, cells in _series(labelled)
+        for series, cells in _split_into_series(labelled)
     ]
-    return _told_apart(selected)
+    return _add_distinguishing_settings(selected)
 
 
 def _get_label(cell: Conditions) -> str:
     return "" if cell.label is None else str(cell.label)
 
 
-def _series(rows: pd.DataFrame) -> list[tuple[pd.DataFrame, tuple[Conditions, ...]]]:
+def _split_into_series(rows: pd.DataFrame) -> list[tuple[pd.DataFrame, tuple[Conditions, ...]]]:
     """Splits rows that agree in their columns by their other conditions, such as `check_ms`.
 
     In one directory, such rows are one series over the sizes: a setting of `[run]` may change with
@@ -368,7 +379,7 @@ def _series(rows: pd.DataFrame) -> list[tuple[pd.DataFrame, tuple[Conditions, ..
     series: list[tuple[list[int], list[Conditions]]] = []
     for directory, firsts in rows.drop_duplicates(["directory", "cell"]).groupby("directory"):
         cells = list(firsts["conditions"])
-        place = next((each for each in series if _one_series(each[1], cells)), None)
+        place = next((each for each in series if _are_one_series(each[1], cells)), None)
         if place is None:
             series.append(place := ([], []))
         place[0].append(int(str(directory)))
@@ -382,7 +393,7 @@ def _series(rows: pd.DataFrame) -> list[tuple[pd.DataFrame, tuple[Conditions, ..
     ]
 
 
-def _one_series(
+def _are_one_series(
     some: Sequence[Conditions], others: Sequence[Conditions], but: Collection[str] = ()
 ) -> bool:
     """Whether two series over sizes have the same conditions. They agree at the sizes that both
@@ -396,8 +407,9 @@ def _one_series(
     return not any(differences([a, b], but) for a in some for b in others if a.nodes == b.nodes)
 
 
-def _told_apart(arms: list[Arm]) -> list[Arm]:
-    """Adds to the `conditions` of arms the settings without a column in which they differ."""
+def _add_distinguishing_settings(arms: list[Arm]) -> list[Arm]:
+    """Returns the arms, with the settings that have no column but tell them apart added to their
+    `conditions`, and with their `varied_parameters`."""
     firsts = [arm.cells[0] for arm in arms]
     names = {
         name
@@ -406,13 +418,13 @@ def _told_apart(arms: list[Arm]) -> list[Arm]:
         if (one.conditions, one.options, one.parameters)
         == (other.conditions, other.options, other.parameters)
         for name in differences([*one.cells, *other.cells], ("nodes",))
-        if _along_sizes(one, name) != _along_sizes(other, name)
+        if _summarize_setting(one, name) != _summarize_setting(other, name)
     }
     order = [name for cell in firsts for name in cell.settings if name in names]
     return [
         replace(
             arm,
-            conditions=arm.conditions | {name: _along_sizes(arm, name) for name in order},
+            conditions=arm.conditions | {name: _summarize_setting(arm, name) for name in order},
             varied_parameters=_find_varied_parameters(arm, arms),
         )
         for arm in arms
@@ -426,33 +438,37 @@ def _find_varied_parameters(arm: Arm, arms: Sequence[Arm]) -> tuple[str, ...]:
     return tuple(name for name, value in own if any(o.get(name) != value for o in others))
 
 
-def _along_sizes(arm: Arm, name: str) -> Any:
-    """A setting for the name of an arm: a number, or else a text that includes the setting."""
+def _summarize_setting(arm: Arm, name: str) -> Any:
+    """Returns a setting's value for the name of an arm. If it is a text or changes with the size,
+    the result is a text with the setting's name and all its values."""
     values = list(dict.fromkeys(cell.settings.get(name) for cell in arm.cells))
     if len(values) == 1 and not (isinstance(values[0], str) and values[0]):
         return values[0]
     return f"{name} {','.join(map(str, values))}"
 
 
-def _conditions(key: Sequence[Any]) -> dict[str, Any]:
-    """The conditions by name. It is None if the protocol lacks one, because None equals itself and
-    NaN does not."""
+def _name_conditions(key: Sequence[Any]) -> dict[str, Any]:
+    """Returns a group's key as conditions by name. A condition that the protocol lacks is None,
+    because None equals itself and NaN does not."""
     named = zip(CONDITIONS, key, strict=False)
-    return {name: None if _missing(value) else value for name, value in named}
+    return {name: None if _is_missing(value) else value for name, value in named}
 
 
 def distinguishing_conditions(
     mine: Mapping[str, Any], all_of_them: Sequence[Mapping[str, Any]]
 ) -> str:
-    """The conditions, including options, in which these differ from the others, in words.
+    """Describes the conditions and options in which `mine` differs from any of `all_of_them`.
 
     A parameter that another topology does not have is left out, because the topologies' names
     already differ.
     """
     # `subnets` is both a condition and a parameter, with one meaning.
     taken = {"fan_out", *SHORT, *mine, *(mine.get("options") or ())} - {"subnets"}
-    own, parameters = _flat(mine, taken), _flat({"parameters": mine.get("parameters")}, taken)
-    others = [{**parameters, **_flat(each, taken)} for each in all_of_them]
+    own, parameters = (
+        _flatten_conditions(mine, taken),
+        _flatten_conditions({"parameters": mine.get("parameters")}, taken),
+    )
+    others = [{**parameters, **_flatten_conditions(each, taken)} for each in all_of_them]
     return ", ".join(
         value if isinstance(value, str) and value[0] != "[" else f"{SHORT.get(key, key)} = {value}"
         for key, value in own.items()
@@ -465,12 +481,12 @@ SHORT = {"loss_ratio": "loss"}
 """The settings that tables head with a shorter name."""
 
 
-def _flat(nested: Mapping[str, Any], taken: Collection[str]) -> dict[str, Any]:
+def _flatten_conditions(nested: Mapping[str, Any], taken: Collection[str]) -> dict[str, Any]:
     stated = {key: value for key, value in nested.items() if key not in NESTED}
     stated |= nested.get("options") or {}
     stated |= conditions.qualified(nested.get("parameters") or {}, taken)
-    return {key: value for key, value in stated.items() if not _missing(value)}
+    return {key: value for key, value in stated.items() if not _is_missing(value)}
 
 
-def _missing(value: Any) -> bool:
+def _is_missing(value: Any) -> bool:
     return value is None or (isinstance(value, float) and math.isnan(value))

@@ -37,7 +37,7 @@ BY_CHANCE = (assume.NO_FAULTS, assume.LOSS_AFTER_CORE, assume.UNIFORM_LOSS)
 def lost_by_all(tables: Sequence[RunTables], protocol: str = srm_losses.PROTOCOL) -> list[Arm]:
     """Arms with one row for each loss that every receiver had."""
     frames = [
-        _of_runs(srm_losses.losses(one), one, i)
+        _add_run_columns(srm_losses.losses(one), one, i)
         for i, one in tables_with_protocol(tables, protocol)
     ]
     return arms([rows[rows["missed"] == rows["nodes"] - 1] for rows in frames], protocol)
@@ -54,19 +54,21 @@ def lost_by_chance(tables: Sequence[RunTables], protocol: str = srm_losses.PROTO
 
 
 def on_lossy_links(tables: Sequence[RunTables], protocol: str = srm_losses.PROTOCOL) -> list[Arm]:
-    """Arms like those of `lost_by_chance`, from all runs in which links lose packets."""
-    frames = [_of_runs(srm_losses.multicasts(one), one, place) for place, one in enumerate(tables)]
+    """Returns arms with one row for each multicast, from all runs in which links lose packets."""
+    frames = [
+        _add_run_columns(srm_losses.multicasts(one), one, place) for place, one in enumerate(tables)
+    ]
     return [arm for arm in arms(frames, protocol) if not arm.meets(assume.NO_LOSS_ON_LINKS)]
 
 
-def _of_runs(rows: pd.DataFrame, tables: RunTables, place: int) -> pd.DataFrame:
-    """The rows with the columns of their runs that an arm needs."""
+def _add_run_columns(rows: pd.DataFrame, tables: RunTables, place: int) -> pd.DataFrame:
+    """Returns the rows with the columns of their runs that an arm needs."""
     runs = arm_rows(tables.runs, tables, place).drop(columns=["sources"], errors="ignore")
     return rows.merge(runs, on="run")
 
 
 def plain(arm: Arm, *, but: str = "") -> bool:
-    """Whether all of SRM is switched on except `but`: backoff, suppression or randomness."""
+    """Whether an arm has fixed timers, and all of SRM's `SWITCHES` on, except that `but` is off."""
     off = {name for name in SWITCHES if not arm.options.get(name, True)}
     return arm.options.get("timers") == "fixed" and off == ({but} if but else set())
 

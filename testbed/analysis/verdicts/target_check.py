@@ -56,43 +56,44 @@ PART = Part(
 
 
 def part(**choices: Choice) -> Part:
-    """The check for a claim that assumes these choices, by protocol."""
+    """Returns the part that checks targets, for a claim that assumes these choices, by protocol."""
     return replace(PART, choices=choices)
 
 
 def assess(claim: Claim, tables: Sequence[RunTables], protocols: Iterable[str]) -> list[Finding]:
-    """For a claim that assumes no law itself: a finding for each protocol that declares one,
-    separately for hosts and simulation."""
+    """Checks each protocol's targets against the law that the protocol itself declares, separately
+    for hosts and simulation. It is for a claim that assumes no law."""
     fits = [target_choice.fits(one).assign(evidence=one.evidence) for one in tables]
     if not fits:
         return []
     rows = pd.concat(fits, ignore_index=True)
     rows = rows[rows["protocol"].isin({*protocols}) & (rows["draws"] > 0)]
     groups = rows.groupby(["protocol", "evidence"])
-    return [_finding(claim, own, str(evidence), 1) for (_, evidence), own in groups]
+    return [_make_check_finding(claim, own, str(evidence), 1) for (_, evidence), own in groups]
 
 
 def target_findings(
     claim: Claim, tables: Sequence[RunTables], stand_in: Mapping[str, str], among: int = 1
 ) -> list[Finding]:
-    """A finding for each protocol of the check or what stands in for it, separately for hosts and
-    simulation. `among` is the number of such checks in the whole validation."""
+    """Checks the targets of each protocol, or of its stand-in, against the choice that the claim
+    assumes, separately for hosts and simulation. `among` is the number of such checks in the whole
+    validation."""
     findings = []
     for name, choice in claim.parts[CHECK].choices.items():
         for evidence in sorted({each.evidence for each in tables}):
             selected = [each for each in tables if each.evidence == evidence]
-            findings += _findings(claim, selected, stand_in.get(name, name), choice, among)
+            findings += _check_protocol(claim, selected, stand_in.get(name, name), choice, among)
     return findings
 
 
-def _findings(
+def _check_protocol(
     claim: Claim, tables: Sequence[RunTables], protocol: str, choice: Choice, among: int
 ) -> list[Finding]:
     fits = [target_choice.fits_of(one, protocol, choice.law, choice.steady) for one in tables]
     rows = pd.concat(fits, ignore_index=True)
-    rows = _together(rows[rows["draws"] > 0])
+    rows = _sum_over_directories(rows[rows["draws"] > 0])
     if len(rows):
-        return [_finding(claim, rows, tables[0].evidence, among)]
+        return [_make_check_finding(claim, rows, tables[0].evidence, among)]
     if not any(target_choice.recorded(one, protocol) for one in tables):
         return []
     why = f"{protocol} contacts nobody in its rounds"
@@ -100,7 +101,7 @@ def _findings(
     return [claim.finding(CHECK, conditions=stated, evidence=stated["evidence"], blocks=(why,))]
 
 
-def _together(rows: pd.DataFrame) -> pd.DataFrame:
+def _sum_over_directories(rows: pd.DataFrame) -> pd.DataFrame:
     """Adds up the counts of several run directories. Each alone may have too few draws."""
     alike = ["protocol", "law", "nodes", "table"]
     added = ["runs", "chi_square", "freedom", "draws", "impossible"]
@@ -109,8 +110,8 @@ def _together(rows: pd.DataFrame) -> pd.DataFrame:
     return total.assign(p=[fit.p for fit in fits])
 
 
-def _finding(claim: Claim, rows: pd.DataFrame, evidence: str, among: int) -> Finding:
-    """The finding from the tables of one protocol."""
+def _make_check_finding(claim: Claim, rows: pd.DataFrame, evidence: str, among: int) -> Finding:
+    """Returns the check's finding from one protocol's tables of targets, distances and so on."""
     counted = rows[rows["table"].isin(COUNTED)]
     sizes = zip(counted["chi_square"], counted["freedom"], counted["draws"], strict=True)
     deviations = [Deviation(*each) for each in sizes]
@@ -139,27 +140,27 @@ def _finding(claim: Claim, rows: pd.DataFrame, evidence: str, among: int) -> Fin
 
 
 def with_target_checks(findings: Sequence[Finding], checks: Sequence[Finding]) -> list[Finding]:
-    """The findings, followed by the checks. A check that fails adds doubts to the findings of its
-    evidence that are about its protocol. If there are none, the other findings are compared with
-    that protocol, and get the doubts."""
-    judged = {_whose(each) for each in findings}
+    """Returns the findings, followed by the checks. A check that is not passed adds a doubt to the
+    findings on its protocol and evidence. If there are none, that protocol is a baseline, and all
+    findings of the same evidence get the doubt."""
+    judged = {_get_evidence_and_protocol(each) for each in findings}
     doubts: dict[tuple[str, str], list[str]] = {}
     for each in checks:
         if each.p_refute <= ALPHA or each.p_support > ALPHA:
             doubt = f"{CHECK} is not passed: {(each.refutation or each.blocks[0])}"
             if each.p_refute > ALPHA and not each.blocks:
                 doubt = f"{CHECK}: these are too few contacts to judge them; raise the repeats"
-            whose = _whose(each)
+            whose = _get_evidence_and_protocol(each)
             for other in [whose] if whose in judged else judged:
                 if other[0] == whose[0]:
                     doubts.setdefault(other, []).append(doubt)
     return [
         replace(each, doubts=(*each.doubts, *own_doubts))
-        if (own_doubts := doubts.get(_whose(each)))
+        if (own_doubts := doubts.get(_get_evidence_and_protocol(each)))
         else each
         for each in findings
     ] + list(checks)
 
 
-def _whose(finding: Finding) -> tuple[str, str]:
+def _get_evidence_and_protocol(finding: Finding) -> tuple[str, str]:
     return finding.evidence, str(finding.conditions.get("protocol"))

@@ -28,7 +28,8 @@ VAGUE = 0.5
 
 
 def protocols(tables: Sequence[RunTables]) -> list[str]:
-    """The protocols of these runs that a user wrote. A program in Python is no protocol."""
+    """Returns the names of the user-written protocols in these runs. A program in Python is no
+    protocol."""
     cells = [
         cell for each in tables for cell in each.manifest.get("experiment", {}).get("cells", ())
     ]
@@ -37,7 +38,8 @@ def protocols(tables: Sequence[RunTables]) -> list[str]:
 
 
 def unchecked(tables: Sequence[RunTables], protocol: str) -> tuple[str, ...]:
-    """A reason against any verdict, if the protocol's deliveries needed no payload."""
+    """Returns a reason against any verdict if the protocol delivers without sending the source's
+    payload; otherwise ()."""
     cells = (c for each in tables for c in each.manifest.get("experiment", {}).get("cells", ()))
     if all(cell.get("checked", True) for cell in cells if cell["protocol"] == protocol):
         return ()
@@ -45,8 +47,9 @@ def unchecked(tables: Sequence[RunTables], protocol: str) -> tuple[str, ...]:
 
 
 def failures(tables: Sequence[RunTables], protocol: str) -> tuple[str, ...]:
-    """A reason against support, if errors of the protocol void one of these experiments. Other
-    experiments may hide its error: in a saturated run, no node has to deliver."""
+    """Returns a reason against support if the protocol's errors void one of these experiments;
+    otherwise (). Other experiments may hide its error: in a saturated run, no node has to
+    deliver."""
     for each in tables:
         runs = each.runs[each.runs["protocol"] == protocol]
         has_failed = [FAILED in cause for cause in runs.get("causes", ())]
@@ -61,7 +64,8 @@ def failures(tables: Sequence[RunTables], protocol: str) -> tuple[str, ...]:
 
 
 def like_push(arm: Arm) -> Arm:
-    """The same runs, with the lecture's value for each option that the protocol lacks."""
+    """Returns the arm, with the value of the lecture's push for each option that its protocol
+    lacks."""
     stated = {name: value for name, value in arm.conditions.items() if value is not None}
     return replace(arm, conditions={**arm.conditions, **USUAL, **stated})
 
@@ -71,9 +75,9 @@ def compared(
     name_arms: Callable[[Sequence[Arm]], Sequence[str]] | None = None,
     max_variants: float = math.inf,
 ) -> Iterator[str]:
-    """A sentence on each variant of these protocols, in the order of the cells: whether it reaches
-    everybody, and how fast, beside push. `name_arms` gives the names of a protocol's variants. A
-    protocol with more than `max_variants` gets no sentence."""
+    """Yields a sentence on each variant of the user's protocols, in the order of the cells: whether
+    it reaches every host, and how fast it is compared with push. `name_arms` gives the names of a
+    protocol's variants. A protocol with more than `max_variants` gets no sentence."""
     for protocol in protocols(tables):
         arms = dissemination(tables, protocol)
         arms.sort(key=lambda arm: (arm.rows["directory"].min(), arm.rows["cell"].min()))
@@ -85,10 +89,10 @@ def compared(
             if usual and len(arm.healthy):
                 is_added = arm.conditions["evidence"] != arms[0].conditions["evidence"]
                 where = f"in simulation, up to {max(arm.sizes):,} hosts, " if is_added else ""
-                yield where + _compared(arm, name)
+                yield where + _describe_arm_against_push(arm, name)
 
 
-def _compared(arm: Arm, name: str) -> str:
+def _describe_arm_against_push(arm: Arm, name: str) -> str:
     times = [time for nodes in arm.sizes for time in arm.values("rounds_to_all", nodes)]
     missed = int(np.isinf(times).sum())
     if missed and not assume.hold([assume.LONG_HORIZON], arm.unfinished_cells):
@@ -96,14 +100,14 @@ def _compared(arm: Arm, name: str) -> str:
     if missed:
         return f"your {name} misses a host in {missed} of {len(times)} runs"
 
-    def expected(nodes: int) -> estimates.Estimate:
+    def estimate_push_time(nodes: int) -> estimates.Estimate:
         sample = rules.reference_sample(nodes, arm.conditions, topology_aware=False)
         return estimates.mean(sample.rounds_to_all)
 
     reaches = f"your {name} reaches everybody"
     if why := assume.unmet(assume.LOSS_RATIO_ONLY, arm.cells):
         return f"{reaches}; the comparison with the lecture's push {why}"
-    comparison = rules.against_oracle(arm, "rounds_to_all", expected)
+    comparison = rules.against_oracle(arm, "rounds_to_all", estimate_push_time)
     if not comparison:
         return reaches
     ratio = rules.pooled_ratio([*comparison.values()])

@@ -183,19 +183,21 @@ class Verdict:
     """See `Finding.reach_shown_up_to`."""
 
     def row(self) -> dict[str, Any]:
-        """The fields as plain values. Numbers that are not finite become None."""
-        return {name: _plain(value) for name, value in asdict(self).items()}
+        """Returns the fields as plain values. Numbers that are not finite become None."""
+        return {name: _to_json_value(value) for name, value in asdict(self).items()}
 
     @classmethod
     def of_row(cls, row: Mapping[str, Any]) -> Verdict:
-        """The verdict of a `row`. Fields that an older version did not write are empty."""
+        """Restores a verdict from the plain values of `row`. Fields that an older version did not
+        write are empty."""
         known = {each.name for each in fields(cls)}
-        stored = {name: _read(name, row[name]) for name in known & row.keys()}
+        stored = {name: _from_json_value(name, row[name]) for name in known & row.keys()}
         return cls(**{**_EMPTY, "blocked": _was_blocked(row), **stored})
 
 
 def _was_blocked(row: Mapping[str, Any]) -> bool:
-    """For a row of an older version, which did not say so: it is open, and no test was near."""
+    """Guesses `blocked` for a row of an older version, which did not store it. A row was blocked if
+    it is inconclusive, both p-values are 1, and no reason says "not shown"."""
     is_untested = row.get("verdict") == INCONCLUSIVE and row.get("p") == row.get("p_refute") == 1
     return is_untested and not any("not shown" in text for text in row.get("reasons") or ())
 
@@ -225,7 +227,7 @@ def decide(
     alphas: Mapping[str, float] | None = None,
     among: int = 1,
 ) -> list[Verdict]:
-    """Compares each finding with its level, and makes the verdict.
+    """Returns a verdict for each finding, by Holm's procedure within its family.
 
     `registered` counts the parts of every registered claim, checks left out. `families` names the
     family of a claim; claims that it does not name are one family. A claim that was run under
@@ -240,20 +242,21 @@ def decide(
         parts = {claim: n for claim, n in registered.items() if of.get(claim, "") == family}
         alpha = (alphas or {}).get(family, ALPHA)
         tests = [f for f in members if not f.check]
-        steps |= _steps(tests, parts, alpha, among)
-        steps |= {id(f): _alone(f, ALPHA if tests else alpha) for f in members if f.check}
+        steps |= _test_family(tests, parts, alpha, among)
+        steps |= {id(f): _test_check(f, ALPHA if tests else alpha) for f in members if f.check}
     # A network may add a part to a claim.
     found = Counter(
         c for c, part in {(f.claim, f.part) for f in findings if not f.check} if part != "all"
     )
     whole = {claim: max(number, found[claim]) for claim, number in registered.items()}
-    return [_verdict(f, *steps[id(f)], whole.get(f.claim, 0)) for f in findings]
+    return [_make_verdict(f, *steps[id(f)], whole.get(f.claim, 0)) for f in findings]
 
 
-def _steps(
+def _test_family(
     tests: Sequence[Finding], registered: Mapping[str, int], alpha: float, among: int
 ) -> dict[int, tuple[estimates.Step, estimates.Step]]:
-    """The results of Holm's procedure for one family, by the finding's id."""
+    """Returns the results of Holm's procedure for one family: those for support and for refutation,
+    by the `id()` of each finding."""
     counts = Counter(f.claim for f in tests if not f.assumption)
     family = sum(max(parts, counts.get(claim, 0)) for claim, parts in registered.items())
     family += sum(count for claim, count in counts.items() if claim not in registered)
@@ -261,21 +264,22 @@ def _steps(
     outside = estimates.Step(alpha, 1.0, False)
     steps = {id(f): (outside, outside) for f in tests if f.assumption}
     tests = [f for f in tests if not f.assumption]
-    support = _holm([f.p_support for f in tests], family, alpha)
-    refute = _holm([f.p_refute for f in tests], family, alpha / among)
+    support = _apply_holm([f.p_support for f in tests], family, alpha)
+    refute = _apply_holm([f.p_refute for f in tests], family, alpha / among)
     return steps | dict(zip(map(id, tests), zip(support, refute, strict=True), strict=True))
 
 
-def _holm(p_values: Sequence[float], family: int, alpha: float) -> list[estimates.Step]:
-    """Holm's procedure at this level. Each p is adjusted so that it is still compared with
-    `ALPHA`."""
+def _apply_holm(p_values: Sequence[float], family: int, alpha: float) -> list[estimates.Step]:
+    """Applies Holm's procedure at the level `alpha`. Each p is adjusted so that it is still
+    compared with `ALPHA`."""
     steps = estimates.holm(p_values, family, alpha)
     return [step._replace(p=min(1.0, step.p * ALPHA / alpha)) for step in steps]
 
 
-def _alone(finding: Finding, alpha: float) -> tuple[estimates.Step, estimates.Step]:
-    """A check is not a claim, so Holm's procedure leaves it out. It passes at the level `alpha`.
-    That is the look's level if checks are the only evidence, as for `twins`."""
+def _test_check(finding: Finding, alpha: float) -> tuple[estimates.Step, estimates.Step]:
+    """Returns the results for support and for refutation of a check, which Holm's procedure leaves
+    out. It passes at the level `alpha`. That is the look's level if checks are the only evidence,
+    as for `twins`."""
     support, refute = min(1.0, finding.p_support * (ALPHA / alpha)), finding.p_refute
     return (
         estimates.Step(alpha, support, support <= ALPHA),
@@ -283,13 +287,19 @@ def _alone(finding: Finding, alpha: float) -> tuple[estimates.Step, estimates.St
     )
 
 
-def _verdict(
+def _make_verdict(
     finding: Finding, support: estimates.Step, refute: estimates.Step, parts: int = 0
 ) -> Verdict:
-    more = 0 if support.rejected or refute.rejected else _more_runs(finding, 1 - 2 * support.alpha)
+    more = (
+        0
+        if support.rejected or refute.rejected
+        else _estimate_more_runs(finding, 1 - 2 * support.alpha)
+    )
     is_decided = refute.rejected or (support.rejected and not finding.doubts)
-    needs = {} if is_decided else _needed_length(finding, more, 1 - 2 * support.alpha)
-    word, reasons = _word(finding, support, refute, _advice(finding, more, needs))
+    needs = {} if is_decided else _suggest_run_length(finding, more, 1 - 2 * support.alpha)
+    word, reasons = _choose_verdict_and_reasons(
+        finding, support, refute, _advise_on_more_runs(finding, more, needs)
+    )
     step = refute if word == REFUTED else support
     level = 1 - 2 * step.alpha
     measured = finding.measured
@@ -315,9 +325,9 @@ def _verdict(
     )
 
 
-def _more_runs(finding: Finding, level: float) -> int:
-    """How many more runs would take the interval away from the bounds of the margin, if the number
-    stays as it is. 0 if something else is against a verdict."""
+def _estimate_more_runs(finding: Finding, level: float) -> int:
+    """Returns how many more runs would take the interval clear of the margin's bounds, if the
+    measured value stays the same. 0 if something else is against a verdict."""
     if finding.measured is None or finding.margin is None or not finding.runs:
         return 0
     low, high = finding.measured.interval(level)
@@ -340,8 +350,9 @@ def _more_runs(finding: Finding, level: float) -> int:
     return estimates.extra_runs(finding.runs, high - value if bound > value else value - low, room)
 
 
-def _needed_length(finding: Finding, more: int, level: float) -> dict[str, int]:
-    """The value of `repeats` or `rounds` that is likely to decide, if more runs can."""
+def _suggest_run_length(finding: Finding, more: int, level: float) -> dict[str, int]:
+    """Returns the values of `repeats` or `rounds` that are likely to decide a finding; {} if more
+    runs would not help."""
     if finding.blocks or finding.skipped or finding.remedy:
         return {}
     interval = finding.measured.interval(level) if finding.measured else None
@@ -352,8 +363,8 @@ def _needed_length(finding: Finding, more: int, level: float) -> dict[str, int]:
     return _more_runs_advice.scale(finding.length, factor)
 
 
-def _advice(finding: Finding, more: int, needs: Mapping[str, int]) -> str:
-    """What more runs would do for an open part; "" if something else stands in the way."""
+def _advise_on_more_runs(finding: Finding, more: int, needs: Mapping[str, int]) -> str:
+    """Says what more runs would do for an open part; "" if something else stands in the way."""
     if finding.doubts or finding.remedy:
         return ""
     if finding.length:
@@ -363,7 +374,7 @@ def _advice(finding: Finding, more: int, needs: Mapping[str, int]) -> str:
     return f"some {more:,} more runs would decide" if more else "more repeats narrow the interval"
 
 
-def _word(
+def _choose_verdict_and_reasons(
     finding: Finding, support: estimates.Step, refute: estimates.Step, advice: str
 ) -> tuple[str, tuple[str, ...]]:
     if finding.skipped:
@@ -371,10 +382,10 @@ def _word(
     if finding.blocks:
         return INCONCLUSIVE, finding.blocks
     if refute.rejected and not finding.check:
-        reason = finding.refutation or f"not {_bounds(finding.margin)}"
+        reason = finding.refutation or f"not {_describe_margin(finding.margin)}"
         return REFUTED, (reason, finding.missed_pattern) if finding.missed_pattern else (reason,)
     if refute.rejected:
-        what = finding.refutation or f"not {_bounds(finding.margin)}"
+        what = finding.refutation or f"not {_describe_margin(finding.margin)}"
         if finding.own:
             return INCONCLUSIVE, (what,)
         return INCONCLUSIVE, (
@@ -382,7 +393,7 @@ def _word(
             "support the claim",
         )
     if not support.rejected:
-        bounds = _bounds(finding.margin)
+        bounds = _describe_margin(finding.margin)
         if finding.further_test and _fails_further_test(finding, support.alpha):
             bounds = finding.further_test
         unproven = f"not shown to be {bounds}"
@@ -400,7 +411,7 @@ def _fails_further_test(finding: Finding, alpha: float) -> bool:
     return finding.margin.low < low and high < finding.margin.high
 
 
-def _bounds(margin: estimates.Interval | None) -> str:
+def _describe_margin(margin: estimates.Interval | None) -> str:
     if margin is None:
         return "within its margin"
     if math.isinf(margin.low):
@@ -410,18 +421,18 @@ def _bounds(margin: estimates.Interval | None) -> str:
     return f"within {margin.low:.4g}..{margin.high:.4g}"
 
 
-def _plain(value: Any) -> Any:
+def _to_json_value(value: Any) -> Any:
     if isinstance(value, float):
         return value if math.isfinite(value) else None
     if isinstance(value, Mapping):
-        return {str(k): _plain(v) for k, v in value.items()}
+        return {str(k): _to_json_value(v) for k, v in value.items()}
     if isinstance(value, tuple | list):
-        return [_plain(v) for v in value]
+        return [_to_json_value(v) for v in value]
     return value.item() if hasattr(value, "item") else value
 
 
-def _read(name: str, value: Any) -> Any:
-    """The reverse of `_plain`, by the field's name."""
+def _from_json_value(name: str, value: Any) -> Any:
+    """Restores the value of a verdict's field from its JSON form."""
     if name in ("margin", "predicted") and isinstance(value, list | tuple):
         low, high = value
         return estimates.Interval(

@@ -13,7 +13,7 @@ from testbed.analysis.claims._registry import standing
 from testbed.analysis.queries import cell_conditions
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.stats import estimates
-from testbed.analysis.theory._network_time import infection_times
+from testbed.analysis.theory._network_time import sample_infection_times
 from testbed.analysis.theory.target_laws import UNIFORM
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts.verdict import NOT_RUN, VERIFIED
@@ -35,7 +35,9 @@ def rows_of(claim, *tables):
 
 
 def test_both_references_agree_if_half_of_the_hosts_are_dead():
-    ours = infection_times(catalog.build("two_subnets", hosts=16), UNIFORM, 2, True, 1.0, 2000, 8)
+    ours = sample_infection_times(
+        catalog.build("two_subnets", hosts=16), UNIFORM, 2, True, 1.0, 2000, 8
+    )
     theirs = reference.sample(16, 2, runs=2000, replacement=True, crashed=8).rounds_to_all
     assert ours.shape == (2000, 8) and np.all(ours[:, 0] == 0)
     a, b = estimates.mean(ours[:, -1]), estimates.mean(theirs)

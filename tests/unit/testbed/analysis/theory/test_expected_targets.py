@@ -28,7 +28,7 @@ def test_the_tables_agree_with_plain_sums(law):
     }
     fits = target_laws.fits(laws.__getitem__, senders, targets, following)
     for name, (drawn, chances) in tables.items():
-        plain = target_laws._fit(drawn % NODES, np.sum(chances, axis=0))
+        plain = target_laws._fit_counts(drawn % NODES, np.sum(chances, axis=0))
         assert fits[name].chi_square == pytest.approx(plain.chi_square), name
     assert fits["targets"].impossible == (0 if law == "any" else (senders == targets).sum())
 

@@ -42,8 +42,11 @@ def test_a_broken_bound_is_refuted_and_counted() -> None:
 
 def test_a_run_that_did_not_finish_has_no_figure_among_the_breaches() -> None:
     bound = Bound("rounds_to_all", most=1)
-    assert bounds._span(bound, [0.5, 3, 2, math.inf]) == ", with 2 to 3 or by not finishing"
-    assert bounds._span(bound, [math.inf]) == ", by not finishing"
+    assert (
+        bounds._describe_violations(bound, [0.5, 3, 2, math.inf])
+        == ", with 2 to 3 or by not finishing"
+    )
+    assert bounds._describe_violations(bound, [math.inf]) == ", by not finishing"
 
 
 def test_a_value_that_differs_by_rounding_is_at_the_limit() -> None:

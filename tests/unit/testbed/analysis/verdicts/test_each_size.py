@@ -10,7 +10,7 @@ import pytest
 
 from testbed.analysis.claims import infection_curve
 from testbed.analysis.stats.estimates import Estimate, Interval, Proportion
-from testbed.analysis.theory._network_time import longest_wait
+from testbed.analysis.theory._network_time import find_longest_wait
 from testbed.analysis.verdicts import model_samples, rules
 from testbed.analysis.verdicts._each_size import RUNS_TO_SHOW_REACH, Reach
 from testbed.analysis.verdicts.selection import Arm
@@ -61,7 +61,9 @@ def test_a_size_outside_the_margin_refutes_a_mean_within_it(last: float, verdict
 @pytest.mark.parametrize(("hosts", "wait"), [((2, 95, 95), 97 / 8), ((64, 64, 64), 1 / 2)])
 def test_a_small_subnet_waits_long_for_a_datagram(hosts: tuple[int, ...], wait: float) -> None:
     graph = build_graph("star", 192, 0.0, (("subnets", 3), ("hosts_per_subnet", hosts)))
-    assert longest_wait(map(graph.groups, range(graph.nodes)), 2) == pytest.approx((wait, hosts[0]))
+    assert find_longest_wait(map(graph.groups, range(graph.nodes)), 2) == pytest.approx(
+        (wait, hosts[0])
+    )
 
 
 def arm_with_times(times: dict[int, list[float]]) -> Arm:

@@ -7,7 +7,7 @@ import pytest
 
 import testbed
 from testbed.analysis import claims
-from testbed.analysis.theory._network_time import rounds_to_all
+from testbed.analysis.theory._network_time import sample_rounds_to_all
 from testbed.analysis.theory.target_laws import NESTED
 from testbed.analysis.verdicts.verdict import NOT_RUN, REFUTED
 from testbed.experiment import replicates
@@ -34,7 +34,7 @@ def judge(tmp_path: Path, monkeypatch):
 def test_the_reference_takes_its_sources_in_equal_shares() -> None:
     graph = catalog.build("star", hosts=21, subnets=3, hosts_per_subnet=(1, 10, 10))
     lonely, other, mixed = (
-        rounds_to_all(graph, NESTED, 2, True, 1.0, 1000, sources).mean()
+        sample_rounds_to_all(graph, NESTED, 2, True, 1.0, 1000, sources).mean()
         for sources in ((0,), (5,), (0, 0, 0, 5))
     )
     assert lonely < 0.7 * other
