@@ -27,7 +27,7 @@ class Paths(NamedTuple):
 
 
 def routed_paths(graph: Graph) -> Iterator[Paths]:
-    """The paths to each of `Graph.receiver_groups`."""
+    """Yields the paths to each of `Graph.receiver_groups`."""
     count = len(graph.routers)
     # The last entry is for -1.
     passing, delay_ms = np.ones(len(graph.places) + 1), np.zeros(len(graph.places) + 1)
@@ -38,7 +38,9 @@ def routed_paths(graph: Graph) -> Iterator[Paths]:
             way = graph.link(here, there).leaving(here)
             passing[place], delay_ms[place] = 1 - way.loss_ratio, _effects.fixed_delay_ms(way)
     ends, places = np.array(sorted(by_ends.items())).T
-    for routers in _static_routes(graph) if graph.static_paths else _shortest_routes(graph):
+    for routers in (
+        _trace_static_routes(graph) if graph.static_paths else _trace_shortest_routes(graph)
+    ):
         links = np.full_like(routers, -1)
         found = places[np.searchsorted(ends, routers[:-1] * count + routers[1:])]
         links[:-1] = np.where(routers[1:] < 0, -1, found)
@@ -47,14 +49,16 @@ def routed_paths(graph: Graph) -> Iterator[Paths]:
 
 
 def find_exits(graph: Graph, paths: Paths) -> NDArray[np.bool_]:
-    """Where the paths leave the core: `Graph.leaves_core`, but also within a subnet."""
+    """Returns, for each hop, whether the path leaves the core there. Unlike `Graph.leaves_core`,
+    this includes paths within a subnet."""
     exits = _is_among(graph, paths, graph.cores)
     exits[:-1] &= ~exits[1:]
     return exits
 
 
 def find_returns(graph: Graph, paths: Paths, counting: Set[str] | None) -> NDArray[np.bool_]:
-    """`Graph.returns_to_core` for each hop, at the routers in `counting`; None means at all."""
+    """Returns, for each hop, whether its router sends the packet straight back into the core. Only
+    the routers in `counting` are marked; None means all."""
     routers = graph.detour_routers if counting is None else graph.detour_routers & counting
     in_core, returns = _is_among(graph, paths, graph.cores), _is_among(graph, paths, routers)
     returns[[0, -1]] = False
@@ -68,7 +72,7 @@ def _is_among(graph: Graph, paths: Paths, routers: Set[str]) -> NDArray[np.bool_
     return is_member[paths.routers]
 
 
-def _static_routes(graph: Graph) -> Iterator[NDArray[np.int64]]:
+def _trace_static_routes(graph: Graph) -> Iterator[NDArray[np.int64]]:
     for receiver, *_ in graph.receiver_groups:
         home = (graph.router_of(graph.hosts[receiver]).name,)
         paths = (graph.path(senders[0], receiver) or home for senders in graph.sender_groups)
@@ -76,8 +80,9 @@ def _static_routes(graph: Graph) -> Iterator[NDArray[np.int64]]:
         yield np.array([*zip_longest(*numbered, fillvalue=-1)])
 
 
-def _shortest_routes(graph: Graph) -> Iterator[NDArray[np.int64]]:
-    """All senders take each hop together, because 1,000 subnets have a million paths."""
+def _trace_shortest_routes(graph: Graph) -> Iterator[NDArray[np.int64]]:
+    """Yields the routers on the shortest paths to each group of receivers. All senders take each
+    hop together, because 1,000 subnets have a million paths."""
     homes = [graph.numbers[graph.router_of(host).name] for host in graph.hosts]
     starts = np.array([homes[senders[0]] for senders in graph.sender_groups])
     parents = np.array([graph.numbers.get(router.parent or "", -1) for router in graph.routers])

@@ -47,6 +47,6 @@ def count_verdicts(metric, pairs, runs, margin, trials, rng):
             for index, pair in enumerate(pairs)
             for protocol, samples in zip(("own", "base"), pair, strict=True)
         ]
-        [verdict] = _claimed_ratios.judge(rows)
+        [verdict] = _claimed_ratios.judge_comparisons(rows)
         counts[wording.word(verdict)] += 1
     return counts

@@ -62,7 +62,9 @@ def simulate(file: Path, seed: int, metrics: Sequence[str] = ()) -> Output:
         output = _present(outcome, warned, graphs)
         if not metrics:
             return output
-        usual = replace(outcome, summary=[*map(dict, _chosen.without_choice(outcome.summary))])
+        usual = replace(
+            outcome, summary=[*map(dict, _chosen.clear_chosen_metrics(outcome.summary))]
+        )
         return replace(_present(usual, warned, graphs), chosen=output)
 
 

@@ -48,7 +48,7 @@ class Fault:
 FAULTS = {
     "hosts that are cut off count as reached": Fault(
         CUT,
-        "analysis.summaries._results.achievement",
+        "analysis.summaries._results.describe_achievement",
         "count == nodes",
         "is_whole",
         "headline: .*reached all 8 hosts",
@@ -69,21 +69,21 @@ FAULTS = {
     ),
     "a clear difference is called chance": Fault(
         PUSH.replace("= 3", "= 8") + "grid.loss_ratio = [0, 0.7]",
-        "analysis.summaries._measures.test",
+        "analysis.summaries._measures.compare_means",
         "low.is_below(high, alpha / 2)",
         "False",
         "headline: .*the difference is clear",
     ),
     "a fault after the last delivery is not named": Fault(
         PUSH + 'run.linger_rounds = 20\nfaults = [{ kind = "kill", nodes = 1, at_round = 15 }]',
-        "analysis.queries._played_faults.late",
+        "analysis.queries._played_faults.find_late_faults",
         "min(times_s) > delivered_s + 1e-9",
         "False",
         "headline: .*lacks the remark _after_delivery",
     ),
     "chance is told as an effect": Fault(
         PUSH + "grid.loss_ratio = [0, 0.1]",
-        "analysis.summaries._measures.test",
+        "analysis.summaries._measures.compare_means",
         "low.is_below(high, alpha / 2)",
         "low.value < high.value",
         "headline: .*chance is told as an effect",
@@ -112,13 +112,13 @@ FAULTS = {
     "the headline hides a list that is paired with the sizes": Fault(
         PAIRED,
         "analysis.summaries._axes.Grid.describe",
-        "[axis, *_differ(cells, self.varied)]",
+        "[axis, *_list_differing_settings(cells, self.varied)]",
         "[axis]",
         "headline: .*(hides that it has|has another name)",
     ),
     "a measure is left out": Fault(
         PUSH.replace("= 3", "= 12").replace("= 8", "= [6, 24]"),
-        "analysis.summaries._measures._choose_for_loads",
+        "analysis.summaries._measures._choose_load_measures",
         "_loads.choose_loads(rows)",
         "()",
         "headline: it lacks the load",
@@ -182,7 +182,7 @@ FAULTS = {
     ),
     "a metric fails": Fault(
         PUSH,
-        "analysis.queries._arrivals.packets",
+        "analysis.queries._arrivals.count_packets",
         "MAX_DATAGRAM",
         "MISSPELT",
         "warnings: PluginWarning",

@@ -19,13 +19,13 @@ def router_packets_per_round(tables: RunTables) -> pd.Series[float]:
 
     Missing for older runs, and outside `window_rounds`.
     """
-    return _by_batch(tables, "router_packets_per_round")
+    return _sum_router_loads(tables, "router_packets_per_round")
 
 
 @metric(unit="bytes per period and run", of="batch", words="router load", axis_unit="bytes a round")
 def router_bytes_per_round(tables: RunTables) -> pd.Series[float]:
     """Bytes of the packets in `router_packets_per_round`, with their IP headers."""
-    return _by_batch(tables, "router_bytes_per_round")
+    return _sum_router_loads(tables, "router_bytes_per_round")
 
 
 @metric(
@@ -40,10 +40,10 @@ def router_packets_per_multicast(tables: RunTables) -> pd.Series[float]:
 
     Missing for older and for saturated runs.
     """
-    return _by_batch(tables, "router_packets_per_multicast")
+    return _sum_router_loads(tables, "router_packets_per_multicast")
 
 
-def _by_batch(tables: RunTables, name: str) -> pd.Series[float]:
+def _sum_router_loads(tables: RunTables, name: str) -> pd.Series[float]:
     values = np.full(len(tables.batches), np.nan)
     for load in loads.by_cell(tables, "router"):
         values[load.batches] = MEASURES[name](load).sum(axis=1)

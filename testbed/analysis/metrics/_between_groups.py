@@ -6,7 +6,7 @@ import pandas as pd
 
 from testbed.analysis.metrics import metric
 from testbed.analysis.queries import streams
-from testbed.analysis.queries._between_groups import by_batch, lacks_core
+from testbed.analysis.queries._between_groups import compute_batch_loads, lacks_core
 from testbed.records.tables import RunTables
 
 _WORDS = "load between groups"
@@ -26,7 +26,7 @@ def between_groups_packets_per_round(tables: RunTables) -> pd.Series[float]:
 
     Missing outside `window_rounds`.
     """
-    return by_batch(tables)["packets_per_round"]
+    return compute_batch_loads(tables)["packets_per_round"]
 
 
 @metric(
@@ -45,7 +45,7 @@ def between_groups_packets_per_multicast(tables: RunTables) -> pd.Series[float]:
 
     A program's single multicast is counted without the idle traffic. Missing for saturated runs.
     """
-    return by_batch(tables)["packets_per_multicast"]
+    return compute_batch_loads(tables)["packets_per_multicast"]
 
 
 @metric(
@@ -60,7 +60,7 @@ def between_groups_packets_per_multicast(tables: RunTables) -> pd.Series[float]:
 def between_groups_mbit_per_second(tables: RunTables) -> pd.Series[float]:
     """The packets of `between_groups_packets_per_round` in Mbit/s, with their IP headers."""
     round_s = tables.batches["cell"].map(tables.runs.groupby("cell")["round_s"].mean())
-    return 8e-6 * by_batch(tables)["bytes_per_round"] / round_s.astype(float)
+    return 8e-6 * compute_batch_loads(tables)["bytes_per_round"] / round_s.astype(float)
 
 
 @metric(

@@ -10,7 +10,7 @@ from typing import Literal
 
 import pandas as pd
 
-from testbed.analysis.metrics._display import Display, ShownIn, factor, ranks
+from testbed.analysis.metrics._display import Display, ShownIn, compute_unit_factor, parse_ranks
 from testbed.experiment._metric_traits import Better, IfMissed, Kind, Traits, make_traits
 from testbed.records.tables import RunTables
 
@@ -73,7 +73,13 @@ def metric(
     """Makes a metric of a function; `of` says what it gives a number for. The package's docstring
     explains the other arguments."""
     display = Display(
-        words, head, shown_as, axis_unit, factor(unit, shown_as), ranks(shown_in), cost
+        words,
+        head,
+        shown_as,
+        axis_unit,
+        compute_unit_factor(unit, shown_as),
+        parse_ranks(shown_in),
+        cost,
     )
     traits = make_traits(unit, kind, range, better, if_missed)
 

@@ -45,9 +45,10 @@ class Display:
     cost: bool = False
 
 
-def factor(unit: str, shown_as: str) -> float:
-    """By the first word of each: 0.001 from "bytes per node" to "kB a host". Raises `ValueError`
-    if only one of them is a known unit of time or size, and for percent."""
+def compute_unit_factor(unit: str, shown_as: str) -> float:
+    """Returns the factor that converts `unit` to `shown_as`, by the first word of each: 0.001 from
+    "bytes per node" to "kB a host". Raises `ValueError` if only one of them is a known unit of time
+    or size, and for percent."""
     own, shown = (each.partition(" ")[0].replace("{s}", "s") for each in (unit, shown_as or unit))
     if shown_as.startswith("%"):
         raise ValueError(
@@ -61,8 +62,9 @@ def factor(unit: str, shown_as: str) -> float:
     return 1.0
 
 
-def ranks(shown_in: ShownIn) -> dict[str, float]:
-    """Raises `ValueError` for an unknown place."""
+def parse_ranks(shown_in: ShownIn) -> dict[str, float]:
+    """Returns the rank of a metric in each place that shows it. Raises `ValueError` for an unknown
+    place."""
     places = (shown_in,) if isinstance(shown_in, str) else shown_in
     for place in places:
         if place not in PLACES:

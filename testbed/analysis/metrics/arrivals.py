@@ -42,7 +42,7 @@ from testbed.records.tables import RunTables
 )
 def seconds_to_p50(tables: RunTables) -> pd.Series[float]:
     """Time until half of the correct nodes have a multicast: the median arrival time."""
-    return _arrivals.seconds_to(tables, 50)
+    return _arrivals.compute_seconds_to_reach(tables, 50)
 
 
 @metric(
@@ -56,7 +56,7 @@ def seconds_to_p50(tables: RunTables) -> pd.Series[float]:
 )
 def seconds_to_p95(tables: RunTables) -> pd.Series[float]:
     """Time until 95% of the correct nodes have a multicast."""
-    return _arrivals.seconds_to(tables, 95)
+    return _arrivals.compute_seconds_to_reach(tables, 95)
 
 
 @metric(
@@ -69,12 +69,12 @@ def seconds_to_p95(tables: RunTables) -> pd.Series[float]:
 )
 def seconds_to_p99(tables: RunTables) -> pd.Series[float]:
     """Time until 99% of the correct nodes have a multicast."""
-    return _arrivals.seconds_to(tables, 99)
+    return _arrivals.compute_seconds_to_reach(tables, 99)
 
 
-def _percent_of_hosts(name: str, tables: RunTables) -> Fraction:
-    """The percentage that the experiment's bound on a metric names. It is exact, because 0.07 * 100
-    hosts would be rounded up to 8."""
+def _read_percent_of_hosts(name: str, tables: RunTables) -> Fraction:
+    """Returns the percentage of hosts that the experiment's bound on a metric names; 99.9 without
+    one. It is exact, because 0.07 * 100 hosts would be rounded up to 8."""
     bounds = tables.manifest.get("experiment", {}).get("expect", ())
     shares = (bound["hosts"] for bound in bounds if bound["metric"] == name)
     return next((100 * Fraction(str(share)) for share in shares), Fraction("99.9"))
@@ -93,7 +93,9 @@ def seconds_to_reach(tables: RunTables) -> pd.Series[float]:
 
     The number of nodes is rounded up, so 99.9% of 200 are all. Without a bound it is 99.9%.
     """
-    return _arrivals.seconds_to(tables, _percent_of_hosts("seconds_to_reach", tables))
+    return _arrivals.compute_seconds_to_reach(
+        tables, _read_percent_of_hosts("seconds_to_reach", tables)
+    )
 
 
 @metric(
@@ -105,14 +107,16 @@ def seconds_to_reach(tables: RunTables) -> pd.Series[float]:
 )
 def rounds_to_reach(tables: RunTables) -> pd.Series[float]:
     """The same as `seconds_to_reach` in periods."""
-    seconds = _arrivals.seconds_to(tables, _percent_of_hosts("rounds_to_reach", tables))
+    seconds = _arrivals.compute_seconds_to_reach(
+        tables, _read_percent_of_hosts("rounds_to_reach", tables)
+    )
     return program_runs.in_periods(tables, (seconds / of_run(tables, "round_s")).round(6))
 
 
 @metric(unit="seconds", needs=_arrivals.has_sources, head="mean ms to arrival", shown_as="ms")
 def seconds_to_arrival(tables: RunTables) -> pd.Series[float]:
     """Mean arrival time at the correct nodes that a multicast reaches, the source included."""
-    arrivals = _arrivals.times(tables)
+    arrivals = _arrivals.tabulate_arrivals(tables)
     total = count_per_run(tables, arrivals["run"], arrivals["seconds"])
     return total / count_per_run(tables, arrivals["run"])
 
@@ -133,7 +137,7 @@ def sent_bytes(tables: RunTables) -> pd.Series[float]:
 
     What still waits at a node's link at the end is left out; it is `backlog_bytes`.
     """
-    return _per_node(tables, _tcp_notes.SENT, _carried_bytes(tables))
+    return _average_per_node_and_multicast(tables, _tcp_notes.SENT, _count_carried_bytes(tables))
 
 
 @metric(unit="bytes per node and multicast", traced=True, needs=_arrivals.has_sources, cost=True)
@@ -142,8 +146,8 @@ def received_bytes(tables: RunTables) -> pd.Series[float]:
 
     Over TCP, all segments and ACKs that reach the node count.
     """
-    datagrams = _total_bytes(tables, "receive") + _total_bytes(tables, "duplicate")
-    return _per_node(tables, _tcp_notes.RECEIVED, datagrams)
+    datagrams = _sum_event_bytes(tables, "receive") + _sum_event_bytes(tables, "duplicate")
+    return _average_per_node_and_multicast(tables, _tcp_notes.RECEIVED, datagrams)
 
 
 @metric(
@@ -161,26 +165,28 @@ def sent_bytes_per_second(tables: RunTables) -> pd.Series[float]:
     Lost packets count, but no backlog. For a program, the host's interface counts all packets.
     """
     counted = notes.mean(tables, SENT_BYTES) * of_run(tables, "nodes")
-    traced = _tcp_counts.link_bytes(tables, _tcp_notes.SENT, _carried_bytes(tables))
+    traced = _tcp_counts.count_link_bytes(tables, _tcp_notes.SENT, _count_carried_bytes(tables))
     total = counted.where(program_runs.runs(tables), traced.where(recorded(tables)))
     return (total / membership.sum_host_seconds(tables)["all"]).where(
         of_run(tables, "kind") == "stream"
     )
 
 
-def _carried_bytes(tables: RunTables) -> pd.Series[float]:
-    return _total_bytes(tables, "send") - outcomes.by_run(tables)["backlog_bytes"].fillna(0)
+def _count_carried_bytes(tables: RunTables) -> pd.Series[float]:
+    return _sum_event_bytes(tables, "send") - outcomes.by_run(tables)["backlog_bytes"].fillna(0)
 
 
-def _total_bytes(tables: RunTables, event: str) -> pd.Series[float]:
+def _sum_event_bytes(tables: RunTables, event: str) -> pd.Series[float]:
     run, time_ns, size = events_of(tables, event, "run", "time_ns", "bytes")
-    size = size + IP_AND_UDP_BYTES * _arrivals.packets(size)
+    size = size + IP_AND_UDP_BYTES * _arrivals.count_packets(size)
     return count_per_run(tables, run[time_ns >= 0], size[time_ns >= 0])
 
 
-def _per_node(tables: RunTables, direction: str, datagrams: pd.Series[float]) -> pd.Series[float]:
-    total = _tcp_counts.link_bytes(tables, direction, datagrams)
-    each = total / of_run(tables, "nodes") / _arrivals.multicasts(tables)
+def _average_per_node_and_multicast(
+    tables: RunTables, direction: str, datagrams: pd.Series[float]
+) -> pd.Series[float]:
+    total = _tcp_counts.count_link_bytes(tables, direction, datagrams)
+    each = total / of_run(tables, "nodes") / _arrivals.count_multicasts(tables)
     return each.where(recorded(tables))
 
 
@@ -204,7 +210,9 @@ def duplicate_share(tables: RunTables) -> pd.Series[float]:
         spare += notes.total(tables, DUPLICATES)
     got = tables.deliveries
     useful = count_per_run(tables, got["run"].to_numpy()[got["host"] != got["origin"]])
-    return (spare / (spare + useful)).where(recorded(tables) & _arrivals.multicasts(tables).notna())
+    return (spare / (spare + useful)).where(
+        recorded(tables) & _arrivals.count_multicasts(tables).notna()
+    )
 
 
 @metric(unit="ratio of nodes", traced=True, needs=_arrivals.has_sources)
@@ -221,4 +229,4 @@ def forwarded_at_once(tables: RunTables) -> pd.Series[float]:
     got_ns = got["time_ns"].groupby(pair(got["run"], got["host"])).min()
     runs = sent_ns.index.to_numpy() >> 32
     at_once = count_per_run(tables, runs, sent_ns == got_ns.reindex(sent_ns.index))
-    return (at_once / count_per_run(tables, runs)).where(_arrivals.multicasts(tables).notna())
+    return (at_once / count_per_run(tables, runs)).where(_arrivals.count_multicasts(tables).notna())

@@ -26,7 +26,7 @@ def busiest_router_packets_per_round(tables: RunTables) -> pd.Series[float]:
 
     Missing for older runs, and outside `window_rounds`.
     """
-    return _by_batch(tables, "router")
+    return _list_busiest_loads(tables, "router")
 
 
 @metric(
@@ -41,7 +41,7 @@ def busiest_link_packets_per_round(tables: RunTables) -> pd.Series[float]:
 
     Missing for older runs, and outside `window_rounds`.
     """
-    return _by_batch(tables, "link")
+    return _list_busiest_loads(tables, "link")
 
 
 @metric(unit="packets per multicast", of="batch", cost=True)
@@ -50,7 +50,7 @@ def busiest_router_packets_per_multicast(tables: RunTables) -> pd.Series[float]:
 
     Missing for older and for saturated runs.
     """
-    return _by_batch(tables, "router", "per_multicast")
+    return _list_busiest_loads(tables, "router", "per_multicast")
 
 
 @metric(
@@ -65,10 +65,12 @@ def busiest_link_packets_per_multicast(tables: RunTables) -> pd.Series[float]:
 
     Missing for older and for saturated runs.
     """
-    return _by_batch(tables, "link", "per_multicast")
+    return _list_busiest_loads(tables, "link", "per_multicast")
 
 
-def _by_batch(tables: RunTables, kind: loads.Kind, column: str = "rates") -> pd.Series[float]:
+def _list_busiest_loads(
+    tables: RunTables, kind: loads.Kind, column: str = "rates"
+) -> pd.Series[float]:
     values = np.full(len(tables.batches), np.nan)
     for rates in loads.busiest(tables, kind)[column]:
         values[[*rates]] = [*rates.values()]

@@ -44,12 +44,14 @@ def core_packets_per_round(tables: RunTables) -> pd.Series[float]:
     multicasts at once, so they are counted for each period alone. Missing for a stream, and
     outside `window_rounds`. A run that is shorter than a round counts as one round.
     """
-    return _per_round(tables, "core_packets")
+    return _divide_by_rounds(tables, "core_packets")
 
 
-def _per_round(tables: RunTables, column: str) -> pd.Series[float]:
+def _divide_by_rounds(tables: RunTables, column: str) -> pd.Series[float]:
     batches = tables.batches
-    rounds = np.maximum(batches["rounds"] * batches["runs"], _single_runs.least_rounds(tables))
+    rounds = np.maximum(
+        batches["rounds"] * batches["runs"], _single_runs.compute_min_rounds(tables)
+    )
     rates: pd.Series[float] = batches[column] / rounds
     return rates.where(~streams.of_streams(tables) & ~idle(tables) & outcomes.measured(tables))
 
@@ -63,7 +65,7 @@ def core_bytes_per_round(tables: RunTables) -> pd.Series[float]:
     batches = tables.batches
     if "core_bytes" not in batches:
         return pd.Series(np.nan, index=batches.index)
-    return _per_round(tables, "core_bytes")
+    return _divide_by_rounds(tables, "core_bytes")
 
 
 @metric(
@@ -103,7 +105,7 @@ def core_peak_mbit_per_second(tables: RunTables) -> pd.Series[float]:
     A run's last round counts as a whole one, so a run of only a round or two can have a higher
     mean. Missing without a core, over TCP, and for protocols that send to groups.
     """
-    return 8e-6 * _core_counts.peak_bytes(tables) / of_run(tables, "round_s")
+    return 8e-6 * _core_counts.compute_peak_bytes(tables) / of_run(tables, "round_s")
 
 
 @metric(
@@ -140,7 +142,7 @@ def added_core_packets(tables: RunTables) -> pd.Series[float]:
     """
     batches = tables.batches
     packets = np.where(program_runs.batches(tables), np.nan, batches["core_packets"].astype(float))
-    for cell_load in _added_load.at_core(tables).values():
+    for cell_load in _added_load.measure_at_core(tables).values():
         packets[cell_load.rows] = cell_load.packets[:, 0]
     added: pd.Series[float] = pd.Series(packets, batches.index) / batches["runs"]
     is_dissemination = batches["cell"].isin(
@@ -289,7 +291,7 @@ def core_crossings_per_round(tables: RunTables) -> pd.Series[float]:
     last = last_infection_ns(tables)
     if tables.hosts.empty:
         return last * np.nan
-    counts = _core_counts.crossings(tables)["to_last"]
+    counts = _core_counts.count_crossings(tables)["to_last"]
     periods = periods_to(tables, 1.0)
     periods = periods.clip(lower=1.0).where(periods > 0)
     rates: pd.Series[float] = counts.where(np.isfinite(last)) / periods

@@ -44,7 +44,7 @@ def traffic(tables: RunTables) -> pd.Series[float]:
     Messages sent while a protocol warms up do not count. Missing if no event was recorded.
     """
     run, time_ns = events_of(tables, "send", "run", "time_ns")
-    return _per_node(tables, run[time_ns >= 0])
+    return _count_per_node(tables, run[time_ns >= 0])
 
 
 @metric(
@@ -61,8 +61,8 @@ def traffic_to_last(tables: RunTables) -> pd.Series[float]:
     It compares a protocol that stops by itself with one that does not.
     """
     run, time_ns = events_of(tables, "send", "run", "time_ns")
-    last_ns = _costs.last_delivery_ns(tables)
-    sent = _per_node(tables, run[(time_ns >= 0) & (time_ns <= by_row(last_ns, run))])
+    last_ns = _costs.find_last_delivery_ns(tables)
+    sent = _count_per_node(tables, run[(time_ns >= 0) & (time_ns <= by_row(last_ns, run))])
     return sent.where(last_ns.notna())
 
 
@@ -79,7 +79,7 @@ def updates(tables: RunTables) -> pd.Series[float]:
     This is m of [Demers et al. 1987, 1.4]. Missing if no event was recorded.
     """
     run, time_ns, kind = events_of(tables, "send", "run", "time_ns", "type")
-    data = _per_node(tables, run[(time_ns >= 0) & streams.carry_data(tables, kind)])
+    data = _count_per_node(tables, run[(time_ns >= 0) & streams.carry_data(tables, kind)])
     return data if "data_types" in tables.manifest else data * float("nan")
 
 
@@ -106,8 +106,9 @@ def most_early_sends(tables: RunTables) -> pd.Series[float]:
     return max_per_host(tables, run[early], host[early]).where(recorded(tables))
 
 
-def _per_node(tables: RunTables, run: NDArray[Any]) -> pd.Series[float]:
-    """By run, the number of these sends for each node."""
+def _count_per_node(tables: RunTables, run: NDArray[Any]) -> pd.Series[float]:
+    """Returns the mean number of sends of a node in each run. `run` has the run number of each
+    send."""
     return (count_per_run(tables, run) / of_run(tables, "nodes")).where(recorded(tables))
 
 
@@ -116,7 +117,9 @@ def data_bytes(tables: RunTables) -> pd.Series[float]:
     """Mean size of a message with data, with the IP and UDP headers of all its packets."""
     run, size, kind = events_of(tables, "send", "run", "bytes", "type")
     data = streams.carry_data(tables, kind)
-    total = count_per_run(tables, run[data], size[data] + HEADERS * _arrivals.packets(size[data]))
+    total = count_per_run(
+        tables, run[data], size[data] + HEADERS * _arrivals.count_packets(size[data])
+    )
     return total / count_per_run(tables, run[data])
 
 

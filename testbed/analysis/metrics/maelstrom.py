@@ -32,20 +32,20 @@ _HOLDING = {"pause", "slow", "weather"}
 """Faults that delay messages."""
 
 
-def _wanted(tables: RunTables) -> bool:
-    """Whether there are streams, with a Maelstrom node or with a bound on these metrics."""
+def _is_requested(tables: RunTables) -> bool:
+    """Returns whether there are streams, with a Maelstrom node or with a bound on these metrics."""
     bounds = tables.manifest.get("experiment", {}).get("expect", ())
     named = any(bound["metric"] in _NAMES for bound in bounds)
     return streams.has_streams(tables) and (named or bool(program_runs.of_maelstrom(tables)))
 
 
-def _if_wanted(tables: RunTables, values: pd.Series[float]) -> pd.Series[float]:
-    return values.where(values.index.isin(streams.streams(tables)["run"]) & _wanted(tables))
+def _mask_unless_requested(tables: RunTables, values: pd.Series[float]) -> pd.Series[float]:
+    return values.where(values.index.isin(streams.streams(tables)["run"]) & _is_requested(tables))
 
 
 @metric(
     unit="seconds",
-    needs=_wanted,
+    needs=_is_requested,
     head="median stable ms",
     shown_as="ms",
     shown_in={"maelstrom": 30},
@@ -56,20 +56,24 @@ def median_stable_latency(tables: RunTables) -> pd.Series[float]:
     It is below `median_to_last`, because a random read seldom hits the last node at the last
     moment. Missing unless the experiment has a Maelstrom node or a bound on Maelstrom's figures.
     """
-    return _stable_latency(tables, _stable(tables), np.mean)
-
-
-@metric(
-    unit="seconds", needs=_wanted, head="max stable ms", shown_as="ms", shown_in={"maelstrom": 60}
-)
-def max_stable_latency(tables: RunTables) -> pd.Series[float]:
-    """Maelstrom's maximum stable latency: half of its tests would print a larger one."""
-    return _stable_latency(tables, _stable(tables), np.prod)
+    return _compute_stable_latency(tables, _tabulate_stale_times(tables), np.mean)
 
 
 @metric(
     unit="seconds",
-    needs=_wanted,
+    needs=_is_requested,
+    head="max stable ms",
+    shown_as="ms",
+    shown_in={"maelstrom": 60},
+)
+def max_stable_latency(tables: RunTables) -> pd.Series[float]:
+    """Maelstrom's maximum stable latency: half of its tests would print a larger one."""
+    return _compute_stable_latency(tables, _tabulate_stale_times(tables), np.prod)
+
+
+@metric(
+    unit="seconds",
+    needs=_is_requested,
     head="lateness in median ms",
     shown_as="ms",
     shown_in={"maelstrom": 40},
@@ -80,12 +84,12 @@ def median_stable_lateness(tables: RunTables) -> pd.Series[float]:
     It is estimated from the mean lateness of a hop, and the most hops that the arrivals allow.
     Only Maelstrom nodes have it, and only if no jitter, queue, fault or TCP delays their messages.
     """
-    return _lateness(tables, np.mean)
+    return _estimate_lateness(tables, np.mean)
 
 
 @metric(
     unit="seconds",
-    needs=_wanted,
+    needs=_is_requested,
     head="lateness in max ms",
     shown_as="ms",
     shown_in={"maelstrom": 70},
@@ -95,12 +99,12 @@ def max_stable_lateness(tables: RunTables) -> pd.Series[float]:
 
     One of its hops is taken to be as late as the latest message that was timed.
     """
-    return _lateness(tables, np.prod, worst=True)
+    return _estimate_lateness(tables, np.prod, worst=True)
 
 
 @metric(
     unit="messages per operation",
-    needs=_wanted,
+    needs=_is_requested,
     words="traffic",
     shown_as="message{s} an operation",
     shown_in={"maelstrom": 20},
@@ -108,26 +112,29 @@ def max_stable_lateness(tables: RunTables) -> pd.Series[float]:
 )
 def msgs_per_op(tables: RunTables) -> pd.Series[float]:
     """Maelstrom's messages between servers for each operation. Half of the operations are reads."""
-    return _if_wanted(tables, streams.exchanged(tables) / 2)
+    return _mask_unless_requested(tables, streams.exchanged(tables) / 2)
 
 
-@metric(unit="1 or 0", needs=_wanted, better="more", kind="run_share")
+@metric(unit="1 or 0", needs=_is_requested, better="more", kind="run_share")
 def maelstrom_valid(tables: RunTables) -> pd.Series[float]:
     """Whether all correct nodes have every multicast at the end, as Maelstrom demands.
 
     A Maelstrom node must not forget a value, and must acknowledge at least one broadcast.
     """
     sent = count_per_run(tables, streams.multicasts(tables)["run"])
-    whole = count_per_run(tables, _stable(tables).drop_duplicates(streams.NAME)["run"]) == sent
+    whole = (
+        count_per_run(tables, _tabulate_stale_times(tables).drop_duplicates(streams.NAME)["run"])
+        == sent
+    )
     replied = (notes.total(tables, ACKNOWLEDGED) > 0) & (notes.total(tables, FORGOTTEN) <= 0)
     valid = whole & (replied | ~sent.index.isin(program_runs.of_maelstrom(tables)))
-    return _if_wanted(tables, valid.astype(float))
+    return _mask_unless_requested(tables, valid.astype(float))
 
 
 @cached_frame
-def _stable(tables: RunTables) -> pd.DataFrame:
-    """Columns run, origin, sequence, stale_s: for each multicast that reached all correct nodes,
-    how long a read would have missed it at each node."""
+def _tabulate_stale_times(tables: RunTables) -> pd.DataFrame:
+    """Returns how long a read would have missed a multicast at each node, as columns run, origin,
+    sequence and stale_s. Only multicasts that reached all correct nodes count."""
     events = tables.events[tables.events["event"].isin(["multicast", "deliver"])]
     # For Maelstrom nodes, `value` is the time until a broadcast was known, or the lag of a read.
     shift_ns = events["value"].where(events["run"].isin(program_runs.of_maelstrom(tables)), 0)
@@ -143,10 +150,11 @@ def _stable(tables: RunTables) -> pd.DataFrame:
     return arrivals[streams.NAME].assign(stale_s=arrivals["at_s"] - arrivals["known_s"])
 
 
-def _without_lateness(tables: RunTables, *, worst: bool) -> pd.DataFrame:
-    """`_stable` as if the testbed had carried each message in the network's own time. It lacks the
-    runs in which that time is unknown. With `worst`, one hop is as late as the latest message."""
-    stable = _stable(tables).sort_values("stale_s")
+def _subtract_lateness(tables: RunTables, *, worst: bool) -> pd.DataFrame:
+    """Returns the stale times as if the testbed had carried each message in the network's own time.
+    It lacks the runs in which that time is unknown. With `worst`, one hop is as late as the latest
+    message."""
+    stable = _tabulate_stale_times(tables).sort_values("stale_s")
     parts = [stable[:0]]
     ticks = tables.events[tables.events["event"] == "tick"]
     timers_s = (ticks.groupby("run")["value"].mean() / 1e9).to_dict()
@@ -157,7 +165,7 @@ def _without_lateness(tables: RunTables, *, worst: bool) -> pd.DataFrame:
         rows = stable[stable["run"] == run]
         if _has_fixed_delays(tables, cell) and (late_s >= 0).any() and len(rows):
             hop_s = max(timed["value"].min(), cell.longest_delay_ms / 1e3, 1e-6)
-            hops = rows.groupby(streams.NAME)["stale_s"].transform(_hops, hop_s)
+            hops = rows.groupby(streams.NAME)["stale_s"].transform(_count_max_hops, hop_s)
             # Before it is timed, a message waits for the driver, as the driver's timers do.
             each_s = late_s[late_s >= 0].mean() + timers_s.get(run, 0.0)
             extra_s = late_s.max() - late_s[late_s >= 0].mean() if worst else 0.0
@@ -175,10 +183,10 @@ def _has_fixed_delays(tables: RunTables, cell: Conditions) -> bool:
     )
 
 
-def _hops(arrivals_s: pd.Series[float], hop_s: float) -> list[int]:
-    """The most hops that can lead to each of a multicast's sorted arrivals. A hop needs an earlier
-    arrival to start from, so a wait without arrivals adds none. Reads blur the arrivals, so half
-    of `hop_s` between two is enough."""
+def _count_max_hops(arrivals_s: pd.Series[float], hop_s: float) -> list[int]:
+    """Returns the most hops that can lead to each of a multicast's sorted arrivals. A hop needs an
+    earlier arrival to start from, so a wait without arrivals adds none. Reads blur the arrivals, so
+    half of `hop_s` between two is enough."""
     hops, level, level_s = [], 0, arrivals_s.iloc[0]
     for at_s in arrivals_s:
         if at_s - level_s >= hop_s / 2 and round((at_s - arrivals_s.iloc[0]) / hop_s) > level:
@@ -187,18 +195,19 @@ def _hops(arrivals_s: pd.Series[float], hop_s: float) -> list[int]:
     return hops
 
 
-def _lateness(
+def _estimate_lateness(
     tables: RunTables, combine: Callable[[Any], Any], *, worst: bool = False
 ) -> pd.Series[float]:
-    measured = _stable_latency(tables, _stable(tables), combine)
-    punctual = _stable_latency(tables, _without_lateness(tables, worst=worst), combine)
+    measured = _compute_stable_latency(tables, _tabulate_stale_times(tables), combine)
+    punctual = _compute_stable_latency(tables, _subtract_lateness(tables, worst=worst), combine)
     return (measured - punctual).clip(lower=0)
 
 
-def _stable_latency(
+def _compute_stable_latency(
     tables: RunTables, stable: pd.DataFrame, combine: Callable[[Any], Any]
 ) -> pd.Series[float]:
-    """By run, the time t at which the combined probabilities of a latency of at most t are 1/2."""
+    """Returns, by run, the time t at which the combined probabilities of a latency of at most t are
+    1/2."""
     runs = streams.streams(tables).set_index("run")
     sources = streams.should_send(runs) / runs["messages"]
     reads_per_s = (sources / runs["nodes"] / runs["interval_s"].clip(lower=1e-9)).to_dict()
@@ -211,4 +220,6 @@ def _stable_latency(
             misses = reads_per_s[run] * np.bincount(multicast, (stale_s - middle).clip(min=0))
             low, high = (low, middle) if combine(np.exp(-misses)) >= 0.5 else (middle, high)
         latencies[run] = low
-    return _if_wanted(tables, pd.Series(latencies, dtype=float).reindex(tables.runs["run"]))
+    return _mask_unless_requested(
+        tables, pd.Series(latencies, dtype=float).reindex(tables.runs["run"])
+    )

@@ -160,7 +160,8 @@ def died_early(tables: RunTables) -> pd.Series[float]:
 
 
 def _read_or_compute(tables: RunTables, other: Metric) -> pd.Series[float]:
-    """A thin run directory stores the metrics of its version, and has no events for newer ones."""
+    """Returns another metric's stored values, or else computes them. A thin run directory stores
+    the metrics of its version, and has no events for newer ones."""
     name = other.compute.__name__
     return of_run(tables, name) if name in tables.runs else other.compute(tables)
 
@@ -225,7 +226,7 @@ def sends_to_last_infection(tables: RunTables) -> pd.Series[float]:
     )
     positions_in_run = infecting_sends - np.searchsorted(run, run[infecting_sends]) + 1.0
     counts = (
-        _last_value_by_run(positions_in_run, run[infecting_sends])
+        _select_last_by_run(positions_in_run, run[infecting_sends])
         .reindex(last_ns.index)
         .fillna(count_per_run(tables, run))
     )
@@ -239,12 +240,12 @@ def _find_last_infection(
     it is recorded."""
     run, time_ns, host, peer = events_of(tables, "receive", "run", "time_ns", "host", "peer")
     is_last = time_ns == by_row(last_ns, run)
-    return _last_value_by_run(host[is_last], run[is_last]), _last_value_by_run(
+    return _select_last_by_run(host[is_last], run[is_last]), _select_last_by_run(
         peer[is_last], run[is_last]
     )
 
 
-def _last_value_by_run(values: NDArray[Any], runs: NDArray[Any]) -> pd.Series[float]:
+def _select_last_by_run(values: NDArray[Any], runs: NDArray[Any]) -> pd.Series[float]:
     """Returns the last of the `values` of each run. `runs` has the run number of each value."""
     distinct_runs, indexes = np.unique(runs[::-1], return_index=True)
     return pd.Series(values[::-1][indexes], distinct_runs, float)

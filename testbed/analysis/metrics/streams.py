@@ -62,7 +62,9 @@ def seconds_to_last(tables: RunTables) -> pd.Series[float]:
 
     Multicasts that reached only their sender do not count.
     """
-    return _to_last(tables).groupby("run").mean().reindex(tables.runs["run"]).astype(float)
+    return (
+        _find_delays_to_last(tables).groupby("run").mean().reindex(tables.runs["run"]).astype(float)
+    )
 
 
 @metric(
@@ -77,7 +79,13 @@ def median_to_last(tables: RunTables) -> pd.Series[float]:
 
     The mean is `seconds_to_last`.
     """
-    return _to_last(tables).groupby("run").median().reindex(tables.runs["run"]).astype(float)
+    return (
+        _find_delays_to_last(tables)
+        .groupby("run")
+        .median()
+        .reindex(tables.runs["run"])
+        .astype(float)
+    )
 
 
 @metric(
@@ -89,11 +97,13 @@ def median_to_last(tables: RunTables) -> pd.Series[float]:
 )
 def longest_to_last(tables: RunTables) -> pd.Series[float]:
     """Longest delay between a multicast and its arrival at a node."""
-    return _to_last(tables).groupby("run").max().reindex(tables.runs["run"]).astype(float)
+    return (
+        _find_delays_to_last(tables).groupby("run").max().reindex(tables.runs["run"]).astype(float)
+    )
 
 
-def _to_last(tables: RunTables) -> pd.Series[float]:
-    """The delay of each multicast until the last node that it reaches."""
+def _find_delays_to_last(tables: RunTables) -> pd.Series[float]:
+    """Returns the delay of each multicast until the last node that it reaches."""
     return streams.pairs(tables).groupby(streams.NAME)["delay_s"].max()
 
 
@@ -216,7 +226,7 @@ def busiest_node(tables: RunTables) -> pd.Series[float]:
     sent = streams.multicasts(tables)
     events = tables.events
     selected = events["event"].isin(["send", "receive", "duplicate"]) & (events["time_ns"] >= 0)
-    until_ns = _costs.last_delivery_ns(tables).where(outcomes.by_run(tables)["missed"] == 0)
+    until_ns = _costs.find_last_delivery_ns(tables).where(outcomes.by_run(tables)["missed"] == 0)
     selected &= ~(events["time_ns"] > events["run"].map(until_ns))
     busiest = events[selected].groupby(["run", "host"]).size().groupby("run").max()
     each = busiest / sent.groupby("run").size()

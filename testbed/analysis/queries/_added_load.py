@@ -34,7 +34,7 @@ _LEVEL = 0.95
 
 @dataclass(frozen=True)
 class Added:
-    """Of the healthy batches of one cell."""
+    """The packets that multicasts added to the idle traffic in the valid batches of one cell."""
 
     rows: npt.NDArray[np.intp]
     """The first row of each batch in `batches`."""
@@ -47,9 +47,10 @@ class Added:
 
 
 def subtract_idle_traffic(tables: RunTables, cell: int, counts: Floats) -> Added:
-    """`counts` has the packets for each row of `batches` and each place. The places are judged
-    together; at a single one, chance may leave less than nothing, which counts as 0."""
-    batches, idle = tables.batches, idle_rows(tables, cell)
+    """Returns the packets that a cell's multicasts added to its idle traffic. `counts` has the
+    packets for each row of `batches` and each place. The places are judged together; at a single
+    one, chance may leave less than nothing, which counts as 0."""
+    batches, idle = tables.batches, find_idle_rows(tables, cell)
     lengths = (batches["rounds"] * batches["runs"]).to_numpy(float)
     own = (batches["cell"] == cell) & ~program_runs.idle(tables) & ~batches["voided"].astype(bool)
     rows = np.flatnonzero(own & ~program_runs._tails(tables))
@@ -64,13 +65,13 @@ def subtract_idle_traffic(tables: RunTables, cell: int, counts: Floats) -> Added
     if any(tables.runs["faults"][tables.runs["cell"] == cell]):
         return Added(rows, added * np.nan, "faults")
     runs = batches["runs"].to_numpy(float)[rows]
-    if _drowns(added.sum(axis=1), runs, rate.expected(rounds.sum())):
+    if _is_lost_in_noise(added.sum(axis=1), runs, rate.expected(rounds.sum())):
         return Added(rows, added * np.nan, "noise")
     error = Estimate(0.0, rate.shared_error((rounds / runs).mean()), rate.df)
     return Added(rows, added.clip(min=0), error=error)
 
 
-def _drowns(added: Floats, runs: Floats, idle: Estimate) -> bool:
+def _is_lost_in_noise(added: Floats, runs: Floats, idle: Estimate) -> bool:
     if added.min() < 0 or replace(idle, value=added.sum()).interval(_LEVEL).low <= 0:
         return True
     # If most packets are idle ones, the batches may show a scatter that the idle count has missed.
@@ -78,8 +79,8 @@ def _drowns(added: Floats, runs: Floats, idle: Estimate) -> bool:
     return bool(is_minor and estimates.mean(added / runs).interval(_LEVEL).low <= 0)
 
 
-def idle_rows(tables: RunTables, cell: int) -> npt.NDArray[np.intp]:
-    """The rows of `batches` with the idle count of a cell's network."""
+def find_idle_rows(tables: RunTables, cell: int) -> npt.NDArray[np.intp]:
+    """Returns the rows of `batches` with the idle count of a cell's network."""
     cells = tables.runs.drop_duplicates("cell").set_index("cell")
     keys = cells.filter(["boot", "protocol", "nodes", "loss_ratio"])
     alike = keys.index[(keys == keys.loc[cell]).all(axis=1)]
@@ -89,8 +90,9 @@ def idle_rows(tables: RunTables, cell: int) -> npt.NDArray[np.intp]:
 _AT_CORE: WeakKeyDictionary[RunTables, dict[int, Added]] = WeakKeyDictionary()
 
 
-def at_core(tables: RunTables) -> dict[int, Added]:
-    """For each cell in which a program spread single multicasts, if there is a core."""
+def measure_at_core(tables: RunTables) -> dict[int, Added]:
+    """Returns the added load at the core for each cell in which a program spread single
+    multicasts."""
     batches, runs = tables.batches, tables.runs
     if not program_runs.programs(tables) or batches.empty:
         return {}
@@ -104,26 +106,27 @@ def at_core(tables: RunTables) -> dict[int, Added]:
 
 
 def is_asked(tables: RunTables) -> bool:
-    """Whether the runs were made for this load, and not for their times."""
+    """Returns whether the runs were made to measure a program's load, and not its times."""
     name = tables.manifest.get("experiment", {}).get("name")
     return name == "core_load" and bool(program_runs.programs(tables))
 
 
 def reason(tables: RunTables, cell: int) -> str:
-    """The key of `REASONS` if the load at the core is not measurable; otherwise ""."""
-    added = at_core(tables).get(cell)
+    """Returns the key of `REASONS` if the load at the core is not measurable; otherwise ""."""
+    added = measure_at_core(tables).get(cell)
     return added.reason if added else ""
 
 
 def explained(reason: str, has_period: bool) -> str:
-    """A key of `REASONS` in words, with the remedies that are left."""
+    """Returns a key of `REASONS` in words, with the remedies that are left."""
     period = "period_s to the period of the heartbeats and "
     return REASONS[reason].format(period="" if has_period else period)
 
 
-def with_idle_error(estimate: Estimate, metric: str, tables: RunTables, cell: int) -> Estimate:
-    """A mean over a cell's batches, or a difference from it, with the error that they share."""
-    added = at_core(tables).get(cell) if metric == METRIC else None
+def add_idle_error(estimate: Estimate, metric: str, tables: RunTables, cell: int) -> Estimate:
+    """Returns a mean over a cell's batches, or a difference from it, widened by the error of the
+    idle rate."""
+    added = measure_at_core(tables).get(cell) if metric == METRIC else None
     if not (added and added.error and math.isfinite(estimate.se)):
         return estimate
     return estimates.combine([1.0, 1.0], [estimate, added.error])

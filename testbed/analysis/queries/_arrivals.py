@@ -17,27 +17,27 @@ from testbed.records.tables import RunTables, cached_frame
 
 
 def has_sources(tables: RunTables) -> bool:
-    """Whether a node sends a multicast in any run."""
+    """Returns whether a node sends a multicast in any run."""
     return spread.has_single_multicast(tables) or streams.has_streams(tables)
 
 
-def packets(size: NDArray[np.int32]) -> NDArray[np.int64]:
-    """The number of packets of each message, from the column `bytes` of the events."""
+def count_packets(size: NDArray[np.int32]) -> NDArray[np.int64]:
+    """Returns the number of packets of each message, from the column `bytes` of the events."""
     return -(-size.astype(np.int64) // MAX_DATAGRAM)
 
 
 @cached_frame
-def multicasts(tables: RunTables) -> pd.Series[float]:
-    """The number of multicasts that sources sent, by run; NaN if there was none."""
+def count_multicasts(tables: RunTables) -> pd.Series[float]:
+    """Returns the number of multicasts that sources sent, by run; NaN if there was none."""
     sent = outcomes.by_run(tables)["multicasts"]
     held = spread.no_stream(tables) & (of_run(tables, "sources") == "all")
     return sent.where((sent > 0) & ~held)
 
 
 @cached_frame
-def times(tables: RunTables) -> pd.DataFrame:
-    """Columns run, host, seconds: each arrival of a multicast at a correct node, sorted by run and
-    seconds. A correct source has its own multicast after 0 seconds."""
+def tabulate_arrivals(tables: RunTables) -> pd.DataFrame:
+    """Returns each arrival of a multicast at a correct node, as columns run, host and seconds,
+    sorted by run and seconds. A correct source has its own multicast after 0 seconds."""
     single = spread.of_correct(tables, spread.delays(tables))
     periods_s = by_row(of_run(tables, "round_s"), single["run"])
     parts = [(single["run"], single["host"], single["delay"].to_numpy() * periods_s)]
@@ -53,18 +53,19 @@ def times(tables: RunTables) -> pd.DataFrame:
 
 
 def by_run(tables: RunTables) -> Iterator[tuple[int, NDArray[np.float64], int]]:
-    """Each run with a multicast, its sorted `times`, and the number of arrivals that were due."""
-    arrivals = times(tables)
+    """Yields each run with a multicast, its sorted arrival times, and the number of arrivals that
+    were due."""
+    arrivals = tabulate_arrivals(tables)
     run, seconds = arrivals["run"].to_numpy(), arrivals["seconds"].to_numpy()
-    due = (multicasts(tables) * of_run(tables, "survivors")).dropna()
+    due = (count_multicasts(tables) * of_run(tables, "survivors")).dropna()
     first, end = (np.searchsorted(run, due.index, side) for side in ("left", "right"))
     for number, low, high, wanted in zip(due.index, first, end, due, strict=True):
         yield number, seconds[low:high], int(wanted)
 
 
-def seconds_to(tables: RunTables, percent: int | Fraction) -> pd.Series[float]:
-    """The time by which this share of the due arrivals has happened, their number rounded up;
-    infinite if fewer happened, and missing if none was due."""
+def compute_seconds_to_reach(tables: RunTables, percent: int | Fraction) -> pd.Series[float]:
+    """Returns the time by which this share of the due arrivals has happened, their number rounded
+    up; infinite if fewer happened, and missing if none was due."""
     of_runs = {}
     for run, seconds, due in by_run(tables):
         place = -(-percent * due // 100)

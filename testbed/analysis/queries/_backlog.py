@@ -21,15 +21,16 @@ from testbed.records.tables import RunTables, cached_frame
 
 
 def has_fixed_rates(cell: Conditions) -> bool:
-    """Whether a link has a rate, and no fault changes the rates during a run."""
+    """Returns whether a link has a rate, and no fault changes the rates during a run."""
     rated = any(impairment.rate_mbit for impairment in cell.impairments)
     rows = [row for fault in cell.faults for row in fault.profile or ()]
     return rated and not any("rate_mbit" in dict(row.fields) for row in rows)
 
 
 @cached_frame
-def by_host(tables: RunTables) -> pd.DataFrame:
-    """Columns run, host, bytes, packets: the backlog of each host that has one, with IP headers."""
+def compute_host_backlogs(tables: RunTables) -> pd.DataFrame:
+    """Returns the backlog of each host that has one, with IP headers, as columns run, host, bytes
+    and packets."""
     rates = {
         (index, host.node): host.send.rate_mbit / 8e3  # bytes a nanosecond
         for index, cell in cell_conditions.of(tables).items()
@@ -62,11 +63,12 @@ def by_host(tables: RunTables) -> pd.DataFrame:
 
 
 @cached_frame
-def by_run(tables: RunTables) -> pd.Series[float]:
-    """The bytes of all hosts together; NaN for runs without traces on links with a rate."""
-    backlog = by_host(tables)
+def sum_backlog_bytes(tables: RunTables) -> pd.Series[float]:
+    """Returns, by run, the backlog of all hosts in bytes; NaN for runs without traces on links with
+    a rate."""
+    backlog = compute_host_backlogs(tables)
     total = count_per_run(tables, backlog["run"], backlog["bytes"])
-    total = _tcp_counts.link_bytes(tables, _tcp_notes.BACKLOG, total)
+    total = _tcp_counts.count_link_bytes(tables, _tcp_notes.BACKLOG, total)
     rated = [index for index, cell in cell_conditions.of(tables).items() if cell.has_queues]
     if not rated:
         return total

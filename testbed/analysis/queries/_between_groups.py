@@ -25,24 +25,25 @@ _TO_ALL = -2
 
 
 def lacks_core(tables: RunTables) -> bool:
-    """Whether some batch has no count of a core."""
+    """Returns whether some batch has no count of a core."""
     return bool(tables.batches["core_packets"].isna().any())
 
 
 @cached_frame
-def by_batch(tables: RunTables) -> pd.DataFrame:
-    """The load in each row of `batches` with which a measurement ends; NaN in all other rows."""
+def compute_batch_loads(tables: RunTables) -> pd.DataFrame:
+    """Returns the load in each row of `batches` with which a measurement ends; NaN in all other
+    rows."""
     columns = ["packets_per_round", "bytes_per_round", "packets_per_multicast"]
     values = np.full((len(tables.batches), len(columns)), np.nan)
     for links in loads.by_cell(tables, "link"):
-        if load := _count_once(tables, links):
+        if load := _exclude_transit_packets(tables, links):
             rates = [load.per_round(unit) for unit in ("packets", "bytes")]
             sums = [each.sum(axis=1) for each in (*rates, load.per_multicast("packets"))]
             values[load.batches] = np.transpose(sums)
     return pd.DataFrame(values, tables.batches.index, columns)
 
 
-def _count_once(tables: RunTables, links: loads.CellLoad) -> loads.CellLoad | None:
+def _exclude_transit_packets(tables: RunTables, links: loads.CellLoad) -> loads.CellLoad | None:
     """Returns a cell's links without the packets in transit. None if the cell has a core or a
     single group, or if its counts cannot tell these packets from the others."""
     cell = cell_conditions.of(tables)[links.cell]
@@ -52,17 +53,20 @@ def _count_once(tables: RunTables, links: loads.CellLoad) -> loads.CellLoad | No
     if links.rows.shape[1] < 2 * len(graph.links):  # Open vSwitch has no counters
         return None
     is_counted = "own_packets" in table and not np.isnan(links.values("own_packets")).any()
-    if is_counted and not _multicasts_to_all(tables, links.cell):
+    if is_counted and not _sends_to_all_hosts(tables, links.cell):
         table = table.assign(packets=table["own_packets"], bytes=table["own_bytes"])
     elif not _has_direct_routes(cell):
         return None
     if links.added is None:
         return replace(links, table=table)
-    return replace(links, table=table, added=_less_idle(tables, links.cell, table).packets)
+    return replace(
+        links, table=table, added=_subtract_idle_traffic(tables, links.cell, table).packets
+    )
 
 
-def _less_idle(tables: RunTables, cell: int, table: pd.DataFrame) -> _added_load.Added:
-    """What a program's multicasts add to the idle traffic, on all links of the table together."""
+def _subtract_idle_traffic(tables: RunTables, cell: int, table: pd.DataFrame) -> _added_load.Added:
+    """Returns what a program's multicasts add to the idle traffic, on all links of the table
+    together."""
     table = table[table["batch"].isin(tables.batches["batch"])]
     ends = np.searchsorted(tables.batches["batch"], table["batch"]) + table["part"].to_numpy(int)
     counts = np.bincount(ends, table["packets"], len(tables.batches))[:, None].astype(float)
@@ -70,25 +74,31 @@ def _less_idle(tables: RunTables, cell: int, table: pd.DataFrame) -> _added_load
 
 
 def with_idle_error(estimate: Estimate, metric: str, tables: RunTables, cell: int) -> Estimate:
-    """`_added_load.with_idle_error`, for the load between groups as well as for the core's."""
+    """Returns an estimate of a program's load, between groups or at the core, widened by the error
+    of the idle rate."""
     if metric != PER_MULTICAST or not program_runs.programs(tables):
-        return _added_load.with_idle_error(estimate, metric, tables, cell)
+        return _added_load.add_idle_error(estimate, metric, tables, cell)
     for links in loads.by_cell(tables, "link"):
-        if links.cell == cell and links.added is not None and (load := _count_once(tables, links)):
-            error = _less_idle(tables, cell, load.table).error
+        if (
+            links.cell == cell
+            and links.added is not None
+            and (load := _exclude_transit_packets(tables, links))
+        ):
+            error = _subtract_idle_traffic(tables, cell, load.table).error
             if error and np.isfinite(estimate.se):
                 return combine([1.0, 1.0], [estimate, error])
     return estimate
 
 
-def _multicasts_to_all(tables: RunTables, cell: int) -> bool:
-    """Routers copy such a packet for further groups, and its first link does not show that."""
+def _sends_to_all_hosts(tables: RunTables, cell: int) -> bool:
+    """Returns whether a host of the cell sent an IP multicast to all hosts. Routers copy such a
+    packet for further groups, and its first link does not show that."""
     run, peer = events_of(tables, "send", "run", "peer")
     return bool((by_row(of_run(tables, "cell"), run[peer == _TO_ALL]) == cell).any())
 
 
 def _has_direct_routes(cell: Conditions) -> bool:
-    """Whether no route leads through a third router, so that no packet is in transit."""
+    """Returns whether no route leads through a third router, so that no packet is in transit."""
     if any(fault.record.of_links for fault in cell.faults):
         return False
     pairs = product(cell.graph.sender_groups, cell.graph.receiver_groups)

@@ -45,8 +45,8 @@ def list_unmet(text: str, cell: Conditions) -> list[str]:
 
 
 def is_about(bound: Bound, cell: Conditions, extra_protocol: str = "") -> bool:
-    """Whether a claim is about a cell. It is not about its baseline, nor about the protocol that
-    the testbed has added beside a program, unless it names that."""
+    """Returns whether a claim is about a cell. It is not about its baseline, nor about the protocol
+    that the testbed has added beside a program, unless it names that."""
     if cell.protocol == extra_protocol and PROTOCOL not in parse(bound.cells):
         return False
     return not (list_unmet(bound.cells, cell) or is_baseline(bound, cell))
@@ -57,16 +57,17 @@ def is_baseline(bound: Bound, cell: Conditions) -> bool:
 
 
 def has_protocol(text: str, protocol: str) -> bool:
-    """Whether a text names a protocol, perhaps by the path of its file."""
+    """Returns whether a text names a protocol, perhaps by the path of its file."""
     return any(protocol in (each, PurePath(each).stem) for each in parse(text).get(PROTOCOL, ()))
 
 
 def has_value(cell: Conditions, key: str, text: str) -> bool:
-    """Whether a setting of the cell has the typed value. A file may be named by its path."""
+    """Returns whether a setting of the cell has the typed value. A file may be named by its
+    path."""
     value = get_setting(cell, key)
     if key in (PROTOCOL, "topology"):
         return value in (text, PurePath(text).stem)
-    return value is not None and means_value(text, value)
+    return value is not None and text_matches_value(text, value)
 
 
 def get_setting(cell: Conditions, key: str) -> Any:
@@ -94,8 +95,8 @@ def list_settings(settings: Mapping[str, Any]) -> dict[str, Any]:
     return flat
 
 
-def means_value(text: str, value: Any) -> bool:
-    """Whether a user's text means a value: `0.20` and `20%` mean 0.2."""
+def text_matches_value(text: str, value: Any) -> bool:
+    """Returns whether a user's text means a value: `0.20` and `20%` mean 0.2."""
     words = str(value).lower() if isinstance(value, bool) else str(value)
     try:
         return _read_number(text) == _read_number(words)

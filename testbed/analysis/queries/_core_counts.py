@@ -21,8 +21,9 @@ _TRACE_ERROR = 0.02
 
 
 @cached_frame
-def crossings(tables: RunTables) -> pd.DataFrame:
-    """By run, the datagrams sent to another subnet: in `all`, and `to_last` infection."""
+def count_crossings(tables: RunTables) -> pd.DataFrame:
+    """Counts, by run, the datagrams sent to another subnet: `all` of them, and those up `to_last`
+    infection."""
     run, time_ns, host, peer = events_of(tables, "send", "run", "time_ns", "host", "peer")
     boot = by_row(of_run(tables, "boot"), run)
     is_counted = (peer >= 0) & ~np.isnan(boot)  # the caller may have selected some runs
@@ -47,8 +48,9 @@ def map_nodes_to_subnets(tables: RunTables) -> np.ndarray[tuple[int, int], np.dt
     return subnet_of
 
 
-def peak_bytes(tables: RunTables) -> pd.Series[float]:
-    """By run, the bytes that hosts sent through the core in its busiest round, with IP headers.
+def compute_peak_bytes(tables: RunTables) -> pd.Series[float]:
+    """Returns, by run, the bytes that hosts sent through the core in its busiest round, with IP
+    headers.
 
     Routers have one count for a whole run, so this follows the usual routes. Missing without traces
     or a core, over TCP, and if a host sent to a group, because routers copy such a packet.
@@ -70,7 +72,7 @@ def peak_bytes(tables: RunTables) -> pd.Series[float]:
         peaks[np.unique(run[sends])] = 0.0
         sends = sends[_crosses_core(cell.graph, host[sends].astype(int), peer[sends].astype(int))]
         round_ns = np.rint(1e9 * by_row(of_run(tables, "round_s"), run[sends]))
-        ip_bytes = size[sends] + IP_AND_UDP_BYTES * _arrivals.packets(size[sends])
+        ip_bytes = size[sends] + IP_AND_UDP_BYTES * _arrivals.count_packets(size[sends])
         by_round = pd.Series(ip_bytes).groupby([run[sends], time_ns[sends] // round_ns]).sum()
         peaks.update(by_round.groupby(level=0).max().astype(float))
     return peaks
@@ -79,7 +81,7 @@ def peak_bytes(tables: RunTables) -> pd.Series[float]:
 def _crosses_core(
     graph: Graph, senders: NDArray[np.int64], receivers: NDArray[np.int64]
 ) -> NDArray[np.bool_]:
-    """Whether the route of each packet leads through a core router."""
+    """Returns whether the route of each packet leads through a core router."""
     spans = [graph.span(subnet.name) for subnet in graph.subnets]
     is_rooted = graph.follows_tree and graph.cores == {graph.core.name}
     if is_rooted:  # exactly the packets between the core's branches cross it
@@ -97,14 +99,15 @@ def _crosses_core(
 
 
 def confirms_crossings(tables: RunTables, runs: pd.DataFrame, batches: pd.DataFrame) -> bool:
-    """Whether the core counted the datagrams that some runs sent to other subnets, and no others.
+    """Returns whether the core counted the datagrams that some runs sent to other subnets, and no
+    others.
 
     The counts are of whole runs. All of a difference may be from before the last infection, so it
     must be small beside the datagrams until then.
     """
     if tables.hosts.empty or tables.events.empty or batches.empty:
         return False
-    sent = crossings(tables).loc[runs["run"]]
+    sent = count_crossings(tables).loc[runs["run"]]
     counted = batches["core_packets"].to_numpy(float, na_value=np.nan)
     errors = counted.sum() - sent["all"].sum()
     if "first_run" in batches and np.array_equal(batches["first_run"], runs["run"]):

@@ -20,9 +20,9 @@ _MAX_NAMED = 8
 """The names of a larger ring would fill several lines."""
 
 
-def busier_than_core(tables: RunTables, cell: int, graph: Graph, *, spares_core: bool) -> str:
-    """The label of the router or ring that carried most packets between subnets, if these are
-    clearly more than the core's; otherwise "".
+def find_busier_than_core(tables: RunTables, cell: int, graph: Graph, *, spares_core: bool) -> str:
+    """Returns the label of the router or ring that carried most packets between subnets, if these
+    are clearly more than the core's; otherwise "".
 
     A core between equal branches has no rival in them, although the top of each may be busier. That
     router is still named if the core was idle, or if the protocol `spares_core` by design.
@@ -35,7 +35,7 @@ def busier_than_core(tables: RunTables, cell: int, graph: Graph, *, spares_core:
     core_packets = batches["core_packets"][batches["cell"] == cell].sum()
     in_use = links[links["packets"] > 0] if graph.has_cycles else links
     used = nx.Graph(zip(in_use["source"], in_use["target"], strict=True))
-    rivals = [*_count_at_routers(graph, routers, links)]
+    rivals = [*_count_router_packets(graph, routers, links)]
     with_hosts = frozenset(subnet.router for subnet in graph.subnets)
     rings = _join_rings_at_core(graph, find_transit_rings(used, with_hosts))
     if not _has_equal_branches(graph, used):
@@ -44,7 +44,7 @@ def busier_than_core(tables: RunTables, cell: int, graph: Graph, *, spares_core:
         rivals = []
     for ring in rings:
         if not ring <= graph.cores:
-            packets = _count_at_ring(graph, ring, routers, links, core_packets)
+            packets = _count_ring_packets(graph, ring, routers, links, core_packets)
             rivals.append((_label_ring(graph, used.subgraph(ring)), packets))
     label, most = max(rivals, key=lambda rival: rival[1], default=("", 0))
     # Counts of a few packets differ by chance: by about the root of their sum.
@@ -53,22 +53,22 @@ def busier_than_core(tables: RunTables, cell: int, graph: Graph, *, spares_core:
 
 
 def _join_rings_at_core(graph: Graph, rings: list[Routers]) -> list[Routers]:
-    """The backbone of several rings that the core only connects, if there is one."""
+    """Returns the backbone of several rings that the core only connects, if there is one."""
     own = [ring for ring in rings if ring & graph.cores]
     is_joint = len(own) > 1 and not any(ring <= graph.cores for ring in own)
     return [frozenset(graph.cores).union(*own)] if is_joint else []
 
 
 def _has_equal_branches(graph: Graph, used: nx.Graph) -> bool:
-    """Whether the branch with most hosts has a twin, whose routers have as many links and hosts.
-    A subnet may differ by one host, because hosts seldom divide evenly."""
+    """Returns whether the branch with most hosts has a twin, whose routers have as many links and
+    hosts. A subnet may differ by one host, because hosts seldom divide evenly."""
 
-    def describe(router: str) -> tuple[int, int, int]:
+    def count_links_hosts_subnets(router: str) -> tuple[int, int, int]:
         sizes = [len(graph.span(subnet.name)) for subnet in graph.subnets_of(router)]
         return len(used[router]), sum(sizes), len(sizes)
 
     parts = nx.connected_components(used.subgraph(used.nodes - graph.cores))
-    branches = [np.array(sorted(map(describe, routers))).T for routers in parts]
+    branches = [np.array(sorted(map(count_links_hosts_subnets, routers))).T for routers in parts]
     if not branches:
         return False
     *others, (links, hosts, subnets) = sorted(branches, key=lambda branch: branch[1].sum())
@@ -78,11 +78,12 @@ def _has_equal_branches(graph: Graph, used: nx.Graph) -> bool:
     )
 
 
-def _count_at_routers(
+def _count_router_packets(
     graph: Graph, routers: pd.DataFrame, links: pd.DataFrame
 ) -> Iterator[tuple[str, float]]:
-    """If LANs are routed, a router's count includes the packets within them. Then it counts only as
-    far as the router's links to other routers carried as many, in their busier direction."""
+    """Returns the label and the packets of each router outside the core. If LANs are routed, a
+    count includes the packets within them, so it is capped by what the router's links to other
+    routers carried in their busier direction."""
     routers = routers[~routers["router"].isin(graph.cores)]
     packets = routers["packets"].to_numpy(float)
     if graph.lan == "routed":
@@ -92,11 +93,11 @@ def _count_at_routers(
     return zip(routers["label"], packets, strict=True)
 
 
-def _count_at_ring(
+def _count_ring_packets(
     graph: Graph, ring: Set[str], routers: pd.DataFrame, links: pd.DataFrame, core_packets: float
 ) -> float:
-    """The packets that left a ring. If they include those within routed LANs, or routes enter the
-    core twice, they count only as far as the ring has more routes than the core."""
+    """Returns the packets that left a ring. If they include those within routed LANs, or routes
+    enter the core twice, they count only as far as the ring has more routes than the core."""
     inner = links["packets"][links["source"].isin(ring) & links["target"].isin(ring)]
     packets = float(routers["packets"][routers["router"].isin(ring)].sum() - inner.sum())
     has_routed_lans = graph.lan == "routed" and any(map(graph.subnets_of, ring))
@@ -107,7 +108,7 @@ def _count_at_ring(
 
 
 def _count_routes(graph: Graph, routers: Set[str]) -> int:
-    """The pairs of hosts in different subnets whose route has one of these routers."""
+    """Counts the pairs of hosts in different subnets whose route has one of these routers."""
     pairs = combinations((graph.span(subnet.name) for subnet in graph.subnets), 2)
     return sum(len(a) * len(b) for a, b in pairs if not routers.isdisjoint(graph.path(a[0], b[0])))
 

@@ -23,13 +23,14 @@ _SLACK_ROUNDS = 0.5
 
 
 def is_total(runs: pd.DataFrame) -> pd.Series[bool]:
-    """For rows of `runs`."""
+    """Returns, for each row of `runs`, whether the protocol had stopped sending, so that its costs
+    are totals."""
     return runs.reindex(columns=["quiet_ns"])["quiet_ns"] >= 0
 
 
 def is_cut_short(runs: pd.DataFrame) -> pd.Series[bool]:
-    """For rows of `metrics.per_run`: whether the horizon came before the end of the counting, so
-    that the costs are lower bounds. A stream's horizon is a deadline, unless its protocol stops."""
+    """Returns, for each row of `metrics.per_run`, whether the horizon ended the counting, so that
+    the costs are lower bounds. A stream's horizon is a deadline, unless its protocol stops."""
     flags = runs.reindex(columns=["until_quiet", "censored"]).astype(float) > 0
     return (flags["until_quiet"] | (flags["censored"] & (runs["kind"] != "stream"))) & ~is_total(
         runs
@@ -37,8 +38,9 @@ def is_cut_short(runs: pd.DataFrame) -> pd.Series[bool]:
 
 
 def counted_until(tables: RunTables, runs: pd.DataFrame, cell: Conditions) -> str:
-    """The words that follow a cost of some rows of `metrics.per_run`; "" for totals."""
-    words = planned_end(tables, runs, cell)
+    """Returns a phrase that says until when the costs of these rows of `metrics.per_run` were
+    counted; "" for totals."""
+    words = describe_planned_end(tables, runs, cell)
     if words and is_cut_short(runs).any():
         return UNTIL_END
     # In real time, hosts go on sending while a run is being stopped.
@@ -46,8 +48,9 @@ def counted_until(tables: RunTables, runs: pd.DataFrame, cell: Conditions) -> st
     return UNTIL_END if words == UNTIL_LAST and has_later else words
 
 
-def planned_end(tables: RunTables, runs: pd.DataFrame, cell: Conditions) -> str:
-    """Returns the same words without regard to the horizon, or the time it takes to stop a run."""
+def describe_planned_end(tables: RunTables, runs: pd.DataFrame, cell: Conditions) -> str:
+    """Returns a phrase that says until when costs were meant to be counted; "" for totals. It
+    ignores the horizon, and the time it takes to stop a run."""
     if is_total(runs).all() or cell.engine:  # of the models, only rumor has a cost, to its end
         return ""
     runs = runs[runs["multicasts_sent"] > 0]
@@ -67,7 +70,7 @@ def planned_end(tables: RunTables, runs: pd.DataFrame, cell: Conditions) -> str:
     return f"until {linger} round{'s' if linger > 1 else ''} after the last host had it"
 
 
-def last_delivery_ns(tables: RunTables) -> pd.Series[float]:
-    """By run; missing without a delivery."""
+def find_last_delivery_ns(tables: RunTables) -> pd.Series[float]:
+    """Returns the time of each run's last delivery; NaN without a delivery."""
     last = tables.deliveries.groupby("run")["time_ns"].max().astype(float)
     return last.reindex(of_run(tables, "run").index)

@@ -16,7 +16,7 @@ from testbed.records.tables import RunTables
 
 
 def are_shared(tables: RunTables) -> bool:
-    """Returns whether any runs of a directory shared a draw."""
+    """Returns whether any runs of a directory shared one draw of random faults."""
     return bool(_find_first_runs(tables))
 
 
@@ -28,7 +28,8 @@ def label_runs(tables: RunTables, runs: Iterable[int]) -> list[int]:
 
 
 def count_shared(tables: RunTables, runs: Iterable[int]) -> int:
-    """Returns the number of draws among these runs; 0 if no two of them shared one."""
+    """Returns the number of draws of random faults among these runs; 0 if no two of them shared
+    one."""
     if not are_shared(tables):
         return 0
     labels = label_runs(tables, set(runs))
@@ -37,7 +38,7 @@ def count_shared(tables: RunTables, runs: Iterable[int]) -> int:
 
 
 def describe_shortage(runs: int, draws: int) -> str:
-    """Says why these runs decide nothing, and what would."""
+    """Says that the runs had too few draws of their faults, and names the remedy."""
     shared = f"{draws} draws" if draws > 1 else "one draw"
     return f"the {runs} runs had only {shared} of their faults; set concurrent = 1"
 
@@ -46,7 +47,7 @@ _cache: WeakKeyDictionary[RunTables, dict[int, int]] = WeakKeyDictionary()
 
 
 def _find_first_runs(tables: RunTables) -> dict[int, int]:
-    """Returns the first run of each draw, by the numbers of the draw's further runs."""
+    """Maps each run that reused a draw of faults to the first run with that draw."""
     if tables in _cache:
         return _cache[tables]
     cells = cell_conditions.of(tables)
@@ -67,8 +68,9 @@ def _find_first_runs(tables: RunTables) -> dict[int, int]:
 
 
 def _identify_draw(timeline: dict[str, Any], cell: Conditions) -> Any:
-    """Older results do not number their draws. Equal faults then count as one draw, unless the
-    runs took place one by one, and are equal by chance."""
+    """Returns a key that is equal for timelines with the same draw of faults. Older results do not
+    number their draws. Equal faults then count as one draw, unless the runs took place one by one,
+    and are equal by chance."""
     if "draw" in timeline:
         return timeline["draw"]
     is_serial = cell.run.concurrent == 1 or (cell.run.kind == "stream" and not cell.run.concurrent)

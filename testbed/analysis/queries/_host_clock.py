@@ -19,6 +19,6 @@ def name_for_runs(tables: Iterable[RunTables]) -> str:
 
 
 def column(cells: Iterable[Conditions]) -> dict[str, str]:
-    """The field `clock` for a row of a table; empty if no cell ran on hosts."""
+    """Returns the field `clock` for a row of a table; empty if no cell ran on hosts."""
     clock = name_for_cells(cells)
     return {"clock": clock} if clock else {}

@@ -121,7 +121,7 @@ def _has_not_spread(tables: RunTables, cell: int) -> bool:
     return bool((hosts_in_time.groupby(deliveries["run"]).nunique() < conditions.nodes).any())
 
 
-def run_lengths(tables: RunTables, batches: pd.DataFrame) -> list[int]:
+def measure_run_lengths(tables: RunTables, batches: pd.DataFrame) -> list[int]:
     """Returns the measured rounds of each independent run, from some rows of `batches`."""
     rounds = batches["rounds"].groupby(numbers(tables).to_numpy()[batches.index]).sum()
     return [max(1, round(each)) for each in rounds]
@@ -133,7 +133,7 @@ def is_divided_too_far(tables: RunTables, cell: int, batches: pd.DataFrame) -> b
     conditions = cell_conditions.of(tables)[cell]
     if conditions.is_steady or "script" in tables.manifest:
         return False
-    return min(run_lengths(tables, batches)) < min(conditions.run.rounds, LONG_RUN_ROUNDS)
+    return min(measure_run_lengths(tables, batches)) < min(conditions.run.rounds, LONG_RUN_ROUNDS)
 
 
 def find_unfired_timer(tables: RunTables, cell: int) -> str:
@@ -149,13 +149,14 @@ def find_unfired_timer(tables: RunTables, cell: int) -> str:
 
 
 def find_biasing_timer(tables: RunTables, cell: int, batches: pd.DataFrame) -> dict[str, Any]:
-    """Returns `_timers.find_bias` for the saturated runs in these rows of `batches`."""
+    """Returns the fields of a timer that biases the load of the saturated runs in these rows of
+    `batches`; empty if none does."""
     conditions = cell_conditions.of(tables)[cell]
     if not conditions.timers:
         return {}
     samples = numbers(tables).to_numpy()[batches.index]
     rounds_s = tables.batches["first_run"].iloc[batches.index].map(of_run(tables, "round_s"))
-    runs = zip(run_lengths(tables, batches), rounds_s.groupby(samples).first(), strict=True)
+    runs = zip(measure_run_lengths(tables, batches), rounds_s.groupby(samples).first(), strict=True)
     # A script's cell does not record how long its rumors had spread before the count.
     warm_up = inf if "script" in tables.manifest else conditions.run.warmup_rounds
     biases = (_timers.find_bias(conditions.timers, *run, warm_up) for run in sorted({*runs}))
@@ -164,5 +165,5 @@ def find_biasing_timer(tables: RunTables, cell: int, batches: pd.DataFrame) -> d
 
 def _is_too_short(tables: RunTables, cell: int, batches: pd.DataFrame) -> bool:
     if cell_conditions.of(tables)[cell].may_have_timers:
-        return min(run_lengths(tables, batches)) < LONG_RUN_ROUNDS
+        return min(measure_run_lengths(tables, batches)) < LONG_RUN_ROUNDS
     return is_divided_too_far(tables, cell, batches)

@@ -43,7 +43,8 @@ class LinkUse:
 
 
 def measure_link_use(tables: RunTables, cell: int, graph: Graph) -> LinkUse | None:
-    """Returns None if the cell has no recorded sends, or no rounds."""
+    """Returns how close a cell's runs came to the limits of its links; None if the cell has no
+    recorded sends, or no rounds."""
     round_s = float(tables.runs.loc[tables.runs["cell"] == cell, "round_s"].min())
     if not round_s > 0 or tables.events.empty:
         return None
@@ -57,19 +58,20 @@ def measure_link_use(tables: RunTables, cell: int, graph: Graph) -> LinkUse | No
 
 
 def compute_use(sends: pd.DataFrame, round_s: float, graph: Graph) -> LinkUse:
-    """`sends` are from `tabulate_sends`."""
+    """Returns how close the `sends`, from `tabulate_sends`, came to the rates and queue limits of
+    the links."""
     busy_s, may_overflow = 0.0, False
     by_round = (sends.assign(period=(sends["half_round"] + shift) // 2) for shift in (0, 1))
-    for link, packets, frame_bytes in chain(*(_peak_loads(rows, graph) for rows in by_round)):
-        busy_s = max(busy_s, _transmission_s(link, frame_bytes))
+    for link, packets, frame_bytes in chain(*(_find_peak_loads(rows, graph) for rows in by_round)):
+        busy_s = max(busy_s, _compute_transmission_s(link, frame_bytes))
         rounds = math.ceil(1 + _effects.delay_ms(link) / (1000 * round_s))
         may_overflow |= packets * rounds > (link.queue_packets or math.inf)
     largest = float(sends["frame_bytes"].to_numpy().max(initial=0))
-    of_path = DELAY_MS._replace(of_link=lambda link: 1000 * _transmission_s(link, largest))
+    of_path = DELAY_MS._replace(of_link=lambda link: 1000 * _compute_transmission_s(link, largest))
     return LinkUse(busy_s / round_s, may_overflow, over_paths(graph, of_path)[1])
 
 
-def _transmission_s(link: Impairment, frame_bytes: float) -> float:
+def _compute_transmission_s(link: Impairment, frame_bytes: float) -> float:
     return 8 * frame_bytes / (1e6 * (link.rate_mbit or math.inf))
 
 
@@ -89,16 +91,18 @@ def tabulate_sends(
 
 
 def longest_wait_ms(sends: pd.DataFrame, graph: Graph) -> float:
-    """The sum of the longest waits behind other packets of the same run: on the way out of a
-    host, between routers, and on the way into a host. Packets queue at the times of their sending.
+    """Returns the sum of the longest waits behind other packets of the same run: on the way out of
+    a host, between routers, and on the way into a host. Packets queue at the times of their
+    sending.
 
     Ten frames of 125 bytes at once make the last one wait 0.9 ms at 10 Mbit/s.
     """
     sends = sends.sort_values(["run", "time_ns"], kind="stable")
 
-    def wait_ms(rows: pd.DataFrame, links: Sequence[Impairment], by: str = "") -> float:
-        """`by` is the column that selects a link; without it, the slowest carries all rows."""
-        byte_s = np.array([_transmission_s(link, 1) for link in links])
+    def compute_wait_ms(rows: pd.DataFrame, links: Sequence[Impairment], by: str = "") -> float:
+        """Returns the longest wait of these sends in a queue. `by` is the column that selects a
+        link; without it, the slowest carries all rows."""
+        byte_s = np.array([_compute_transmission_s(link, 1) for link in links])
         takes_s = rows["frame_bytes"] * (byte_s[rows[by]] if by else byte_s.max(initial=0))
         queues = [rows[column] for column in ("run", by) if column]
         ahead_s = takes_s.groupby(queues).cumsum() - takes_s - rows["time_ns"] / 1e9
@@ -108,17 +112,18 @@ def longest_wait_ms(sends: pd.DataFrame, graph: Graph) -> float:
     to_group, into_hosts = sends["peer"] < 0, [host.receive for host in graph.hosts]
     between_routers = [way for link in graph.links for way in (link.up, link.down)]
     return (
-        wait_ms(sends, [host.send for host in graph.hosts], "host")
-        + wait_ms(sends[_is_routed(sends, graph)], between_routers)
-        + wait_ms(sends[~to_group], into_hosts, "peer")
-        + wait_ms(sends[to_group], into_hosts)
-        + over_paths(graph, DELAY_MS._replace(of_link=_wait_for_order_ms))[1]
+        compute_wait_ms(sends, [host.send for host in graph.hosts], "host")
+        + compute_wait_ms(sends[_is_routed(sends, graph)], between_routers)
+        + compute_wait_ms(sends[~to_group], into_hosts, "peer")
+        + compute_wait_ms(sends[to_group], into_hosts)
+        + over_paths(graph, DELAY_MS._replace(of_link=_estimate_ordering_wait_ms))[1]
     )
 
 
-def _wait_for_order_ms(link: Impairment) -> float:
-    """A link with a rate keeps the order of its packets, so the least delayed one may wait for the
-    most delayed one. Jitter that is not uniform reaches four times `jitter_ms`."""
+def _estimate_ordering_wait_ms(link: Impairment) -> float:
+    """Returns the longest time that a packet waits for an earlier one with more delay. A link with
+    a rate keeps the order of its packets, so the least delayed one may wait for the most delayed
+    one. Jitter that is not uniform reaches four times `jitter_ms`."""
     if not link.rate_mbit:
         return 0.0
     reach_ms = link.jitter_ms * (1 if link.jitter_distribution == "uniform" else 4)
@@ -131,22 +136,24 @@ def _is_routed(sends: pd.DataFrame, graph: Graph) -> pd.Series[bool]:
     return pd.Series((sends["peer"] < 0) | (subnet[sends["host"]] != subnet[peers]))
 
 
-def _peak_loads(sends: pd.DataFrame, graph: Graph) -> Iterator[tuple[Impairment, float, float]]:
+def _find_peak_loads(
+    sends: pd.DataFrame, graph: Graph
+) -> Iterator[tuple[Impairment, float, float]]:
     """Yields each direction of each link, with the most packets and bytes of a round."""
 
     def sum_by_round(rows: pd.DataFrame, *keys: str) -> pd.DataFrame:
         sums: pd.DataFrame = rows.groupby(["period", *keys])[["packets", "frame_bytes"]].sum()
         return sums
 
-    def peak_by_host(rows: pd.DataFrame, column: str) -> pd.DataFrame:
+    def find_host_peaks(rows: pd.DataFrame, column: str) -> pd.DataFrame:
         peaks: pd.DataFrame = sum_by_round(rows, column).groupby(column).max()
         return peaks.reindex(range(graph.nodes), fill_value=0)
 
     to_group = sends["peer"] < 0
-    sent = peak_by_host(sends, "host")
-    received = peak_by_host(sends[~to_group], "peer") + sum_by_round(sends[to_group]).max().fillna(
-        0
-    )
+    sent = find_host_peaks(sends, "host")
+    received = find_host_peaks(sends[~to_group], "peer") + sum_by_round(
+        sends[to_group]
+    ).max().fillna(0)
     for host, out, into in zip(graph.hosts, sent.to_numpy(), received.to_numpy(), strict=True):
         yield host.send, out[0], out[1]
         yield host.receive, into[0], into[1]

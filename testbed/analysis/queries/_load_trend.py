@@ -36,7 +36,8 @@ three runs could show only a drastic change."""
 def has_trend(
     tables: RunTables, cell: int, batches: pd.DataFrame, samples: ArrayLike, metric: str = _PACKETS
 ) -> bool:
-    """`batches` are the cell's valid rows of `metrics.per_batch`, and `samples` number their runs.
+    """Returns whether the load of a saturated cell clearly rises or fades during its runs.
+    `batches` are the cell's valid rows of `metrics.per_batch`, and `samples` number their runs.
 
     Only the core's routers are read in each round, and only if the core is small. For any other
     load, the packets that hosts sent to other subnets stand in. A router also forwards the packets

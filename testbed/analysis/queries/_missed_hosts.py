@@ -33,8 +33,8 @@ _MOST = 0.75
 
 
 def describe_by_cell(tables: RunTables) -> dict[int, dict[str, int | str]]:
-    """For each cell with a pattern: the number of its failed `runs`, and `words` that are true of
-    these, such as "began in s2 and missed all of s1"."""
+    """Returns the pattern of missed hosts for each cell that has one: the number of its failed
+    `runs`, and `words` such as "began in s2 and missed all of s1"."""
     if tables.deliveries.empty:
         return {}
     runs = tables.healthy()
@@ -59,7 +59,8 @@ def describe_by_cell(tables: RunTables) -> dict[int, dict[str, int | str]]:
 
 
 def as_sentence(pattern: Mapping[str, Any], which: str) -> str:
-    """`each of the 9 failed runs of push missed only h8`, if `which` is " of push"."""
+    """Returns a pattern as a sentence: `each of the 9 failed runs of push missed only
+    h8`, if `which` is " of push"."""
     count, words = pattern["runs"], pattern["words"]
     if count == 1:
         return f"the failed run{which} {words.replace('their misses', 'its misses')}"
@@ -68,7 +69,8 @@ def as_sentence(pattern: Mapping[str, Any], which: str) -> str:
 
 
 def _find_misses(tables: RunTables, graph: Graph, faulty: dict[int, list[int]]) -> Misses:
-    """`faulty` has the hosts that each failed run need not reach."""
+    """Returns the sources, receivers and missed hosts of the failed runs. `faulty` has the hosts
+    that each failed run need not reach."""
     sources, receivers, missed = np.zeros((3, len(faulty), graph.nodes), bool)
     deliveries = tables.deliveries[tables.deliveries["run"].isin(faulty)]
     deliveries = deliveries.drop_duplicates(["run", "host", "origin", "sequence"])
@@ -94,13 +96,14 @@ class Misses:
     missed: Mask
 
     def describe(self, alpha: float) -> str:
-        """The most telling pattern whose probability by chance is below `alpha`; "" if none is."""
+        """Returns the most telling pattern whose probability by chance is below `alpha`; "" if none
+        is."""
         limit = math.log(alpha / _KINDS)
-        return next((words for words, log_p in self._patterns() if log_p < limit), "")
+        return next((words for words, log_p in self._list_patterns() if log_p < limit), "")
 
-    def _patterns(self) -> Iterator[tuple[str, float]]:
-        """Yields true statements, each with the natural logarithm of its probability by chance.
-        That is multiplied by the number of statements of its kind."""
+    def _list_patterns(self) -> Iterator[tuple[str, float]]:
+        """Yields true statements on the missed hosts, each with the natural logarithm of its
+        probability by chance. That is multiplied by the number of statements of its kind."""
         graph = self.graph
         subnets = [span for each in graph.subnets if (span := graph.span(each.name))]
         groups = {group for span in subnets for group in graph.groups(span.start)}
@@ -109,51 +112,63 @@ class Misses:
         shares = {
             group: by_host[group.start : group.stop].sum() / by_host.sum() for group in ordered
         }
-        common_hosts = [*self._common_hosts()]
+        common_hosts = [*self._find_always_missed_hosts()]
         if np.count_nonzero(by_host) == 1:  # then its subnet would be a false trail
             yield from common_hosts
         for group in (group for group in ordered if shares[group] == 1):
-            inside = self._mask(group)
-            extent = "all" if self._missed_all(inside) else "only hosts"
-            words = f"{self._describe_origin(ordered, group)}missed {extent} of {self._name(group)}"
-            yield words, self._log_p_only(inside) + math.log(len(ordered))
-        yield from self._sides_of_source(subnets)
-        yield from self._whole_subnets(subnets)
+            inside = self._make_mask(group)
+            extent = "all" if self._are_all_missed(inside) else "only hosts"
+            words = (
+                f"{self._describe_origin(ordered, group)}missed {extent} "
+                f"of {self._name_group(group)}"
+            )
+            yield words, self._compute_log_p_all_inside(inside) + math.log(len(ordered))
+        yield from self._find_source_patterns(subnets)
+        yield from self._find_whole_subnet_pattern(subnets)
         yield from common_hosts
         for group in (group for group in ordered if _MOST <= shares[group] < 1):
-            words = f"had {math.floor(100 * shares[group])}% of their misses in {self._name(group)}"
-            yield words, self._log_p_most(self._mask(group)) + math.log(2 * len(ordered))
+            words = (
+                f"had {math.floor(100 * shares[group])}% of their misses "
+                f"in {self._name_group(group)}"
+            )
+            yield (
+                words,
+                self._bound_log_p_most_inside(self._make_mask(group)) + math.log(2 * len(ordered)),
+            )
 
-    def _common_hosts(self) -> Iterator[tuple[str, float]]:
-        """A few hosts that every failed run missed."""
+    def _find_always_missed_hosts(self) -> Iterator[tuple[str, float]]:
+        """Yields a pattern if every failed run missed the same few hosts."""
         always = np.flatnonzero(self.missed.all(axis=0))
         if 0 < len(always) <= _NAMED_HOSTS:
             log_p = np.log(self.missed.sum(axis=1) / self.receivers.sum(axis=1)).sum()
             names = " and ".join(self.graph.hosts[node].name for node in always)
             only = (
-                "only " if self._missed_only(np.isin(np.arange(self.graph.nodes), always)) else ""
+                "only "
+                if self._contains_all_misses(np.isin(np.arange(self.graph.nodes), always))
+                else ""
             )
             yield f"missed {only}{names}", log_p + math.log(self.graph.nodes)
 
-    def _sides_of_source(self, subnets: list[range]) -> Iterator[tuple[str, float]]:
-        """The misses were all outside the source's side of the core or its subnet, or inside."""
+    def _find_source_patterns(self, subnets: list[range]) -> Iterator[tuple[str, float]]:
+        """Yields a pattern if all misses were outside the source's group, outside its subnet, or
+        inside its subnet."""
         if (self.sources.sum(axis=1) != 1).any() or len(subnets) < 2:
             return
         nested = [self.graph.groups(node) for node in self.sources.argmax(axis=1).tolist()]
-        subnet = np.array([self._mask(groups[0]) for groups in nested])
-        largest = np.array([self._mask(groups[max(0, len(groups) - 2)]) for groups in nested])
+        subnet = np.array([self._make_mask(groups[0]) for groups in nested])
+        largest = np.array([self._make_mask(groups[max(0, len(groups) - 2)]) for groups in nested])
         sides = {"outside the source's group": ~largest} if (subnet != largest).any() else {}
         sides |= {"outside the source's subnet": ~subnet, "in the source's subnet": subnet}
         for place, side in sides.items():
-            if self._missed_only(side):
-                extent = "all" if self._missed_all(side) else "only"
+            if self._contains_all_misses(side):
+                extent = "all" if self._are_all_missed(side) else "only"
                 yield (
                     f"missed {extent} hosts {place}",
-                    self._log_p_only(side) + math.log(len(sides)),
+                    self._compute_log_p_all_inside(side) + math.log(len(sides)),
                 )
 
-    def _whole_subnets(self, subnets: list[range]) -> Iterator[tuple[str, float]]:
-        """Each subnet was reached completely, or not at all."""
+    def _find_whole_subnet_pattern(self, subnets: list[range]) -> Iterator[tuple[str, float]]:
+        """Yields a pattern if each subnet was reached completely, or not at all."""
         starts = sorted(span.start for span in subnets)
         missed, due = (
             np.add.reduceat(mask.astype(int), starts, axis=1)
@@ -161,7 +176,7 @@ class Misses:
         )
         if ((missed == 0) | (missed == due)).all():
             # There are at most 2^subnets such sets of hosts.
-            sets = _log_choose(due.sum(axis=1), missed.sum(axis=1))
+            sets = _compute_log_binomial(due.sum(axis=1), missed.sum(axis=1))
             log_p = np.minimum(0, len(subnets) * math.log(2) - sets).sum()
             yield "missed whole subnets", log_p + math.log(2)
 
@@ -171,37 +186,46 @@ class Misses:
         Returns "" unless the `missed` group was missed whole and all other hosts form one group.
         In a larger network, a few sources share some group by chance.
         """
-        inside = self._mask(missed)
-        rest = [group for group in groups if (self._mask(group) != inside).all()]
-        return f"began in {self._name(rest[0])} and " if rest and self._missed_all(inside) else ""
+        inside = self._make_mask(missed)
+        rest = [group for group in groups if (self._make_mask(group) != inside).all()]
+        return (
+            f"began in {self._name_group(rest[0])} and "
+            if rest and self._are_all_missed(inside)
+            else ""
+        )
 
-    def _mask(self, group: range) -> Mask:
+    def _make_mask(self, group: range) -> Mask:
         mask = np.zeros(self.graph.nodes, bool)
         mask[group.start : group.stop] = True
         return mask
 
-    def _name(self, group: range) -> str:
-        """`s1`, or `s1 to s4` for a group of subnets."""
+    def _name_group(self, group: range) -> str:
+        """Names a group: `s1`, or `s1 to s4` for several subnets."""
         ends = (self.graph.hosts[node].subnet for node in (group[0], group[-1]))
         return " to ".join(dict.fromkeys(ends))
 
-    def _missed_all(self, hosts: Mask) -> bool:
-        """A source has the multicast, so a run has not missed all hosts of the source's group."""
+    def _are_all_missed(self, hosts: Mask) -> bool:
+        """Returns whether every run missed all receivers among these hosts. A source among them
+        counts as reached."""
         is_spared = (self.receivers | self.sources) & ~self.missed
         return not (is_spared & hosts).any()
 
-    def _missed_only(self, hosts: Mask) -> bool:
+    def _contains_all_misses(self, hosts: Mask) -> bool:
         return not (self.missed & ~hosts).any()
 
-    def _log_p_only(self, hosts: Mask) -> float:
-        """The exact probability that all misses are among these hosts."""
+    def _compute_log_p_all_inside(self, hosts: Mask) -> float:
+        """Returns the natural logarithm of the probability that all misses are among these hosts by
+        chance."""
         count = self.missed.sum(axis=1)
         among, due = (self.receivers & hosts).sum(axis=1), self.receivers.sum(axis=1)
-        return float((_log_choose(among, count) - _log_choose(due, count)).sum())
+        return float(
+            (_compute_log_binomial(among, count) - _compute_log_binomial(due, count)).sum()
+        )
 
-    def _log_p_most(self, hosts: Mask) -> float:
-        """The Chernoff bound on the probability that so many misses are among these hosts. It also
-        holds for draws without replacement [Hoeffding 1963]."""
+    def _bound_log_p_most_inside(self, hosts: Mask) -> float:
+        """Returns the natural logarithm of the Chernoff bound on the probability that so many
+        misses are among these hosts. It also holds for draws without replacement [Hoeffding
+        1963]."""
         count = self.missed.sum(axis=1)
         by_chance = (self.receivers & hosts).sum(axis=1) / self.receivers.sum(axis=1)
         expected = np.average(by_chance, weights=count)
@@ -212,7 +236,7 @@ class Misses:
         return float(-count.sum() * divergence) if share > expected else 0.0
 
 
-def _log_choose(n: NDArray[np.int64], k: NDArray[np.int64]) -> NDArray[np.float64]:
+def _compute_log_binomial(n: NDArray[np.int64], k: NDArray[np.int64]) -> NDArray[np.float64]:
     logarithms: NDArray[np.float64] = (
         scipy.special.gammaln(n + 1)
         - scipy.special.gammaln(k + 1)

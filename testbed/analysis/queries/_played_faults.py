@@ -20,7 +20,7 @@ from testbed.records.tables import RunTables, cached_frame
 
 
 @dataclass(frozen=True)
-class _Played:
+class _PlayedRun:
     """The steps that took place in one run."""
 
     run: int
@@ -28,8 +28,8 @@ class _Played:
     timeline: Mapping[str, Any]
     steps: list[Step]
 
-    def agents(self) -> State:
-        """Which agents are up after these steps."""
+    def replay_agent_steps(self) -> State:
+        """Returns the state of the agents after these steps: which are dead, paused or dropping."""
         turns = frozenset(n for n, fault in enumerate(self.cell.faults) if fault.record.turns)
         state = State(self.cell.nodes, Timeline((), (), {}, {}, {}, turns))
         for step in self.steps:
@@ -37,8 +37,8 @@ class _Played:
                 state.apply(step)
         return state
 
-    def paths(self) -> State:
-        """Which hosts can reach each other after these steps."""
+    def replay_network_steps(self) -> State:
+        """Returns the state of the network after these steps: which hosts can reach each other."""
         drawn = FaultSampler(self.cell.faults, self.cell.graph, 1.0, 0.0).draw(0)
         stored = self.timeline.get("sides", {}).items()
         sides = {int(fault): tuple(map(frozenset, its)) for fault, its in stored}
@@ -48,33 +48,35 @@ class _Played:
                 state.apply(step)
         return state
 
-    def unplayed(self) -> int:
-        """A fault that chance has left out of this run is not missing."""
+    def count_unplayed_faults(self) -> int:
+        """Counts the faults that had not begun when the run ended, except those that chance left
+        out of it."""
         due = {step["fault"] for step in self.timeline["steps"]}
         due |= {place for place, fault in enumerate(self.cell.faults) if not fault.by_chance}
         return len(due - {step.fault for step in self.steps})
 
 
-def _column(tables: RunTables, name: str) -> dict[int, Any]:
+def _map_runs_to_column(tables: RunTables, name: str) -> dict[int, Any]:
     return dict(zip(tables.runs["run"].tolist(), tables.runs[name].tolist(), strict=True))
 
 
-def _played(tables: RunTables) -> Iterator[_Played]:
+def _replay_runs(tables: RunTables) -> Iterator[_PlayedRun]:
     timelines = tables.manifest.get("timelines", ())
     if not timelines:
         return
-    cells, cell_of = cell_conditions.of(tables), _column(tables, "cell")
+    cells, cell_of = cell_conditions.of(tables), _map_runs_to_column(tables, "cell")
     length_s = ((of_run(tables, "stop_ns") - of_run(tables, "start_ns")) / 1e9).to_dict()
     for timeline in timelines:
         for run in timeline["runs"]:
             if run in cell_of and (cell := cells[cell_of[run]]).faults:
-                steps = _steps(tables, run, cell, timeline)
+                steps = _list_steps(tables, run, cell, timeline)
                 done = [step for step in steps if step.at_s <= length_s[run] + 1e-9]
-                yield _Played(run, cell, timeline, done)
+                yield _PlayedRun(run, cell, timeline, done)
 
 
-def time_s(tables: RunTables, run: int, step: Mapping[str, Any]) -> float:
-    """When a planned step was due in a run; infinite if it waited for infected hosts in vain."""
+def compute_step_time_s(tables: RunTables, run: int, step: Mapping[str, Any]) -> float:
+    """Returns the time at which a planned step was due in a run; infinite if it waited for infected
+    hosts in vain."""
     at_s = float(step.get("at_s", 0))
     if "infected" not in step:
         return at_s
@@ -83,40 +85,41 @@ def time_s(tables: RunTables, run: int, step: Mapping[str, Any]) -> float:
     return at_s + float(times_ns[enough][0]) / 1e9 if enough.any() else math.inf
 
 
-def _steps(
+def _list_steps(
     tables: RunTables, run: int, cell: Conditions, timeline: Mapping[str, Any]
 ) -> list[Step]:
-    """The steps in the order of time."""
+    """Returns the planned steps of a run's timeline, sorted by time."""
     steps = []
     for step in timeline["steps"]:
-        at_s = time_s(tables, run, step)
+        at_s = compute_step_time_s(tables, run, step)
         lifts = cell.faults[step["fault"]].record.lifts
         steps.append(Step(at_s, step["do"], tuple(step["nodes"]), step["fault"], lifts=lifts))
     return sorted(steps, key=lambda step: step.at_s)
 
 
 @cached_frame
-def by_run(tables: RunTables) -> pd.DataFrame:
-    """How many of each run's faulty hosts are `cut_off`, `paused` or `dropping`, and how many of
-    its faults are `unplayed`. The other faulty hosts are dead."""
-    faulty, kind = _column(tables, "faulty"), _column(tables, "kind")
+def count_fault_effects(tables: RunTables) -> pd.DataFrame:
+    """Returns how many of each run's faulty hosts are `cut_off`, `paused` or `dropping`, and how
+    many of its faults are `unplayed`. The other faulty hosts are dead."""
+    faulty, kind = _map_runs_to_column(tables, "faulty"), _map_runs_to_column(tables, "kind")
     runs = of_run(tables, "run").index
     counts = np.zeros((len(faulty), 4))
-    for played in _played(tables):
-        place, state = runs.get_loc(played.run), played.agents()
+    for played in _replay_runs(tables):
+        place, state = runs.get_loc(played.run), played.replay_agent_steps()
         faulty_nodes, failed = set(faulty[played.run]), state.failed
         parts = any(step.do in ("down", "cut") for step in played.steps)
         cut_off = faulty_nodes - failed if parts and kind[played.run] != "stream" else set()
         paused = (faulty_nodes & failed & state.paused) - state.dead
         dropping = (faulty_nodes & state.dropping) - state.dead - paused
-        counts[place] = len(cut_off), len(paused), len(dropping), played.unplayed()
+        counts[place] = len(cut_off), len(paused), len(dropping), played.count_unplayed_faults()
     return pd.DataFrame(counts, runs, ["cut_off", "paused", "dropping", "unplayed"])
 
 
-def late(tables: RunTables) -> Iterator[tuple[int, str, str]]:
-    """The rows of `outcomes.late_faults`."""
-    for played in _played(tables):
-        delivered_s = _delivered_s(tables).get(played.run, math.inf)
+def find_late_faults(tables: RunTables) -> Iterator[tuple[int, str, str]]:
+    """Yields the run, the kind of fault and the way in which it was late, for
+    `outcomes.late_faults`."""
+    for played in _replay_runs(tables):
+        delivered_s = _find_completion_times_s(tables).get(played.run, math.inf)
         began_s = {step.fault: step.at_s for step in reversed(played.steps)}
         by_kind: dict[str, list[float]] = {}
         for place, fault in enumerate(played.cell.faults):
@@ -133,8 +136,9 @@ def late(tables: RunTables) -> Iterator[tuple[int, str, str]]:
 
 
 @cached_frame
-def _delivered_s(tables: RunTables) -> pd.Series[float]:
-    """When all N hosts had every planned multicast, for the runs that got so far."""
+def _find_completion_times_s(tables: RunTables) -> pd.Series[float]:
+    """Returns the time at which all N hosts had every planned multicast, for the runs that got so
+    far."""
     first_ns = tables.deliveries.groupby(["run", "origin", "sequence", "host"])["time_ns"].min()
     kind = of_run(tables, "kind")
     runs = first_ns.groupby("run").agg(["size", "max"]).reindex(kind.index)
@@ -145,15 +149,15 @@ def _delivered_s(tables: RunTables) -> pd.Series[float]:
     return runs["max"][complete].astype(float) / 1e9
 
 
-def cut_off_in_streams(tables: RunTables, whole: pd.DataFrame) -> pd.Series[float]:
-    """How many correct hosts of each stream are not among the hosts that have the `whole` stream,
-    and have no path from one of its sources at the end."""
-    faulty, sent = _column(tables, "faulty"), streams.multicasts(tables)
+def count_cut_off_in_streams(tables: RunTables, whole: pd.DataFrame) -> pd.Series[float]:
+    """Counts, for each stream, the correct hosts that lack a multicast and have no path from one of
+    its sources at the end. `whole` has the hosts with every multicast."""
+    faulty, sent = _map_runs_to_column(tables, "faulty"), streams.multicasts(tables)
     counts = pd.Series(0.0, of_run(tables, "run").index)
-    for played in _played(tables):
+    for played in _replay_runs(tables):
         sources = set(sent["origin"][sent["run"] == played.run])
         if sources and any(step.do in ("down", "cut") for step in played.steps):
-            state, everybody = played.paths(), set(range(played.cell.nodes))
+            state, everybody = played.replay_network_steps(), set(range(played.cell.nodes))
             joined = everybody.intersection(*(state.correct(int(each)) for each in sources))
             having = whole["host"][whole["run"] == played.run]
             counts[played.run] = len(everybody.difference(joined, having, faulty[played.run]))
@@ -161,10 +165,11 @@ def cut_off_in_streams(tables: RunTables, whole: pd.DataFrame) -> pd.Series[floa
 
 
 def may_return(tables: RunTables) -> pd.Series[bool]:
-    """Whether a fault holds up a host at the end of each run, and might let it go later."""
+    """Returns, for each run, whether a fault holds up a host at the end, and might release it
+    later."""
     returns = pd.Series(False, of_run(tables, "run").index)
-    for played in _played(tables):
-        faults, state = played.cell.faults, played.agents()
+    for played in _replay_runs(tables):
+        faults, state = played.cell.faults, played.replay_agent_steps()
         ends = any(f.for_s or f.for_rounds or f.away_rounds or f.record.lifts for f in faults)
         turns = any(fault.record.turns and not fault.record.of_links for fault in faults)
         returns[played.run] = turns or (ends and bool(state.failed))
@@ -172,11 +177,12 @@ def may_return(tables: RunTables) -> pd.Series[bool]:
 
 
 def select_living(tables: RunTables, frame: pd.DataFrame) -> pd.DataFrame:
-    """The rows of hosts that may yet pass on what they have: they are not killed or paused for
-    good, nor dead and bound to forget. The frame has the columns run and host."""
+    """Returns the rows of hosts that can still forward the multicast. It drops hosts that are dead
+    or paused for good, and dead hosts that will forget the multicast in their restart. The frame
+    has the columns run and host."""
     forgets, returns, dead = spread.forgets_on_restart(tables), may_return(tables), []
-    for played in _played(tables):
-        state, hosts = played.agents(), set[int]()
+    for played in _replay_runs(tables):
+        state, hosts = played.replay_agent_steps(), set[int]()
         if forgets[played.run] or all(step["do"] != "restart" for step in played.timeline["steps"]):
             hosts |= state.dead
         if not returns[played.run]:

@@ -29,9 +29,9 @@ _EVENTS = {
 """For each time, the kind of event that ends it."""
 
 
-def waits(tables: RunTables) -> pd.DataFrame:
-    """For each run and each time, the most by which polling has made it late, in the unit of that
-    metric. It has no columns if no program was polled.
+def tabulate_waits(tables: RunTables) -> pd.DataFrame:
+    """Returns, for each run and time metric, the largest delay that polling may have added, in the
+    unit of that metric. It has no columns if no program was polled.
 
     Older versions did not record which events only an answer told, so all may be late by `ask_s`.
     """
@@ -54,5 +54,6 @@ def waits(tables: RunTables) -> pd.DataFrame:
 
 
 def find_waits(tables: RunTables, metric: str, runs: pd.Series[int]) -> pd.Series[float]:
-    """The `waits` of some runs; 0 for a metric that is no time."""
-    return runs.map(waits(tables).reindex(columns=[metric], fill_value=0.0)[metric])
+    """Returns the largest delay that polling may have added to a metric in each of these runs; 0
+    for a metric that is no time."""
+    return runs.map(tabulate_waits(tables).reindex(columns=[metric], fill_value=0.0)[metric])

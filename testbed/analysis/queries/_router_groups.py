@@ -20,7 +20,8 @@ MEASURES: Mapping[str, Callable[[CellLoad], Floats]] = {
 
 
 def returns_by_cell(tables: RunTables) -> dict[int, CellLoad]:
-    """The packets that each router returned to the core, as its load. Empty without such counts."""
+    """Returns, by cell, the packets that each router sent back to the core, as its load. Empty
+    without such counts."""
     if "returned_packets" not in tables.routers:
         return {}
     counts = {unit: tables.routers[f"returned_{unit}"].fillna(0) for unit in ("packets", "bytes")}
@@ -29,7 +30,8 @@ def returns_by_cell(tables: RunTables) -> dict[int, CellLoad]:
 
 
 def measurements(metric: str, group: Set[str], routers: CellLoad, links: CellLoad | None) -> Floats:
-    """The group's load in each measurement of a cell. `links` is None in a network without any."""
+    """Returns the group's load in each measurement of a cell. `links` is None in a network without
+    any."""
     members = [name in group for name in routers.names("router")]
     load: Floats = MEASURES[metric](replace(routers, rows=routers.rows[:, members])).sum(axis=1)
     if links is not None and len(group) > 1:

@@ -37,7 +37,9 @@ def compare_records(hosts: RunTables, simulated: RunTables) -> RecordComparison:
     run_on_hosts = valid.set_index("seed")["run"]
     records = 0
     differences: dict[int, str] = {}
-    for ours, theirs in zip(*(_records(t, run_on_hosts) for t in (hosts, simulated)), strict=True):
+    for ours, theirs in zip(
+        *(_list_record_tables(t, run_on_hosts) for t in (hosts, simulated)), strict=True
+    ):
         records += len(ours)
         both = pd.concat([ours.assign(surplus=1), theirs.assign(surplus=-1)])
         sums = both.groupby([*ours], dropna=False, observed=True)["surplus"].sum().reset_index()
@@ -48,7 +50,7 @@ def compare_records(hosts: RunTables, simulated: RunTables) -> RecordComparison:
     return RecordComparison(len(valid), records, dict(sorted(differences.items())))
 
 
-def _records(tables: RunTables, run_on_hosts: pd.Series[int]) -> Iterator[pd.DataFrame]:
+def _list_record_tables(tables: RunTables, run_on_hosts: pd.Series[int]) -> Iterator[pd.DataFrame]:
     """Yields the tables to compare. Their first column is the number that a run has on hosts."""
     numbers = tables.runs.set_index("run")["seed"].map(run_on_hosts).dropna().astype(int)
 

@@ -10,13 +10,14 @@ from testbed.records.tables import RunTables
 
 
 def counted_alone(tables: RunTables) -> npt.NDArray[np.bool_]:
-    """Whether each row has the packets of one run, and no others."""
+    """Returns, for each row of `batches`, whether it has the packets of one run, and no others."""
     single = (tables.batches["runs"] == 1) & ~program_runs.batches(tables)
     return single.to_numpy(bool)
 
 
-def least_rounds(tables: RunTables) -> npt.NDArray[np.float64]:
-    """For each row, the fewest rounds by which its packets are divided.
+def compute_min_rounds(tables: RunTables) -> npt.NDArray[np.float64]:
+    """Returns, for each row of `batches`, the minimum number of rounds by which its packets are
+    divided.
 
     A run that is shorter than a round sent all its packets in one round. If they were divided by
     its length, the shortest run alone would decide the mean of its cell.

@@ -10,25 +10,29 @@ from testbed.analysis.queries.by_run import of_run
 from testbed.records.tables import RunTables
 
 
-def _over_tcp(tables: RunTables) -> pd.Series[bool]:
-    """Whether each run went over TCP."""
+def _is_over_tcp(tables: RunTables) -> pd.Series[bool]:
+    """Returns whether each run went over TCP."""
     cells = [index for index, cell in cell_conditions.of(tables).items() if cell.over_tcp]
     return of_run(tables, "cell").isin(cells) if cells else pd.Series(False, tables.runs["run"])
 
 
-def link_bytes(tables: RunTables, direction: str, datagrams: pd.Series[float]) -> pd.Series[float]:
-    """The bytes of all hosts in each run over TCP. Other runs have their value in `datagrams`."""
-    over_tcp = _over_tcp(tables)
+def count_link_bytes(
+    tables: RunTables, direction: str, datagrams: pd.Series[float]
+) -> pd.Series[float]:
+    """Returns the bytes of all hosts in each run over TCP. Other runs have their value in
+    `datagrams`."""
+    over_tcp = _is_over_tcp(tables)
     if not over_tcp.any():
         return datagrams
     return datagrams.mask(over_tcp, notes.total(tables, _tcp_notes.name(direction, "bytes")))
 
 
-def access_links(tables: RunTables, runs: pd.Series[int], hosts: int) -> pd.DataFrame:
-    """The sums of some runs. Each host has a row for its way out, and then one for its way in."""
+def sum_access_link_traffic(tables: RunTables, runs: pd.Series[int], hosts: int) -> pd.DataFrame:
+    """Returns the packets and bytes on the hosts' links, summed over some runs over TCP. Each host
+    has a row for its way out, and then one for its way in."""
     events = tables.events[(tables.events["event"] == "note") & tables.events["run"].isin(runs)]
 
-    def column(unit: str, *directions: str, data: bool = False) -> pd.Series[float]:
+    def sum_notes(unit: str, *directions: str, data: bool = False) -> pd.Series[float]:
         amounts = pd.Series(0.0, range(2 * hosts))
         for row, direction in enumerate(directions):
             counts = notes.named(events, _tcp_notes.name(direction, unit, data=data))
@@ -38,7 +42,10 @@ def access_links(tables: RunTables, runs: pd.Series[int], hosts: int) -> pd.Data
 
     frame, both = pd.DataFrame(), (_tcp_notes.SENT, _tcp_notes.RECEIVED)
     for unit in _tcp_notes.UNITS:
-        frame[unit], frame[f"data_{unit}"] = column(unit, *both), column(unit, *both, data=True)
+        frame[unit], frame[f"data_{unit}"] = (
+            sum_notes(unit, *both),
+            sum_notes(unit, *both, data=True),
+        )
         frame[f"control_{unit}"] = frame[unit] - frame[f"data_{unit}"]
-        frame[f"backlog_{unit}"] = column(unit, _tcp_notes.BACKLOG) / len(runs)
+        frame[f"backlog_{unit}"] = sum_notes(unit, _tcp_notes.BACKLOG) / len(runs)
     return frame

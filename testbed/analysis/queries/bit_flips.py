@@ -18,7 +18,8 @@ from testbed.records.tables import RunTables, cached_frame
 
 
 def times_ns(tables: RunTables) -> pd.Series[float]:
-    """When the first bit flipped, by run. Runs without a flip are left out."""
+    """Returns, by run, the time at which the first bit flipped. Runs without a flip are left
+    out."""
     ends_ns = (of_run(tables, "stop_ns") - of_run(tables, "start_ns")).to_dict()
     flips = {
         run: at_ns
@@ -27,18 +28,19 @@ def times_ns(tables: RunTables) -> pd.Series[float]:
         if step["do"] == "flip"
         for run in timeline["runs"]
         if run in ends_ns
-        if (at_ns := 1e9 * _played_faults.time_s(tables, run, step)) <= ends_ns[run] + 1
+        if (at_ns := 1e9 * _played_faults.compute_step_time_s(tables, run, step))
+        <= ends_ns[run] + 1
     }
     return pd.Series(flips, dtype=float)
 
 
 def has_flips(tables: RunTables) -> bool:
-    """Whether a bit flipped in any run."""
+    """Returns whether a bit flipped in any run."""
     return not times_ns(tables).empty
 
 
 def right(tables: RunTables, run: int) -> float:
-    """The state that most nodes had when the bit flipped."""
+    """Returns the state that most nodes had when the bit flipped."""
     rows = states(tables)
     rows = rows[(rows["run"] == run) & (rows["time_ns"] <= times_ns(tables)[run])]
     return float(rows.drop_duplicates("host", keep="last")["state"].mode()[0])
@@ -46,7 +48,8 @@ def right(tables: RunTables, run: int) -> float:
 
 @cached_frame
 def misled(tables: RunTables) -> pd.DataFrame:
-    """Columns run, misled: the share of the nodes that ever had other data after the flip."""
+    """Returns the share of the nodes that ever had wrong data after the flip, as columns run and
+    misled."""
     rows, nodes = states(tables), tables.runs.set_index("run")["nodes"].to_dict()
     frames = []
     flips_ns = times_ns(tables)
@@ -63,7 +66,8 @@ def misled(tables: RunTables) -> pd.DataFrame:
 
 
 def data_sent(tables: RunTables) -> pd.Series[float]:
-    """Datagrams with data that a node sends per period after the flip; NaN for other runs."""
+    """Returns, by run, the datagrams with data that a node sends per period after the flip; NaN
+    without a flip."""
     flipped_ns = times_ns(tables)
     runs = tables.runs.set_index("run")
     events = tables.events[tables.events["run"].isin(flipped_ns.index)]

@@ -122,7 +122,7 @@ class Conditions:
         run |= {"sources": "one"} if self.run.sources == "1" else {}
         if self.evidence == "simulated":
             run["round_s"] = self.run.planned_round_s
-        fault_fields = dict(_fault_fields(self))
+        fault_fields = dict(_list_fault_fields(self))
         reserved_names = {*values, *run, *fault_fields}
         for name, value in self.options.items():
             values[f"protocol.{name}" if name in reserved_names else name] = value
@@ -134,7 +134,9 @@ class Conditions:
             ] = value
         if "grouping" not in self.parameters:  # of the older topologies, only one has new levels
             values["grouping"] = "subnets" if self.topology == "fat_tree" else "levels"
-        values["network"] = self.network and _digest(self.network.replace(_CHOSEN_CORE_MARKER, ""))
+        values["network"] = self.network and _make_digest(
+            self.network.replace(_CHOSEN_CORE_MARKER, "")
+        )
         if self._has_outdated_links:
             values["impairment_rule"] = self.impairment_rule
         other_faults = _dead_hosts.list_others(self.faults, self.dead_ratio)
@@ -151,7 +153,7 @@ class Conditions:
     @property
     def fault_settings(self) -> dict[str, Any]:
         """Returns the `settings` that are fields of faults."""
-        return {name: self.settings[name] for name, _ in _fault_fields(self)}
+        return {name: self.settings[name] for name, _ in _list_fault_fields(self)}
 
     def counts(self, setting: str) -> bool:
         """Returns whether a setting can change the result of these runs."""
@@ -390,7 +392,7 @@ class Conditions:
         return (
             self.run.payload_bytes > MAX_SMALL
             or _effects.any_has(self.impairments, *_effects.STATE)
-            or any(_weather_has(fault, *_effects.STATE) for fault in self.faults)
+            or any(_has_weather_effect(fault, *_effects.STATE) for fault in self.faults)
         )
 
     @property
@@ -429,13 +431,13 @@ class Conditions:
     @property
     def other_losses(self) -> list[str]:
         """Returns a phrase for each cause of loss that `path_loss` leaves out."""
-        return _other_losses([self])
+        return _list_other_losses([self])
 
     @property
     def loses_packets(self) -> bool:
         """Returns whether anything may lose a packet: a link, corruption, a full queue, or a
         fault."""
-        return bool(self.path_loss[1] or _other_losses([self]))
+        return bool(self.path_loss[1] or _list_other_losses([self]))
 
 
 def of(tables: RunTables) -> Mapping[int, Conditions]:
@@ -460,7 +462,7 @@ def of(tables: RunTables) -> Mapping[int, Conditions]:
             for index, cell in cells.items()
         }
         _cache[tables] = {
-            index: _with_link_use(cell, tables, index) for index, cell in conditions.items()
+            index: _add_link_use(cell, tables, index) for index, cell in conditions.items()
         }
     return _cache[tables]
 
@@ -476,7 +478,7 @@ def _collect_routers_counting_returns(tables: RunTables) -> dict[int, frozenset[
     return by_cell
 
 
-def _with_link_use(cell: Conditions, tables: RunTables, index: int) -> Conditions:
+def _add_link_use(cell: Conditions, tables: RunTables, index: int) -> Conditions:
     try:
         if cell.is_program or cell.over_tcp or not (cell.rounds_s and cell.has_queues):
             return cell
@@ -563,12 +565,12 @@ def loss_in_words(cells: Sequence[Conditions], *, name_faults: bool = True) -> s
         loss_range = " to ".join(dict.fromkeys(f"{100 * end:.3g}%" for end in (low, high)))
         words.append(f"loss {loss_range}{' between hosts' if between else ''}")
         words += ["in bursts"] if any(cell.has_bursts for cell in cells) else []
-    if others := _other_losses(cells, name_faults=name_faults):
+    if others := _list_other_losses(cells, name_faults=name_faults):
         words.append(f"{'more ' if high else ''}packets lost by {' and '.join(others)}")
     return ", ".join(words) or "nothing is lost"
 
 
-def _other_losses(cells: Sequence[Conditions], *, name_faults: bool = True) -> list[str]:
+def _list_other_losses(cells: Sequence[Conditions], *, name_faults: bool = True) -> list[str]:
     """Returns a phrase for each cause of loss other than the links' loss ratio."""
     kinds = dict.fromkeys(fault.kind for cell in cells for fault in cell.lossy_faults)
     limited = any(cell.may_overflow and not cell.skips_idle_time for cell in cells)
@@ -587,15 +589,15 @@ def _other_losses(cells: Sequence[Conditions], *, name_faults: bool = True) -> l
 def _only_delays(fault: Fault) -> bool:
     """Returns whether a fault is of the kind `weather` (link conditions that change over time) and
     loses no packet."""
-    return bool(fault.profile) and not _weather_has(fault, "loses", "overflows")
+    return bool(fault.profile) and not _has_weather_effect(fault, "loses", "overflows")
 
 
-def _weather_has(fault: Fault, *effects: Effect) -> bool:
+def _has_weather_effect(fault: Fault, *effects: Effect) -> bool:
     names = _effects.fields(*effects)
     return any(value for row in fault.profile or () for name, value in row.fields if name in names)
 
 
-def _fault_fields(cell: Conditions) -> Iterator[tuple[str, Any]]:
+def _list_fault_fields(cell: Conditions) -> Iterator[tuple[str, Any]]:
     """Yields the name and value of each field of the faults. Several faults of one kind are
     numbered from 1. `dead_ratio` stands for all fields of its fault."""
     if cell.dead_ratio is not None:
@@ -615,9 +617,9 @@ def _normalise_value(value: Any) -> Any:
     if isinstance(value, list | tuple):
         value = json.dumps(value, default=repr, separators=(",", ":"))
     if isinstance(value, str) and len(value) > _MAX_VALUE_CHARS:
-        return f"{value[: _MAX_VALUE_CHARS // 2]}... {_digest(value)}"
+        return f"{value[: _MAX_VALUE_CHARS // 2]}... {_make_digest(value)}"
     return value
 
 
-def _digest(text: str) -> str:
+def _make_digest(text: str) -> str:
     return f"#{hashlib.sha256(text.encode()).hexdigest()[:6]}"

@@ -21,8 +21,8 @@ from testbed.records.tables import RunTables
 
 
 def kills(tables: RunTables) -> dict[int, tuple[int, tuple[int, ...]]]:
-    """The time of the first kill of each run, in nanoseconds from its start, and the nodes that it
-    hit."""
+    """Returns the time of the first kill of each run, in nanoseconds from its start, and the nodes
+    that it hit."""
     victims = {}
     for timeline in tables.manifest.get("timelines", ()):
         steps = [s for s in timeline.get("played") or timeline["steps"] if s["do"] == "kill"]
@@ -34,7 +34,7 @@ def kills(tables: RunTables) -> dict[int, tuple[int, tuple[int, ...]]]:
 
 
 def of_source(tables: RunTables, runs: pd.DataFrame) -> pd.Series[bool]:
-    """Whether the faults of each of these runs kill its source, not only nodes after it."""
+    """Returns whether the faults of each of these runs kill its source, not only nodes after it."""
     hit = {
         cell: any(fault.kind == "kill" and fault.nodes == "source" for fault in its)
         for cell, its in faults.by_cell(tables).items()
@@ -43,14 +43,15 @@ def of_source(tables: RunTables, runs: pd.DataFrame) -> pd.Series[bool]:
 
 
 def sent_before(tables: RunTables) -> pd.DataFrame:
-    """`streams.multicasts` that were sent before the first kill of their run, if there was one."""
+    """Returns the multicasts of streams that were sent before the first kill of their run, or in a
+    run without one."""
     sent = streams.multicasts(tables)
     at = {run: at_ns for run, (at_ns, _) in kills(tables).items()}
     return sent[sent["sent_ns"] < sent["run"].map(at).fillna(math.inf)]
 
 
 def before(tables: RunTables, frame: pd.DataFrame) -> pd.DataFrame:
-    """The rows of a frame that belong to multicasts sent before the first kill."""
+    """Returns the rows of a frame that belong to multicasts sent before the first kill."""
     if streams.streams(tables).empty:
         return frame.iloc[:0]
     names = pd.MultiIndex.from_frame(sent_before(tables)[streams.NAME].astype("int64"))
@@ -59,7 +60,8 @@ def before(tables: RunTables, frame: pd.DataFrame) -> pd.DataFrame:
 
 
 def mended(tables: RunTables) -> dict[int, float]:
-    """When a node first asked another to be its parent after the kill; infinite if none did."""
+    """Returns, by run, the time in ns at which a node first asked another to be its parent after
+    the kill; infinite if none did."""
     at = {run: at_ns for run, (at_ns, _) in kills(tables).items()}
     events = tables.events
     asked = events[
@@ -72,7 +74,8 @@ def mended(tables: RunTables) -> dict[int, float]:
 
 
 def trees(tables: RunTables) -> pd.DataFrame:
-    """A row for each run of a K-ary tree with a kill: run, below, cut, wrong, multicasts, until_s.
+    """Returns a row for each run of a K-ary tree with a kill: run, below, cut, wrong, multicasts,
+    until_s.
 
     `below` counts the nodes below the victims, and `cut` the nodes that were cut off. `wrong`
     counts nodes that are in only one of these two sets, and nodes that never get a multicast which
@@ -89,11 +92,13 @@ def trees(tables: RunTables) -> pd.DataFrame:
         if run["run"] in killed and options.get("tree") == "kary" and len(multicasts):
             own = pairs[pairs["run"] == run["run"]]
             when = killed[run["run"]], until[run["run"]]
-            rows.append({"run": run["run"], **_tree(run, options["k"], multicasts, own, *when)})
+            rows.append(
+                {"run": run["run"], **_measure_tree_cut(run, options["k"], multicasts, own, *when)}
+            )
     return pd.DataFrame(rows, columns=["run", "below", "cut", "wrong", "multicasts", "until_s"])
 
 
-def _tree(
+def _measure_tree_cut(
     run: pd.Series[Any],
     arity: int,
     sent: pd.DataFrame,
@@ -121,7 +126,7 @@ def _tree(
 
 
 def below_victims(nodes: int, arity: int, origin: int, victims: tuple[int, ...]) -> set[int]:
-    """The nodes below the victims in the tree of an origin, without the victims."""
+    """Returns the nodes below the victims in the tree of an origin, without the victims."""
     subtree = {
         (origin + place) % nodes
         for victim in victims

@@ -14,26 +14,32 @@ KNOWN = {field.name for field in fields(Fault)}
 
 
 def by_cell(tables: RunTables) -> dict[int, tuple[Fault, ...]]:
-    """The faults of each cell of the manifest; their `source` is filled in."""
+    """Returns the faults of each cell of the manifest; their `source` is filled in."""
     cells = tables.manifest.get("experiment", {}).get("cells", ())
     return {cell["index"]: of_cell(cell) for cell in cells}
 
 
 def of_cell(cell: Mapping[str, Any]) -> tuple[Fault, ...]:
-    """The faults of one cell of a manifest."""
-    return tuple(map(_fault, cell.get("faults", ())))
+    """Returns the faults of one cell of a manifest."""
+    return tuple(map(_parse_fault, cell.get("faults", ())))
 
 
-def _fault(stored: Mapping[str, Any]) -> Fault:
+def _parse_fault(stored: Mapping[str, Any]) -> Fault:
     values = {name: value for name, value in stored.items() if name in KNOWN}
     if rows := values.get("profile"):  # the added loss is a setting of the cell, not of the fault
         values["profile"] = [{k: v for k, v in row.items() if k != "added_loss"} for row in rows]
-    lists = {name: _tuples(value) for name, value in values.items() if isinstance(value, list)}
+    lists = {
+        name: _convert_lists_to_tuples(value)
+        for name, value in values.items()
+        if isinstance(value, list)
+    }
     if rows := values.get("profile"):
-        lists["profile"] = tuple(Row(r["time_s"], r["link"], _tuples(r["fields"])) for r in rows)
+        lists["profile"] = tuple(
+            Row(r["time_s"], r["link"], _convert_lists_to_tuples(r["fields"])) for r in rows
+        )
     fault = Fault(**{**values, **lists})
     return replace(fault, source=fault.policy)
 
 
-def _tuples(value: Any) -> Any:
-    return tuple(map(_tuples, value)) if isinstance(value, list) else value
+def _convert_lists_to_tuples(value: Any) -> Any:
+    return tuple(map(_convert_lists_to_tuples, value)) if isinstance(value, list) else value

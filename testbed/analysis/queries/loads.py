@@ -67,34 +67,37 @@ class CellLoad:
     """For a program: the packets until its traffic was idle again, less the idle ones."""
 
     def names(self, column: str) -> list[str]:
-        """A text for each place."""
+        """Returns the text in a column for each router or link."""
         return list(self.table[column].array[self.rows[0]])
 
     def values(self, column: str) -> Floats:
-        """A number for each measurement and place."""
+        """Returns the numbers in a column, for each measurement and each router or link."""
         numbers: Floats = self.table[column].to_numpy()[self.rows].astype(float)
         return numbers * self.carried if column in AMOUNTS else numbers
 
     def backlog_bytes(self) -> Floats:
-        """For each place, the bytes a run that still waited at the end."""
+        """Returns, for each router or link, the mean bytes of a run that still waited at the
+        end."""
         waiting = self.table["bytes"].to_numpy()[self.rows] - self.values("bytes")
         means: Floats = waiting.sum(axis=0) / self.runs
         return means
 
-    def _cost(self, column: str) -> Floats:
+    def _get_cost_counts(self, column: str) -> Floats:
         return self.added if column == "packets" and self.added is not None else self.values(column)
 
     def per_multicast(self, column: str) -> Floats:
-        """The cost of each multicast. NaN if none was sent, and in saturated runs."""
-        return self._cost(column) / np.where(self.multicasts, self.multicasts, np.nan)
+        """Returns the counts of a column for each multicast. NaN if none was sent, and in saturated
+        runs."""
+        return self._get_cost_counts(column) / np.where(self.multicasts, self.multicasts, np.nan)
 
     def per_round(self, column: str) -> Floats:
-        """`values` for each round and run. NaN outside the window."""
+        """Returns the counts of a column for each round and run. NaN outside the window."""
         rounds = np.maximum(self.values("rounds"), self.least_rounds) * self.measured
         return self.values(column) / np.where(rounds > 0, rounds, np.nan)
 
 
 def by_cell(tables: RunTables, kind: Kind) -> Iterator[CellLoad]:
+    """Yields the measurements of each cell, at its routers or on its links."""
     table = tables.routers if kind == "router" else tables.links
     if table.empty:
         return
@@ -105,32 +108,41 @@ def by_cell(tables: RunTables, kind: Kind) -> Iterator[CellLoad]:
     usable &= ~program_runs._tails(tables).to_numpy()
     ends = np.searchsorted(batch, table["batch"].to_numpy(int)) + table["part"].to_numpy(int)
     measured, starts, sizes = np.unique(ends, return_index=True, return_counts=True)
-    least = _single_runs.least_rounds(tables)
+    least = _single_runs.compute_min_rounds(tables)
     for number in np.unique(cell[measured[usable[measured]]]):
         in_cell = (cell[measured] == number) & usable[measured]
         rows, batches = starts[in_cell, None] + np.arange(sizes[in_cell][0]), measured[in_cell]
         counted = dict(zip(batch[batches], runs[batches], strict=True))
         load = CellLoad(int(number), table, rows, batches, int(sum(counted.values())))
-        load = replace(load, measured=_measured(tables, load), multicasts=_sent(tables, load))
+        load = replace(
+            load,
+            measured=_compute_window_shares(tables, load),
+            multicasts=_count_multicasts(tables, load),
+        )
         load = replace(load, least_rounds=least[batches, None])
-        load = replace(load, added=_added(tables, load, ends))
-        yield replace(load, carried=_carried(tables, load)) if kind == "link" else load
+        load = replace(load, added=_compute_added_packets(tables, load, ends))
+        yield (
+            replace(load, carried=_compute_carried_shares(tables, load)) if kind == "link" else load
+        )
 
 
-def _added(tables: RunTables, load: CellLoad, ends: npt.NDArray[np.intp]) -> Floats | None:
-    """None unless the cell's batches have tails. `ends` has the row of `batches` for each row of
-    the load's table."""
+def _compute_added_packets(
+    tables: RunTables, load: CellLoad, ends: npt.NDArray[np.intp]
+) -> Floats | None:
+    """Returns the packets that a program's multicasts add to its idle traffic; None unless the
+    cell's batches have tails. `ends` has the row of `batches` for each row of the load's table."""
     own = tables.batches["cell"].to_numpy() == load.cell
     if not program_runs._tails(tables).to_numpy()[own].any():
         return None
     counts = np.zeros((len(own), load.rows.shape[1]))
-    for row in (*np.flatnonzero(own), *_added_load.idle_rows(tables, load.cell)):
+    for row in (*np.flatnonzero(own), *_added_load.find_idle_rows(tables, load.cell)):
         counts[row] = load.table["packets"].to_numpy()[ends == row]
     return _added_load.subtract_idle_traffic(tables, load.cell, counts).packets
 
 
-def _measured(tables: RunTables, load: CellLoad) -> Floats:
-    """A measurement has the rows of its batch since the measurement before."""
+def _compute_window_shares(tables: RunTables, load: CellLoad) -> Floats:
+    """Returns the share of each measurement that lies in the window for rates. A measurement covers
+    the rows of its batch since the previous one."""
     batch, inside = tables.batches["batch"].to_numpy(int), outcomes.measured(tables).to_numpy()
     ends = load.batches + 1
     starts = np.maximum(np.append(0, ends[:-1]), np.searchsorted(batch, batch[load.batches]))
@@ -139,13 +151,14 @@ def _measured(tables: RunTables, load: CellLoad) -> Floats:
     return shares[:, None]
 
 
-def _sent(tables: RunTables, load: CellLoad) -> Floats:
+def _count_multicasts(tables: RunTables, load: CellLoad) -> Floats:
     sent = np.asarray(outcomes.multicasts_by_batch(tables), np.float64)
     return sent[load.batches, None]
 
 
-def _carried(tables: RunTables, load: CellLoad) -> Floats | float:
-    """The counters of a link are in front of its queue."""
+def _compute_carried_shares(tables: RunTables, load: CellLoad) -> Floats | float:
+    """Returns the share of the counted packets that each link had the time to carry. The counters
+    of a link are in front of its queue."""
     cell = cell_conditions.of(tables)[load.cell]
     if not _backlog.has_fixed_rates(cell):
         return 1.0
@@ -159,14 +172,14 @@ def _carried(tables: RunTables, load: CellLoad) -> Floats | float:
 
 
 def routers(tables: RunTables) -> pd.DataFrame:
-    """A row for each cell and router: its mean rates, and the sums of `AMOUNTS`."""
-    return _means(tables, "router")
+    """Returns a row for each cell and router: its mean rates, and the sums of `AMOUNTS`."""
+    return _tabulate_mean_loads(tables, "router")
 
 
 def links(tables: RunTables) -> pd.DataFrame:
-    """A row for each cell and each direction of a link between routers: its mean rates, and the
-    sums of `AMOUNTS`."""
-    return _means(tables, "link")
+    """Returns a row for each cell and each direction of a link between routers: its mean rates, and
+    the sums of `AMOUNTS`."""
+    return _tabulate_mean_loads(tables, "link")
 
 
 def access_links(tables: RunTables) -> pd.DataFrame:
@@ -185,13 +198,15 @@ def access_links(tables: RunTables) -> pd.DataFrame:
     events = events.loc[moved & (events["time_ns"] >= 0), ["run", "host", "event", "type", "bytes"]]
     cells = {cell["index"]: cell for cell in tables.manifest["experiment"]["cells"]}
     frames = [
-        _access(tables, cells[cell], cell_runs, events[events["run"].isin(cell_runs["run"])])
+        _tabulate_cell_access_links(
+            tables, cells[cell], cell_runs, events[events["run"].isin(cell_runs["run"])]
+        )
         for cell, cell_runs in runs.groupby("cell")
     ]
     return pd.concat(frames, ignore_index=True)
 
 
-def _access(
+def _tabulate_cell_access_links(
     tables: RunTables, cell: Mapping[str, Any], runs: pd.DataFrame, events: pd.DataFrame
 ) -> pd.DataFrame:
     graph = networks.graph(cell)
@@ -202,9 +217,9 @@ def _access(
     ]
     frame = pd.DataFrame(names, columns=_NAMES["link"])
     if cell_conditions.of(tables)[cell["index"]].over_tcp:
-        frame = frame.join(_tcp_counts.access_links(tables, runs["run"], graph.nodes))
+        frame = frame.join(_tcp_counts.sum_access_link_traffic(tables, runs["run"], graph.nodes))
     else:
-        frame = frame.join(_access_datagrams(tables, runs, events, graph.nodes))
+        frame = frame.join(_sum_access_datagrams(tables, runs, events, graph.nodes))
     run_outcomes = outcomes.by_run(tables).loc[runs["run"]]
     fixed = run_outcomes["ended"] == outcomes.FIXED
     # The traces of a saturated run include its warm-up.
@@ -220,16 +235,17 @@ def _access(
     return frame[links(tables).columns]
 
 
-def _access_datagrams(
+def _sum_access_datagrams(
     tables: RunTables, runs: pd.DataFrame, events: pd.DataFrame, hosts: int
 ) -> pd.DataFrame:
-    """The sums of some runs. Each host has a row for its way out, and then one for its way in."""
+    """Returns the packets and bytes on the hosts' links, summed over some runs. Each host has a row
+    for its way out, and then one for its way in."""
     frame = pd.DataFrame(index=range(2 * hosts))
     rows = 2 * events["host"].to_numpy(int) + (events["event"] != "send").to_numpy()
     packets = np.ceil(events["bytes"].to_numpy(float) / MAX_DATAGRAM)
     size = events["bytes"].to_numpy(float) + IP_AND_UDP_BYTES * packets
     data = streams.carry_data(tables, events["type"])
-    waiting = _backlog.by_host(tables)
+    waiting = _backlog.compute_host_backlogs(tables)
     waiting = waiting[waiting["run"].isin(runs["run"])]
     for unit, amounts in (("packets", packets), ("bytes", size)):
         handed = np.bincount(rows, amounts, len(frame))
@@ -242,7 +258,7 @@ def _access_datagrams(
 
 
 @cached_frame
-def _means(tables: RunTables, kind: Kind) -> pd.DataFrame:
+def _tabulate_mean_loads(tables: RunTables, kind: Kind) -> pd.DataFrame:
     cells = tables.runs.drop_duplicates("cell").set_index("cell")
     columns = ["cell", "protocol", "nodes", *_NAMES[kind], *_RATES, *AMOUNTS, *_LATER]
     frames = []
@@ -250,10 +266,10 @@ def _means(tables: RunTables, kind: Kind) -> pd.DataFrame:
         values = [
             *(load.cell, cells["protocol"][load.cell], cells["nodes"][load.cell]),
             *map(load.names, _NAMES[kind]),
-            *(_mean(load.per_round(name)) for name in ("packets", "bytes")),
+            *(_average_rates(load.per_round(name)) for name in ("packets", "bytes")),
             load.values("packets").sum(axis=0) / load.runs,
             *(load.values(name).sum(axis=0) for name in AMOUNTS),
-            load._cost("packets").sum(axis=0) / (np.sum(load.multicasts) or np.nan),
+            load._get_cost_counts("packets").sum(axis=0) / (np.sum(load.multicasts) or np.nan),
             load.backlog_bytes(),
         ]
         frames.append(pd.DataFrame(dict(zip(columns, values, strict=True))))
@@ -262,7 +278,8 @@ def _means(tables: RunTables, kind: Kind) -> pd.DataFrame:
 
 @cached_frame
 def busiest(tables: RunTables, kind: Kind) -> pd.DataFrame:
-    """By cell, the router or link with the highest mean load. A link has both its directions.
+    """Returns, by cell, the router or link with the highest mean load. A link has both its
+    directions.
 
     `among` is the number of routers or links. `rates` has the packets a round of each measurement,
     by its row of `batches`, and `per_multicast` its packets a multicast.
@@ -274,13 +291,13 @@ def busiest(tables: RunTables, kind: Kind) -> pd.DataFrame:
             each.reshape(len(each), -1, step).sum(axis=2)
             for each in (f("packets") for f in (load.per_round, load.values, load.per_multicast))
         )
-        means, sums = _mean(rates), packets.sum(axis=0)
+        means, sums = _average_rates(rates), packets.sum(axis=0)
         most = int(np.argmax(sums if np.isnan(means).any() else means))
         rows[load.cell] = [
             *(load.table[name].array[load.rows[0, most * step]] for name in (kind, "label")),
             *(means[most], sums[most] / load.runs, len(sums)),
             dict(zip(load.batches, rates[:, most], strict=True)),
-            np.sum(load._cost("packets")[:, most * step : (most + 1) * step])
+            np.sum(load._get_cost_counts("packets")[:, most * step : (most + 1) * step])
             / (np.sum(load.multicasts) or np.nan),
             dict(zip(load.batches, costs[:, most], strict=True)),
         ]
@@ -289,8 +306,8 @@ def busiest(tables: RunTables, kind: Kind) -> pd.DataFrame:
     return pd.DataFrame([*rows.values()], pd.Index([*rows], name="cell"), columns)
 
 
-def _mean(rates: Floats) -> Floats:
-    """The mean at each place, over the measurements that took time."""
+def _average_rates(rates: Floats) -> Floats:
+    """Returns the mean rate of each router or link, over the measurements that took time."""
     timed = rates[~np.isnan(rates).any(axis=1)]
     means: Floats = (timed if len(timed) else rates).mean(axis=0)
     return means

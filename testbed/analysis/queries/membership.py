@@ -78,7 +78,10 @@ def _list_steps(
         return [(float(step["at_ns"]), step) for step in played]
     # In virtual time, the planned steps took place until the run ended.
     end_ns = 1e9 * _get_length_s(tables, run) + 1
-    planned = ((1e9 * _played_faults.time_s(tables, run, step), step) for step in timeline["steps"])
+    planned = (
+        (1e9 * _played_faults.compute_step_time_s(tables, run, step), step)
+        for step in timeline["steps"]
+    )
     return sorted((pair for pair in planned if pair[0] <= end_ns), key=lambda pair: pair[0])
 
 
@@ -128,7 +131,7 @@ def opinions(tables: RunTables, name: str) -> pd.DataFrame:
 
 
 def reports_membership(tables: RunTables) -> pd.Series[bool]:
-    """For each run, whether its nodes report who is in the group."""
+    """Returns, for each run, whether its nodes report who is in the group."""
     return (
         _find_reporting_runs(tables, FAILED)
         | _find_reporting_runs(tables, LEFT)
@@ -137,19 +140,20 @@ def reports_membership(tables: RunTables) -> pd.Series[bool]:
 
 
 def has_reporters(tables: RunTables) -> bool:
-    """Whether the nodes of any run report who is in the group."""
+    """Returns whether the nodes of any run report who is in the group."""
     return any(_find_reporting_protocols(tables, name) for name in CAUSES)
 
 
 def _find_reporting_runs(tables: RunTables, name: str) -> pd.Series[bool]:
-    """For each run, whether its nodes would write notes of that name. A run without such a note
-    then counts 0, and is not missing."""
+    """Returns, for each run, whether its nodes would write notes of that name. A run without such a
+    note then counts 0, and is not missing."""
     return of_run(tables, "protocol").isin(_find_reporting_protocols(tables, name))
 
 
 def _find_reporting_protocols(tables: RunTables, name: str) -> set[str]:
-    """The protocols and programs that write notes of that name, by their declaration or by a note
-    in any of their runs. A program with patterns only writes the notes that it has patterns for."""
+    """Returns the protocols and programs that write notes of that name, by their declaration or by
+    a note in any of their runs. A program with patterns only writes the notes that it has patterns
+    for."""
     writers = _list_written_notes(tables)
     detectors = {
         *tables.manifest.get("failure_detectors", _RELEASED_DETECTORS),
@@ -169,7 +173,7 @@ def _find_reporting_protocols(tables: RunTables, name: str) -> set[str]:
 
 @cached_frame
 def _list_written_notes(tables: RunTables) -> pd.DataFrame:
-    """Columns protocol, note: the kinds of notes about members that each protocol has written."""
+    """Returns a row (`protocol`, `note`) for each kind of membership note that a protocol wrote."""
     protocols = of_run(tables, "protocol")
     rows = [
         (protocol, name)
@@ -197,8 +201,8 @@ class Detection(NamedTuple):
 
 @cached_frame
 def detections(tables: RunTables, name: str) -> pd.DataFrame:
-    """A row with the fields of `Detection` for each death, goodbye or return, by the kind of note
-    that reports it. Empty if no run has one.
+    """Returns a row with the fields of `Detection` for each death, goodbye or return, by the kind
+    of note that reports it. Empty if no run has one.
 
     A node that is away itself counts only if it reported the event before it went.
     """
@@ -207,7 +211,8 @@ def detections(tables: RunTables, name: str) -> pd.DataFrame:
 
 @cached_frame
 def _tabulate_pause_detections(tables: RunTables) -> pd.DataFrame:
-    """`detections` for pauses. Runs with slow nodes have none."""
+    """Returns a row with the fields of `Detection` for each pause. Runs with slow nodes have
+    none."""
     slow_cells = [
         cell
         for cell, cell_faults in faults.by_cell(tables).items()
@@ -346,10 +351,9 @@ class _RunHistory:
 
 
 def seconds_until_all_say(tables: RunTables, name: str) -> pd.Series[float]:
-    """Seconds from a node's death, goodbye or return until all nodes that should know have reported
-    it. This is the mean over the events of a run. It is infinite if a node never reports one, and
-    NaN if there are no events or the nodes write no such notes.
-    """
+    """Returns the seconds from a node's death, goodbye or return until all nodes that should know
+    have reported it. This is the mean over the events of a run. It is infinite if a node never
+    reports one, and NaN if there are no events or the nodes write no such notes."""
     reporting = _find_reporting_runs(tables, name)
     if not reporting.any():
         return reporting.where(reporting).astype(float)
@@ -361,8 +365,8 @@ def seconds_until_all_say(tables: RunTables, name: str) -> pd.Series[float]:
 
 @cached_frame
 def seconds_waited(tables: RunTables, name: str) -> pd.Series[float]:
-    """For the runs that ended while reports could still come: `seconds_until_all_say`, if these
-    reports had come at the end."""
+    """Returns a lower bound on the seconds until all nodes report, for the runs that ended while
+    reports could still come. Missing reports count as if they had come at the end."""
     if not _find_reporting_runs(tables, name).any():
         return pd.Series(dtype=float)
     events = detections(tables, name).astype({"seconds": float, "waited_s": float})
@@ -372,8 +376,9 @@ def seconds_waited(tables: RunTables, name: str) -> pd.Series[float]:
 
 
 def notices(tables: RunTables, *, pauses: bool = False) -> pd.DataFrame:
-    """For each run, how its deaths or `pauses` were detected: the `share` of the nodes that
-    reported one, and the mean times to the first report (`first_s`) and to the last (`seconds`)."""
+    """Returns, for each run, how its deaths or `pauses` were detected: the `share` of the nodes
+    that reported one, and the mean times to the first report (`first_s`) and to the last
+    (`seconds`)."""
     reporting = _find_reporting_runs(tables, FAILED)
     detected = pd.DataFrame(columns=Detection._fields)
     if reporting.any():
@@ -386,15 +391,16 @@ def notices(tables: RunTables, *, pauses: bool = False) -> pd.DataFrame:
 
 
 def false_convictions(tables: RunTables, from_ns: float = -math.inf) -> pd.Series[float]:
-    """How often a correct node takes another for dead that it can reach, or that has said goodbye.
-    NaN if the nodes report no failures. Reports before `from_ns` are left out."""
+    """Counts, by run, how often a correct node reports the failure of a node that it can reach, or
+    that has said goodbye. NaN if the nodes report no failures. Reports before `from_ns` are left
+    out."""
     return _count_convictions(tables, "false", from_ns)
 
 
 def _count_convictions(
     tables: RunTables, kind: str, from_ns: float = -math.inf
 ) -> pd.Series[float]:
-    """The number of failure reports of one class, by run."""
+    """Returns the number of failure reports of one class, by run."""
     reporting = _find_reporting_runs(tables, FAILED)
     if not reporting.any():
         return reporting.where(reporting).astype(float)
@@ -405,7 +411,8 @@ def _count_convictions(
 
 
 def count_convictions_during(tables: RunTables, kind: str) -> pd.Series[float]:
-    """The number of "true" or "pause" reports by run; NaN in cells without such an absence."""
+    """Returns the number of "true" or "pause" reports by run; NaN in cells without such an
+    absence."""
     runs = {
         absence.run for absence in away(tables, overlapping=True) if absence.how in _CLASSES[kind]
     }
@@ -415,7 +422,7 @@ def count_convictions_during(tables: RunTables, kind: str) -> pd.Series[float]:
 
 @cached_frame
 def _classify_convictions(tables: RunTables) -> pd.DataFrame:
-    """The failure reports, with their class in the column `kind`."""
+    """Returns the failure reports, with their class in the column `kind`."""
     reports = opinions(tables, FAILED)
     run, host, other, time_ns = (reports[c].to_numpy() for c in ("run", "host", "other", "time_ns"))
     kinds = np.full(len(reports), "false", object)
@@ -436,7 +443,8 @@ def _classify_convictions(tables: RunTables) -> pd.DataFrame:
 
 @cached_frame
 def sum_host_seconds(tables: RunTables) -> pd.DataFrame:
-    """By run, the time for which nodes were running, summed over `all` and the `correct` nodes."""
+    """Returns, by run, the time for which nodes were running, summed over `all` and the `correct`
+    nodes."""
     length_s = (of_run(tables, "stop_ns") - of_run(tables, "start_ns")).astype(float) / 1e9
     everyone, correct = ((length_s * of_run(tables, n)).to_dict() for n in ("nodes", "survivors"))
     faulty, ends_s = tables.runs.set_index("run")["faulty"].to_dict(), length_s.to_dict()
@@ -453,8 +461,8 @@ def sum_host_seconds(tables: RunTables) -> pd.DataFrame:
 
 
 def reachable(tables: RunTables) -> pd.DataFrame:
-    """Columns run, origin, sequence, host: each multicast with each correct node that was up, and
-    that its source could reach, when it was sent."""
+    """Returns each multicast with each correct node that was up and reachable from its source when
+    it was sent, as columns run, origin, sequence and host."""
     sent = streams.multicasts(tables).merge(tables.runs[["run", "nodes"]], on="run")
     sent["host"] = sent["nodes"].map(lambda nodes: range(int(nodes)))
     pairs = of_correct(tables, sent.drop(columns="nodes").explode("host").astype("int64"))
@@ -478,7 +486,8 @@ class Belief(NamedTuple):
 
 
 def beliefs(tables: RunTables, run: int) -> list[Belief]:
-    """Who takes whom for dead in one run, and when. A node that dies forgets what it believed."""
+    """Returns the intervals of one run in which a node takes another one for dead. A node that dies
+    forgets what it believed."""
     end_s = _get_length_s(tables, run)
     changes = []  # time, position in the trace, whether it is a conviction, host, other
     for name in (FAILED, LEFT, JOINED):
@@ -511,7 +520,7 @@ def _get_length_s(tables: RunTables, run: int) -> float:
 
 
 def absences(tables: RunTables, run: int) -> list[Belief]:
-    """Who really could not reach whom in one run, in the same form as `beliefs`."""
+    """Returns the intervals of one run in which a node really could not reach another one."""
     end_s = _get_length_s(tables, run)
     everyone = frozenset(range(int(tables.runs.set_index("run")["nodes"][run])))
     return [

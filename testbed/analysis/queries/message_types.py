@@ -12,7 +12,7 @@ from testbed.records.tables import RunTables
 
 
 def numbers(tables: RunTables, *kinds: type[Message]) -> list[int]:
-    """The type numbers of messages with these names; empty if no protocol of the runs sends
+    """Returns the type numbers of messages with these names; empty if no protocol of the runs sends
     them."""
     names = {kind.__name__ for kind in kinds}
     known = tables.manifest.get("message_types", {})
@@ -20,5 +20,5 @@ def numbers(tables: RunTables, *kinds: type[Message]) -> list[int]:
 
 
 def known(kind: type[Message]) -> Callable[[RunTables], bool]:
-    """A condition: whether a protocol of the runs sends messages of this name."""
+    """Returns a predicate on tables: whether a protocol of the runs sends messages of this name."""
     return lambda tables: bool(numbers(tables, kind))

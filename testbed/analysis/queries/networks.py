@@ -24,7 +24,8 @@ UNIMPAIRED = {
 
 
 def graph(cell: Mapping[str, Any]) -> Graph:
-    """Raises `GraphError` for a topology that is not known here."""
+    """Builds the network of a manifest's cell. Raises `GraphError` for a topology that is not known
+    here."""
     if network := cell.get("network"):
         return manifest_json.from_text(network)
     own: Mapping[str, Any] = cell["parameters"]
@@ -35,13 +36,13 @@ def graph(cell: Mapping[str, Any]) -> Graph:
 
 
 def impairment_rule(cell: Mapping[str, Any]) -> int:
-    """The rule under which a cell ran. Version 2 is as old as the setting `max_horizon_rounds`,
-    and older than the manifest's field for the version."""
+    """Returns the version of the rule for impairments under which a cell ran. Version 2 is as old
+    as the setting `max_horizon_rounds`, and older than the manifest's field for the version."""
     return int(cell.get("impairment_rule", 2 if "max_horizon_rounds" in cell.get("run", ()) else 1))
 
 
 def path_loss(cell: Mapping[str, Any]) -> tuple[float, float] | None:
-    """The smallest and the largest loss on the way between two hosts.
+    """Returns the smallest and the largest loss on the way between two hosts.
 
     None if every path has the cell's `loss_ratio`. The group may then be too large for a network.
     """
@@ -52,7 +53,7 @@ def path_loss(cell: Mapping[str, Any]) -> tuple[float, float] | None:
 
 
 def has_plain_links(parameters: Mapping[str, Any], network: str) -> bool:
-    """Whether `loss_ratio`, on the way into each host, is the only impairment."""
+    """Returns whether `loss_ratio`, on the way into each host, is the only impairment."""
     usual = (parameters.get(name, default) == default for name, default in UNIMPAIRED.items())
     return (
         not network and all(usual) and not any(map(impairs_level, parameters, parameters.values()))
@@ -60,17 +61,19 @@ def has_plain_links(parameters: Mapping[str, Any], network: str) -> bool:
 
 
 def loss_range(network: Graph) -> tuple[float, float]:
-    """The smallest and the largest loss between two hosts."""
+    """Returns the smallest and the largest loss between two hosts."""
     return over_paths(network, LOSS_RATIO)
 
 
 def delay_range_ms(network: Graph) -> tuple[float, float]:
-    """The shortest and the longest delay between two hosts, if each link adds its jitter once."""
+    """Returns the shortest and the longest delay between two hosts, if each link adds its jitter
+    once."""
     return over_paths(network, DELAY_MS._replace(of_link=_effects.delay_ms))
 
 
 def reaching_core(network: Graph) -> tuple[float, ...]:
-    """For each subnet, the share of its packets for other subnets that gets to the core router.
+    """Returns, for each subnet, the share of its packets for other subnets that gets to the core
+    router.
 
     All such packets must pass one core router. Two links that lose 10% each: 0.81.
     """

@@ -15,12 +15,12 @@ COLUMNS = ("sequence", "peer", "origin", "parent", "round")
 
 
 def has_notes(tables: RunTables) -> bool:
-    """Whether any node wrote a note."""
+    """Returns whether any node wrote a note."""
     return bool((tables.events["event"] == "note").any())
 
 
 def named(events: pd.DataFrame, name: str) -> pd.DataFrame:
-    """The rows of `events` that are notes of that name. A name has at most 20 bytes."""
+    """Returns the rows of `events` that are notes of that name. A name has at most 20 bytes."""
     rows = np.flatnonzero(events["event"] == "note")
     for column, value in fields(name).items() if len(rows) else ():
         rows = rows[events[column].to_numpy()[rows] == value]
@@ -28,22 +28,22 @@ def named(events: pd.DataFrame, name: str) -> pd.DataFrame:
 
 
 def fields(name: str) -> dict[str, int]:
-    """The value in each of the `COLUMNS` for a note of that name."""
+    """Returns the value in each of the `COLUMNS` for a note of that name."""
     return dict(zip(COLUMNS, OVER.unpack(name.encode().ljust(OVER.size, b"\0")), strict=True))
 
 
 def mean(tables: RunTables, name: str) -> pd.Series[float]:
-    """The mean value of the notes of that name in each run; NaN if a run has none."""
-    means = _values(tables, name).groupby("run")["value"].mean()
+    """Returns the mean value of the notes of that name in each run; NaN if a run has none."""
+    means = _select_note_values(tables, name).groupby("run")["value"].mean()
     return means.reindex(tables.runs["run"]).astype(float)
 
 
 def total(tables: RunTables, name: str) -> pd.Series[float]:
-    """The sum of the notes of that name in each run; 0 if a run has none."""
-    totals = _values(tables, name).groupby("run")["value"].sum()
+    """Returns the sum of the notes of that name in each run; 0 if a run has none."""
+    totals = _select_note_values(tables, name).groupby("run")["value"].sum()
     return totals.reindex(tables.runs["run"], fill_value=0).astype(float)
 
 
-def _values(tables: RunTables, name: str) -> pd.DataFrame:
+def _select_note_values(tables: RunTables, name: str) -> pd.DataFrame:
     # Tables without notes need not have these columns.
     return named(tables.events, name).reindex(columns=["run", "value"])

@@ -109,7 +109,7 @@ def by_run(tables: RunTables) -> pd.DataFrame:
 def late_faults(tables: RunTables) -> pd.DataFrame:
     """Returns a row (`run`, `fault`, `when`) for each kind of fault that began too late to affect a
     run. The values of `when` are the keys of `late_faults` in docs/reference/json.md."""
-    return pd.DataFrame(_played_faults.late(tables), columns=["run", "fault", "when"])
+    return pd.DataFrame(_played_faults.find_late_faults(tables), columns=["run", "fault", "when"])
 
 
 def has_multicast(tables: RunTables) -> pd.Series[bool]:
@@ -150,7 +150,7 @@ def measured(tables: RunTables) -> pd.Series[bool]:
 @cached_frame
 def watched_rounds(tables: RunTables) -> pd.Series[float]:
     """Returns the rounds for which each run went on after its last multicast was due."""
-    return (by_run(tables)["rounds"] - _sending_rounds(tables)).clip(lower=0)
+    return (by_run(tables)["rounds"] - _compute_sending_rounds(tables)).clip(lower=0)
 
 
 @cached_frame
@@ -164,7 +164,7 @@ def stalled_rounds(tables: RunTables) -> pd.Series[float]:
     events, runs = tables.events, by_run(tables)
     is_payload = (events["event"] == "send") & streams.with_data(tables, events)
     is_progress = is_payload | events["event"].isin(["multicast", "deliver"])
-    idle_rounds = runs["rounds"] - _last_event_round(tables, is_progress)
+    idle_rounds = runs["rounds"] - _find_last_round(tables, is_progress)
     delays_s = {
         index: (cell.longest_delay_ms + cell.run.check_ms) / 1e3
         for index, cell in cell_conditions.of(tables).items()
@@ -181,10 +181,10 @@ def ended_before_horizon(tables: RunTables) -> pd.Series[bool]:
 
 def _is_before_horizon(tables: RunTables, rounds: pd.Series[float]) -> pd.Series[bool]:
     horizons = {i: c.run.horizon_rounds for i, c in cell_conditions.of(tables).items()}
-    return rounds - _sending_rounds(tables) < of_run(tables, "cell").map(horizons) - 1e-6
+    return rounds - _compute_sending_rounds(tables) < of_run(tables, "cell").map(horizons) - 1e-6
 
 
-def _sending_rounds(tables: RunTables) -> pd.Series[float]:
+def _compute_sending_rounds(tables: RunTables) -> pd.Series[float]:
     sending_s = {i: c.run.sending_s() for i, c in cell_conditions.of(tables).items()}
     return (of_run(tables, "cell").map(sending_s) / of_run(tables, "round_s")).astype(float)
 
@@ -198,7 +198,7 @@ def _is_thin(tables: RunTables) -> bool:
 def _compute_outcomes(tables: RunTables) -> pd.DataFrame:
     nodes, correct = (of_run(tables, name).astype(float) for name in ("nodes", "survivors"))
     kind, is_thin = of_run(tables, "kind"), _is_thin(tables)
-    faults = _played_faults.by_run(tables)
+    faults = _played_faults.count_fault_effects(tables)
     multicasts, reached = _count_multicasts(tables), spread.reached(tables)
     cut_off = faults["cut_off"]
     if is_thin:
@@ -206,10 +206,10 @@ def _compute_outcomes(tables: RunTables) -> pd.DataFrame:
     elif streams.has_streams(tables):
         complete_hosts = streams.hosts_with_all(tables)
         reached = reached.where(kind != "stream", count_per_run(tables, complete_hosts["run"]))
-        cut_off = cut_off + _played_faults.cut_off_in_streams(tables, complete_hosts)
+        cut_off = cut_off + _played_faults.count_cut_off_in_streams(tables, complete_hosts)
     dead = nodes - correct - faults["cut_off"]
     missed = nodes - dead - cut_off - reached
-    rounds = _run_duration_rounds(tables)
+    rounds = _compute_duration_rounds(tables)
     has_missed_hosts = (missed > 0) & (multicasts > 0) & (kind != "saturated")
     died_out = (
         _has_died_out(tables, rounds) & has_missed_hosts
@@ -227,9 +227,9 @@ def _compute_outcomes(tables: RunTables) -> pd.DataFrame:
         "censored": has_missed_hosts & ~died_out,
         "died_out": died_out,
         "rounds": rounds,
-        "window_rounds": _rate_window_rounds(tables, rounds),
+        "window_rounds": _compute_rate_window(tables, rounds),
         "faults_unplayed": faults["unplayed"],
-        "backlog_bytes": _backlog.by_run(tables),
+        "backlog_bytes": _backlog.sum_backlog_bytes(tables),
     }
     return pd.DataFrame(counts, dtype=float)
 
@@ -251,7 +251,7 @@ def _count_multicasts(tables: RunTables) -> pd.Series[float]:
     )
 
 
-def _run_duration_ns(tables: RunTables) -> pd.Series[float]:
+def _compute_duration_ns(tables: RunTables) -> pd.Series[float]:
     """Returns the nanoseconds from the start of each run to its end."""
     length = (of_run(tables, "stop_ns") - of_run(tables, "start_ns")).astype(float)
     if length.all():
@@ -261,7 +261,7 @@ def _run_duration_ns(tables: RunTables) -> pd.Series[float]:
     return length.where(length > 0, last.astype(float).fillna(0))
 
 
-def _run_duration_rounds(tables: RunTables) -> pd.Series[float]:
+def _compute_duration_rounds(tables: RunTables) -> pd.Series[float]:
     """Returns the length of each run in rounds. The models of rounds have no clock, so their runs
     end when the last host is reached, or at the horizon."""
     conditions = cell_conditions.of(tables)
@@ -269,10 +269,10 @@ def _run_duration_rounds(tables: RunTables) -> pd.Series[float]:
         horizons = {index: cell.run.longest_rounds for index, cell in conditions.items()}
         rounds_to_all = of_run(tables, "rounds_to_all").astype(float)
         return rounds_to_all.where(rounds_to_all != math.inf, of_run(tables, "cell").map(horizons))
-    return _run_duration_ns(tables) / 1e9 / of_run(tables, "round_s").astype(float)
+    return _compute_duration_ns(tables) / 1e9 / of_run(tables, "round_s").astype(float)
 
 
-def _last_event_round(tables: RunTables, rows: pd.Series[bool]) -> pd.Series[float]:
+def _find_last_round(tables: RunTables, rows: pd.Series[bool]) -> pd.Series[float]:
     """Returns, for each run, the time in rounds of its last event among the selected `rows`; NaN if
     it has none."""
     events = tables.events.loc[rows, ["run", "time_ns"]]
@@ -280,7 +280,7 @@ def _last_event_round(tables: RunTables, rows: pd.Series[bool]) -> pd.Series[flo
     return last.astype(float) / 1e9 / of_run(tables, "round_s").astype(float)
 
 
-def _rate_window_rounds(tables: RunTables, rounds: pd.Series[float]) -> pd.Series[float]:
+def _compute_rate_window(tables: RunTables, rounds: pd.Series[float]) -> pd.Series[float]:
     """Returns the rounds over which the rates of each run are computed.
 
     That is 0 if a cell's runs last less than a round on average, except for external programs,
@@ -298,13 +298,15 @@ def _rate_window_rounds(tables: RunTables, rounds: pd.Series[float]) -> pd.Serie
     if not saturated.any():
         return rounds.where(has_rates, 0.0)
     warmup = cell.map({i: c.run.warmup_rounds for i, c in cell_conditions.of(tables).items()})
-    sending = _sending_by_cell(tables)
+    sending = _summarize_sending_by_cell(tables)
     end_round, pause = (cell.map(sending[name]) for name in ("last_round", "longest_pause"))
     active = (end_round - warmup).clip(lower=0).where(rounds - end_round >= 2 * pause + 0.9)
-    return rounds.where(has_rates, 0.0).where(~saturated, active.fillna(_batch_rounds(tables)))
+    return rounds.where(has_rates, 0.0).where(
+        ~saturated, active.fillna(_count_batch_rounds(tables))
+    )
 
 
-def _sending_by_cell(tables: RunTables) -> pd.DataFrame:
+def _summarize_sending_by_cell(tables: RunTables) -> pd.DataFrame:
     """Returns, by cell, the `last_round` in which a host of any run sent, and the `longest_pause`
     before it in whole rounds. A cell without a send has no row."""
     run, time_ns = events_of(tables, "send", "run", "time_ns")
@@ -317,7 +319,7 @@ def _sending_by_cell(tables: RunTables) -> pd.DataFrame:
     return pd.DataFrame.from_dict(found, "index", float, ["last_round", "longest_pause"])
 
 
-def _batch_rounds(tables: RunTables) -> pd.Series[float]:
+def _count_batch_rounds(tables: RunTables) -> pd.Series[float]:
     """Returns the number of measured rounds in the batch of each run. On hosts, a saturated cell
     has several batches."""
     each = tables.batches.groupby("batch")
@@ -338,8 +340,8 @@ def _has_died_out(tables: RunTables, rounds: pd.Series[float]) -> pd.Series[bool
 
     Otherwise the traces must tell: the network is silent for longer than the protocol's timers.
     Hosts that keep asking may be unlucky for long. Then no payload must have been sent during the
-    second half of the run, and for `_unanswered_rounds`. If hosts push a rumor in every round for
-    as long as it is hot, a few rounds without a payload are enough.
+    second half of the run, and for `_compute_max_unanswered`. If hosts push a rumor in every round
+    for as long as it is hot, a few rounds without a payload are enough.
     """
     cell, conditions = of_run(tables, "cell"), cell_conditions.of(tables)
     forever = cell.map({i: gossips_forever(c.protocol, c.options) for i, c in conditions.items()})
@@ -355,19 +357,19 @@ def _has_died_out(tables: RunTables, rounds: pd.Series[float]) -> pd.Series[bool
     is_message = events["event"].isin(["send", "receive", "duplicate"])
     is_payload = (is_message & streams.with_data(tables, events)) | (events["event"] == "deliver")
     rounds_silent, rounds_without_payload = (
-        rounds - _last_event_round(tables, rows) for rows in (is_message | is_payload, is_payload)
+        rounds - _find_last_round(tables, rows) for rows in (is_message | is_payload, is_payload)
     )
-    transit = cell.map({i: _max_transit_s(c) for i, c in conditions.items()}) / of_run(
+    transit = cell.map({i: _compute_max_transit_s(c) for i, c in conditions.items()}) / of_run(
         tables, "round_s"
     )
     min_silence = transit + cell.map(
-        {index: _required_silence_rounds(each) for index, each in conditions.items()}
+        {index: _get_min_silence_rounds(each) for index, each in conditions.items()}
     )
     cells_with_control_messages = set(
-        cell[_last_event_round(tables, is_message & ~is_payload).notna()]
+        cell[_find_last_round(tables, is_message & ~is_payload).notna()]
     )
     timers_s = {
-        i: _longest_timer_s(c, backs_off=i in cells_with_control_messages or c.loses_packets)
+        i: _find_longest_timer_s(c, backs_off=i in cells_with_control_messages or c.loses_packets)
         for i, c in conditions.items()
     }
     round_s = of_run(tables, "round_s")
@@ -375,7 +377,7 @@ def _has_died_out(tables: RunTables, rounds: pd.Series[float]) -> pd.Series[bool
     max_backoff = np.maximum(_MAX_INITIAL_TIMER_S / round_s, 2 * (rounds - rounds_silent))
     timer = np.minimum(cell.map(timers_s) / round_s, max_backoff)
     max_unanswered = cell.map(
-        {index: _unanswered_rounds(each) for index, each in conditions.items()}
+        {index: _compute_max_unanswered(each) for index, each in conditions.items()}
     )
     unanswered = rounds_without_payload >= np.maximum(
         min_silence + timer, np.maximum(max_unanswered, rounds / 2)
@@ -383,7 +385,9 @@ def _has_died_out(tables: RunTables, rounds: pd.Series[float]) -> pd.Series[bool
     pushes = cell.map({index: _pushes_while_hot(each) for index, each in conditions.items()})
     has_stopped_pushing = pushes.astype(bool) & (rounds_without_payload >= min_silence)
     quiet = (rounds_silent >= min_silence + timer) | unanswered | has_stopped_pushing
-    quiet &= _last_event_round(tables, is_message).notna() & ~(_backlog.by_run(tables) > 0)
+    quiet &= _find_last_round(tables, is_message).notna() & ~(
+        _backlog.sum_backlog_bytes(tables) > 0
+    )
     quiet = (quiet & (pending != "events")) | (pending == "nothing")
     quiet &= ~_played_faults.may_return(tables)
     holders = _played_faults.select_living(tables, spread.lasting_deliveries(tables))
@@ -391,7 +395,7 @@ def _has_died_out(tables: RunTables, rounds: pd.Series[float]) -> pd.Series[bool
     lost &= rounds_without_payload >= min_silence
     # Without types of control messages, as in SWIM, only the receiver tells which had a payload.
     is_duplicate_note = events.index.isin(notes.named(events, DUPLICATES).index)
-    rounds_without_receipt = rounds - _last_event_round(
+    rounds_without_receipt = rounds - _find_last_round(
         tables, (events["event"] == "deliver") | is_duplicate_note
     )
     lost |= _has_expired(
@@ -399,7 +403,7 @@ def _has_died_out(tables: RunTables, rounds: pd.Series[float]) -> pd.Series[bool
         rounds_without_payload.where(cell.isin(cells_with_control_messages), rounds_without_receipt)
         - min_silence,
     )
-    given_up = _last_event_round(tables, events["event"] == "lost").notna() & ~spread.no_stream(
+    given_up = _find_last_round(tables, events["event"] == "lost").notna() & ~spread.no_stream(
         tables
     )
     lost |= given_up & _is_before_horizon(tables, rounds)
@@ -429,10 +433,12 @@ def _has_expired(tables: RunTables, rounds_without_payload: pd.Series[float]) ->
     in_tcp = cell.isin([i for i, c in conditions.items() if c.run.transport == "tcp"]) & (
         sent > arrived
     )
-    return expired & ~(in_tcp | _played_faults.may_return(tables) | (_backlog.by_run(tables) > 0))
+    return expired & ~(
+        in_tcp | _played_faults.may_return(tables) | (_backlog.sum_backlog_bytes(tables) > 0)
+    )
 
 
-def _unanswered_rounds(cell: Conditions) -> float:
+def _compute_max_unanswered(cell: Conditions) -> float:
     """Returns the rounds without a payload after which hosts that keep pulling would have found
     one, if any were left.
 
@@ -442,7 +448,7 @@ def _unanswered_rounds(cell: Conditions) -> float:
     if not (cell.loses_packets or cell.faults):
         return _UNANSWERED_ROUNDS
     arriving = 1 - cell.path_loss[1]
-    has_timers = _longest_timer_s(cell, backs_off=True) > 0
+    has_timers = _find_longest_timer_s(cell, backs_off=True) > 0
     if cell.faults or cell.other_losses or cell.has_bursts or has_timers or not arriving:
         return math.inf
     return _UNANSWERED_ROUNDS / arriving**2
@@ -456,11 +462,11 @@ def _pushes_while_hot(cell: Conditions) -> bool:
     return cell.protocol == "rumor" and not (is_asked or is_held_up)
 
 
-def _required_silence_rounds(cell: Conditions) -> int:
+def _get_min_silence_rounds(cell: Conditions) -> int:
     return _SILENT_POISSON_ROUNDS if cell.timing == "poisson" else _SILENT_ROUNDS
 
 
-def _longest_timer_s(cell: Conditions, *, backs_off: bool) -> float:
+def _find_longest_timer_s(cell: Conditions, *, backs_off: bool) -> float:
     """Returns the longest time among the protocol's options, such as a retransmission timeout.
     Options with `_max_` in their name count only if timers can back off (`backs_off`)."""
     units = {"s": 1.0, "ms": 1e-3}
@@ -473,7 +479,7 @@ def _longest_timer_s(cell: Conditions, *, backs_off: bool) -> float:
     return max((units[unit] * value for unit, value in suffixes if unit in units), default=0.0)
 
 
-def _max_transit_s(cell: Conditions) -> float:
+def _compute_max_transit_s(cell: Conditions) -> float:
     """Returns the longest time for which a message may be in flight without any event at a host."""
     rates = [impairment.rate_mbit for impairment in cell.impairments if impairment.rate_mbit]
     sending_s = 8e-6 * cell.nodes * cell.run.payload_bytes / min(rates, default=math.inf)

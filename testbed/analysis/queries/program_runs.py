@@ -20,12 +20,12 @@ def programs(tables: RunTables) -> Mapping[str, Any]:
 
 
 def runs(tables: RunTables) -> pd.Series[bool]:
-    """For each run, whether its nodes were programs."""
+    """Returns, for each run, whether its nodes were programs."""
     return of_run(tables, "protocol").isin([*programs(tables)])
 
 
 def of_maelstrom(tables: RunTables) -> list[int]:
-    """The runs in which Maelstrom nodes were told to broadcast."""
+    """Returns the runs in which Maelstrom nodes were told to broadcast."""
     if not any(program.get("speaks") for program in programs(tables).values()):
         return []
     return [*notes.named(tables.events, BROADCASTS)["run"].unique()]
@@ -33,27 +33,29 @@ def of_maelstrom(tables: RunTables) -> list[int]:
 
 @cached_frame
 def batches(tables: RunTables) -> pd.Series[bool]:
-    """For each batch, whether its nodes were programs."""
+    """Returns, for each batch, whether its nodes were programs."""
     protocols = tables.runs.drop_duplicates("cell").set_index("cell")["protocol"]
     return tables.batches["cell"].map(protocols).isin([*programs(tables)])
 
 
 def idle(tables: RunTables) -> pd.Series[bool]:
-    """For each batch, whether no node multicast anything."""
+    """Returns, for each batch, whether no node multicast anything."""
     if "idle" not in tables.batches:
         return pd.Series(False, index=tables.batches.index)
     return tables.batches["idle"].fillna(False).astype(bool)
 
 
 def _tails(tables: RunTables) -> pd.Series[bool]:
-    """For each row of `batches`, whether it has a program's packets after the end of its runs."""
+    """Returns, for each row of `batches`, whether it has a program's packets after the end of its
+    runs."""
     if not programs(tables):
         return pd.Series(False, index=tables.batches.index)
     return tables.batches["batch"].duplicated() & batches(tables) & ~idle(tables)
 
 
 def in_periods(tables: RunTables, values: pd.Series[float]) -> pd.Series[float]:
-    """Keeps values that count gossip periods. They are NaN for runs whose nodes have no period."""
+    """Returns values that count gossip periods, with NaN for the runs whose nodes have no
+    period."""
     named = [name for name, program in programs(tables).items() if program["period_s"] is None]
     if not named:
         return values
@@ -61,8 +63,8 @@ def in_periods(tables: RunTables, values: pd.Series[float]) -> pd.Series[float]:
 
 
 def own_events(tables: RunTables) -> pd.DataFrame:
-    """The events that descriptions of programs name, with the columns cell, name, run, host and
-    seconds since the start of the run. Voided runs are left out."""
+    """Returns the events that descriptions of programs name, with the columns cell, name, run, host
+    and seconds since the start of the run. Voided runs are left out."""
     runs = tables.runs[~tables.runs["voided"].astype(bool)].set_index("run")
     frames = []
     for program, described in programs(tables).items():

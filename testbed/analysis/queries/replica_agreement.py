@@ -24,25 +24,28 @@ _AT_ONCE_NS = 50e6
 
 @cached_frame
 def states(tables: RunTables) -> pd.DataFrame:
-    """Columns run, host, time_ns, state: a row for each change at a node, in order of time."""
+    """Returns a row for each state that a node noted, in order of time, with the columns run, host,
+    time_ns and state."""
     rows = notes.named(tables.events, STATE).reindex(columns=["run", "host", "time_ns", "value"])
     return rows.rename(columns={"value": "state"}).sort_values("time_ns", kind="stable")
 
 
-def _changes(tables: RunTables) -> pd.DataFrame:
-    """The `states` of correct nodes without repeats: a restarted node notes its stored state."""
+def _select_state_changes(tables: RunTables) -> pd.DataFrame:
+    """Returns the `states` of correct nodes without repeats: a restarted node notes its stored
+    state."""
     rows = of_correct(tables, states(tables))
     return rows[rows["state"] != rows.groupby(["run", "host"])["state"].shift()]
 
 
 def latest(tables: RunTables) -> pd.DataFrame:
-    """Columns run, host, state: the state of each correct node at the end of its run."""
+    """Returns the state of each correct node at the end of its run, as columns run, host and
+    state."""
     last = states(tables).drop_duplicates(["run", "host"], keep="last")
     return of_correct(tables, last.loc[last["state"].notna(), ["run", "host", "state"]])
 
 
 def intended(tables: RunTables) -> pd.Series[float]:
-    """For each run, the state that all nodes should have in the end.
+    """Returns, for each run, the state that all nodes should have in the end.
 
     That is the state of the source after its last update. NaN unless exactly one node wrote, and
     applied that update at once. With a total order, it waits for the other nodes first.
@@ -63,14 +66,15 @@ def intended(tables: RunTables) -> pd.Series[float]:
 
 
 def differing(tables: RunTables) -> pd.Series[float]:
-    """The number of different states of correct nodes at the end of each run; NaN if no state is
-    known."""
+    """Returns the number of different states of correct nodes at the end of each run; NaN if no
+    state is known."""
     distinct = latest(tables).groupby("run")["state"].nunique()
     return distinct.astype(float).reindex(tables.runs["run"])
 
 
 def outdated(tables: RunTables) -> pd.Series[float]:
-    """The share of the correct nodes that do not end with the `intended` state, 0..1."""
+    """Returns, by run, the share of the correct nodes that do not end in the source's state after
+    its last update, 0..1."""
     wanted, last = intended(tables), latest(tables)
     wrong = (last["state"] != last["run"].map(wanted)).astype(float)
     share = wrong.groupby(last["run"]).mean().reindex(tables.runs["run"])
@@ -78,9 +82,9 @@ def outdated(tables: RunTables) -> pd.Series[float]:
 
 
 def periods(tables: RunTables) -> pd.Series[float]:
-    """Periods from the last update of a run to the last change at a correct node; infinite if the
-    nodes still differ then. NaN if no node has applied an update."""
-    changed = _changes(tables).groupby("run")["time_ns"].max()
+    """Returns the periods from the last update of a run to the last change at a correct node;
+    infinite if the nodes still differ then. NaN if no node has applied an update."""
+    changed = _select_state_changes(tables).groupby("run")["time_ns"].max()
     own = tables.deliveries[tables.deliveries["host"] == tables.deliveries["origin"]]
     sent = own.groupby("run")["time_ns"].max()
     runs = tables.runs.set_index("run")
@@ -91,14 +95,14 @@ def periods(tables: RunTables) -> pd.Series[float]:
 
 
 def orders(tables: RunTables) -> pd.Series[float]:
-    """How many different sequences of states the nodes of each run went through; NaN without
-    any."""
-    ways = _changes(tables).groupby(["run", "host"])["state"].agg(tuple)
+    """Returns how many different sequences of states the nodes of each run went through; NaN
+    without any."""
+    ways = _select_state_changes(tables).groupby(["run", "host"])["state"].agg(tuple)
     return ways.groupby("run").nunique().astype(float).reindex(tables.runs["run"])
 
 
 def last_note(tables: RunTables, name: str) -> pd.Series[float]:
-    """The mean over the correct nodes of each run of their last note of that name."""
+    """Returns the mean over the correct nodes of each run of their last note of that name."""
     rows = notes.named(tables.events, name).reindex(columns=["run", "host", "time_ns", "value"])
     last = rows.sort_values("time_ns").drop_duplicates(["run", "host"], keep="last")
     means = of_correct(tables, last).groupby("run")["value"].mean()
@@ -106,7 +110,7 @@ def last_note(tables: RunTables, name: str) -> pd.Series[float]:
 
 
 def counts(tables: RunTables, run: int, times_ns: Times) -> Times:
-    """How many different states the nodes of a run have at each of the times."""
+    """Returns how many different states the nodes of a run have at each of the times."""
     rows = states(tables)
     rows = rows[rows["run"] == run]
     last = rows.pivot_table(index="time_ns", columns="host", values="state", aggfunc="last")
@@ -115,7 +119,8 @@ def counts(tables: RunTables, run: int, times_ns: Times) -> Times:
 
 
 def while_parted(tables: RunTables) -> pd.Series[float]:
-    """How many different states there are when a partition ends; NaN for runs without one."""
+    """Returns how many different states there are when a partition ends; NaN for runs without
+    one."""
     distinct = {
         run: counts(tables, run, np.array([step["at_s"] * 1e9]))[0]
         for timeline in tables.manifest.get("timelines", ())
@@ -127,7 +132,8 @@ def while_parted(tables: RunTables) -> pd.Series[float]:
 
 
 def curve(tables: RunTables, run: int, times_ns: Times, right: float) -> Times:
-    """The share of the nodes, faulty ones too, with another state than `right`, at each time."""
+    """Returns the share of the nodes, faulty ones too, with another state than `right`, at each
+    time."""
     rows = states(tables)
     rows = rows[rows["run"] == run]
     wrong = (rows["state"] != right).astype(int)

@@ -18,9 +18,8 @@ from topologies.graph import Graph
 
 
 def designated_share(tables: RunTables) -> pd.Series[float]:
-    """For each run, the share of repairs that came from the nearest DR. Only the first copy counts.
-    NaN for a run in which no repair arrives.
-    """
+    """Returns, for each run, the share of repairs that came from the nearest designated receiver.
+    Only the first copy counts. NaN for a run in which no repair arrives."""
     events = tables.events
     repairs = events[
         events["type"].isin(message_types.numbers(tables, RmtpRepair))
@@ -29,15 +28,15 @@ def designated_share(tables: RunTables) -> pd.Series[float]:
     shares = [pd.Series(dtype=float)]
     for cell in tables.manifest["experiment"].get("cells", ()) if len(repairs) else ():
         of_cell = repairs[repairs["cell"] == cell["index"]]
-        law = dict(_nearest(networks.graph(cell))) if len(of_cell) else {}
+        law = dict(_find_nearest_designated(networks.graph(cell))) if len(of_cell) else {}
         expected = [law.get(pair) for pair in zip(of_cell["host"], of_cell["origin"], strict=True)]
         shares.append((of_cell["peer"] == expected).groupby(of_cell["run"]).mean())
     by_run: pd.Series[float] = pd.concat(shares).reindex(tables.runs["run"]).astype(float)
     return by_run
 
 
-def _nearest(graph: Graph) -> Iterator[tuple[tuple[int, int], int]]:
-    """Yields the nearest DR of each node for the multicasts of each source."""
+def _find_nearest_designated(graph: Graph) -> Iterator[tuple[tuple[int, int], int]]:
+    """Yields ((node, source), the node's nearest designated receiver) for each node and source."""
     nodes = range(len(graph.hosts))
     groups = [graph.groups(node) for node in nodes]
     for node in nodes:

@@ -17,8 +17,8 @@ STATUS = (RmtpStatus, RmtpAckTxNow)
 
 
 def per_multicast(tables: RunTables, *, at_source: bool) -> pd.Series[float]:
-    """Status messages for each multicast of a run: either all that were sent, or all that the
-    source received.
+    """Counts the status messages for each multicast of a run: all that were sent, or `at_source`
+    all that the source received.
 
     NaN if a run is not RMTP, or has several sources or fewer than two multicasts.
     """

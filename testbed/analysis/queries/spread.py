@@ -45,7 +45,7 @@ def _has_single_source(tables: RunTables) -> pd.Series[bool]:
 
 
 @cached_frame
-def _first_deliveries(tables: RunTables) -> pd.DataFrame:
+def _find_first_deliveries(tables: RunTables) -> pd.DataFrame:
     """Returns the time of each node's first delivery in each run, as columns `run`, `host` and
     `time_ns`, sorted by run and host."""
     return _select_first_deliveries(tables, np.ones(len(tables.deliveries), bool))
@@ -56,7 +56,7 @@ def lasting_deliveries(tables: RunTables) -> pd.DataFrame:
     """Returns each node's first delivery, ignoring deliveries that the node later forgot in a
     restart. Streams keep all first deliveries."""
     if not tables.manifest.get("timelines"):
-        return _first_deliveries(tables)
+        return _find_first_deliveries(tables)
     run, host, time_ns, incarnation = events_of(tables, "start", "run", "host", "time_ns", "round")
     is_forgetful_restart = (incarnation > 0) & (
         by_row((forgets_on_restart(tables) & no_stream(tables)).astype(float), run) > 0
@@ -95,7 +95,7 @@ def _select_first_deliveries(tables: RunTables, is_selected: NDArray[np.bool_]) 
 
 def infections_ns(tables: RunTables, run: int) -> NDArray[np.int64]:
     """Returns the time at which each node of one run first delivered a multicast."""
-    first = _first_deliveries(tables)
+    first = _find_first_deliveries(tables)
     low, high = np.searchsorted(first["run"].to_numpy(), [run, run + 1])
     return first["time_ns"].to_numpy(np.int64)[low:high]
 
@@ -104,13 +104,13 @@ def infections_ns(tables: RunTables, run: int) -> NDArray[np.int64]:
 def delays(tables: RunTables) -> pd.DataFrame:
     """Returns the rounds from the multicast to each node's first delivery, as columns `run`, `host`
     and `delay`."""
-    return _compute_delays(tables, _first_deliveries(tables))
+    return _compute_delays(tables, _find_first_deliveries(tables))
 
 
 @cached_frame
 def lasting_delays(tables: RunTables) -> pd.DataFrame:
-    """Returns the same as `delays`, but ignores deliveries that a node later forgot in a
-    restart."""
+    """Returns the rounds from the multicast to each node's first delivery that it did not forget in
+    a restart, as columns `run`, `host` and `delay`."""
     return _compute_delays(tables, lasting_deliveries(tables))
 
 
@@ -118,7 +118,7 @@ def lasting_delays(tables: RunTables) -> pd.DataFrame:
 def has_forgotten(tables: RunTables) -> pd.Series[bool]:
     """Returns, for each run, whether a correct node once had the multicast and lacks it at the
     end."""
-    had = count_per_run(tables, of_correct(tables, _first_deliveries(tables))["run"])
+    had = count_per_run(tables, of_correct(tables, _find_first_deliveries(tables))["run"])
     return had > reached(tables)
 
 
@@ -187,7 +187,7 @@ def reached(tables: RunTables) -> pd.Series[float]:
 def ever_reached(tables: RunTables) -> pd.Series[float]:
     """Returns the number of nodes that ever had the multicast in each run, including nodes that
     failed later."""
-    return count_per_run(tables, _first_deliveries(tables)["run"])
+    return count_per_run(tables, _find_first_deliveries(tables)["run"])
 
 
 @cached_frame

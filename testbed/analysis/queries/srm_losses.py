@@ -30,7 +30,7 @@ DELAY = "request_delay"
 
 @cached_frame
 def losses(tables: RunTables) -> pd.DataFrame:
-    """A row for each loss, with `COLUMNS`.
+    """Returns a row for each loss, with `COLUMNS`.
 
     `missed` counts the nodes that did not get the first copy. `requests` counts the requests before
     any backoff, and `peak` is the most of them within one delay. `late` counts the requests that
@@ -43,12 +43,12 @@ def losses(tables: RunTables) -> pd.DataFrame:
     data, requesting, repairing = (message_types.numbers(tables, kind) for kind in KINDS)
     sent = events[events["event"] == "send"]
     asked = sent[sent["type"].isin(requesting)]
-    heard = _first_copies(events, sent, data)
+    heard = _time_first_copies(events, sent, data)
     one_way_ns = heard.groupby("run")["took_ns"].median().to_dict()
     nodes = dict(zip(tables.runs["run"], tables.runs["nodes"], strict=True))
     copies = heard.groupby(NAME).size().to_dict()
     repairs = sent[sent["type"].isin(repairing)].groupby(NAME).size().to_dict()
-    delays = _delays(events)
+    delays = _read_request_delays(events)
     rows = []
     time_ns, hosts, rounds = (asked[name].to_numpy() for name in ("time_ns", "host", "round"))
     by_loss: dict[Any, Any] = asked.groupby(NAME).indices
@@ -96,8 +96,8 @@ def multicasts(tables: RunTables) -> pd.DataFrame:
 
 
 def most_within(times: NDArray[np.int64], stretch: float) -> float:
-    """The largest number of these sorted times within any interval of this length; NaN if the
-    length is NaN."""
+    """Returns the largest number of these sorted times within any interval of this length; NaN if
+    the length is NaN."""
     if np.isnan(stretch):
         return float("nan")
     until = np.searchsorted(times, times + stretch, side="right")
@@ -105,18 +105,18 @@ def most_within(times: NDArray[np.int64], stretch: float) -> float:
 
 
 def per_run(tables: RunTables, column: str) -> pd.Series[float]:
-    """The mean of a column over the losses of each run; NaN if a run has none."""
+    """Returns the mean of a column over the losses of each run; NaN if a run has none."""
     means = losses(tables).groupby("run")[column].mean()
     return means.reindex(tables.runs["run"]).astype(float)
 
 
 def request_times(tables: RunTables, loss: Sequence[int]) -> NDArray[np.float64]:
-    """The times of the requests for one loss, given by its `NAME`, in delays since the first
-    request."""
+    """Returns the times of the requests for one loss, given by its `NAME`, in delays since the
+    first request."""
     run, origin, sequence = loss
     events = tables.events[tables.events["run"] == run]
     sent = events[events["event"] == "send"]
-    one_way_ns = _first_copies(events, sent, message_types.numbers(tables, SrmData))[
+    one_way_ns = _time_first_copies(events, sent, message_types.numbers(tables, SrmData))[
         "took_ns"
     ].median()
     requests = sent["type"].isin(message_types.numbers(tables, SrmRequest))
@@ -126,23 +126,25 @@ def request_times(tables: RunTables, loss: Sequence[int]) -> NDArray[np.float64]
 
 
 def _select_srm_events(tables: RunTables) -> pd.DataFrame:
-    """The events of runs in which SRM's first copies were sent."""
+    """Returns the events of runs in which SRM's first copies were sent."""
     events = tables.events
     runs = events.loc[events["type"].isin(message_types.numbers(tables, SrmData)), "run"].unique()
     return events[events["run"].isin(runs)]
 
 
-def _first_copies(events: pd.DataFrame, sent: pd.DataFrame, kinds: Sequence[int]) -> pd.DataFrame:
-    """The first copies that nodes heard of these types: NAME, and the nanoseconds that each
-    took."""
+def _time_first_copies(
+    events: pd.DataFrame, sent: pd.DataFrame, kinds: Sequence[int]
+) -> pd.DataFrame:
+    """Returns each receipt of a message of these types, with the columns of `NAME` and its delay in
+    `took_ns`."""
     data = sent[sent["type"].isin(kinds)][[*NAME, "time_ns"]]
     received = events["event"].isin(["receive", "duplicate"]) & events["type"].isin(kinds)
     heard = events[received][[*NAME, "time_ns"]].merge(data, on=NAME, suffixes=("", "_sent"))
     return heard.assign(took_ns=heard["time_ns"] - heard["time_ns_sent"])
 
 
-def _delays(events: pd.DataFrame) -> dict[tuple[int, int, int], float]:
-    """The delay of each first request, which SRM notes, by run, host and time."""
+def _read_request_delays(events: pd.DataFrame) -> dict[tuple[int, int, int], float]:
+    """Returns the delay of each first request, which SRM notes, by run, host and time."""
     delays = notes.named(events, DELAY)
     keys = zip(delays["run"], delays["host"], delays["time_ns"], strict=True)
     return dict(zip(keys, delays["value"].astype(float), strict=True))

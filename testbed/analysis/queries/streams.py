@@ -23,19 +23,19 @@ NAME = ["run", "origin", "sequence"]
 
 @cached_frame
 def streams(tables: RunTables) -> pd.DataFrame:
-    """The runs that are streams."""
+    """Returns the runs that are streams."""
     return tables.runs[tables.runs["kind"] == "stream"]
 
 
 def has_streams(tables: RunTables) -> bool:
-    """Whether any run is a stream."""
+    """Returns whether any run is a stream."""
     return not streams(tables).empty
 
 
 @cached_frame
 def is_detection_only(tables: RunTables) -> pd.Series[bool]:
-    """By run, whether it is about failure detection alone: it has no multicasts, or its program
-    knows none."""
+    """Returns, by run, whether it is about failure detection alone: it has no multicasts, or its
+    program knows none."""
     planned = of_run(tables, "messages") == 0
     if not program_runs.programs(tables):
         return planned
@@ -43,14 +43,15 @@ def is_detection_only(tables: RunTables) -> pd.Series[bool]:
 
 
 def of_streams(tables: RunTables) -> pd.Series[bool]:
-    """Whether each row of `batches` belongs to streams."""
+    """Returns whether each row of `batches` belongs to streams."""
     kinds = tables.runs.drop_duplicates("cell").set_index("cell")["kind"]
     return tables.batches["cell"].map(kinds) == "stream"
 
 
 @cached_frame
 def multicasts(tables: RunTables) -> pd.DataFrame:
-    """Columns run, origin, sequence, sent_ns: every multicast that was really sent."""
+    """Returns every multicast of a stream that was really sent, as columns run, origin, sequence
+    and sent_ns."""
     events = tables.events
     if streams(tables).empty:
         return pd.DataFrame(columns=[*NAME, "sent_ns"], dtype="int64")
@@ -61,7 +62,8 @@ def multicasts(tables: RunTables) -> pd.DataFrame:
 
 @cached_frame
 def pairs(tables: RunTables) -> pd.DataFrame:
-    """Columns run, origin, sequence, host, delay_s: the first delivery of each pair."""
+    """Returns the first delivery of each multicast at each correct node but its origin, as columns
+    run, origin, sequence, host and delay_s."""
     sent = multicasts(tables)
     if sent.empty:
         return pd.DataFrame(columns=[*NAME, "host", "delay_s"], dtype="float64")
@@ -74,8 +76,8 @@ def pairs(tables: RunTables) -> pd.DataFrame:
 
 @cached_frame
 def hosts_with_all(tables: RunTables) -> pd.DataFrame:
-    """Columns run, host: the correct nodes that have every multicast of their stream. A source has
-    its own ones."""
+    """Returns the correct nodes that have every multicast of their stream, as columns run and host.
+    A source has its own ones."""
     sent = multicasts(tables)
     own = of_correct(tables, sent.rename(columns={"origin": "host"}))
     had = np.concatenate([pair(each["run"], each["host"]) for each in (pairs(tables), own)])
@@ -86,7 +88,7 @@ def hosts_with_all(tables: RunTables) -> pd.DataFrame:
 
 @cached_frame
 def delays(tables: RunTables) -> pd.DataFrame:
-    """`pairs` with `delay`, in periods."""
+    """Returns the first deliveries of streams with a column `delay`, in periods."""
     deliveries = pairs(tables)
     round_s = tables.runs.set_index("run")["round_s"]
     return deliveries.assign(delay=deliveries["delay_s"] / deliveries["run"].map(round_s))
@@ -94,7 +96,8 @@ def delays(tables: RunTables) -> pd.DataFrame:
 
 @cached_frame
 def wanted(tables: RunTables) -> pd.DataFrame:
-    """`multicasts` with `hosts`, the number of correct nodes that should get each."""
+    """Returns the sent multicasts with a column `hosts`: the number of correct nodes that should
+    get each."""
     sent = multicasts(tables)
     runs = streams(tables).set_index("run")
     origins = sent.rename(columns={"origin": "host"})[["run", "host"]]
@@ -111,7 +114,8 @@ def per_message(
     by_sources: bool = False,
     sending: bool = False,
 ) -> pd.Series[float]:
-    """The number of events of a kind for each multicast of a run; NaN if it is not a stream.
+    """Returns the number of events of a kind for each multicast of a run; NaN if it is not a
+    stream.
 
     `data` selects message types with data (`Message.DATA`) or without. `by_sources` counts only
     events at sources. `sending` counts only events `while_sending`, and gives NaN if there is a
@@ -134,7 +138,8 @@ def per_message(
 
 
 def exchanged(tables: RunTables) -> pd.Series[float]:
-    """The messages between nodes for each multicast; NaN for programs but Maelstrom nodes."""
+    """Returns the messages between nodes for each multicast; NaN for programs but Maelstrom
+    nodes."""
     sent = notes.total(tables, EXCHANGED)
     carried = (sent / multicasts(tables).groupby("run").size().reindex(sent.index)).where(sent > 0)
     data, control = (per_message(tables, "send", data=data) for data in (True, False))
@@ -142,7 +147,7 @@ def exchanged(tables: RunTables) -> pd.Series[float]:
 
 
 def while_sending(rows: pd.DataFrame, sent: pd.DataFrame, column: str = "time_ns") -> pd.DataFrame:
-    """The rows between the first multicast of their run and its last one.
+    """Returns the rows between the first multicast of their run and its last one.
 
     The number of events after that depends on the length of the run, which depends on the slowest
     node.
@@ -153,7 +158,7 @@ def while_sending(rows: pd.DataFrame, sent: pd.DataFrame, column: str = "time_ns
 
 
 def of_sources(events: pd.DataFrame, sent: pd.DataFrame) -> pd.DataFrame:
-    """The events at the sources of their run. `sent` are its `multicasts`."""
+    """Returns the events at the sources of their run. `sent` are its `multicasts`."""
     sources = sent[["run", "origin"]].drop_duplicates()
     return events.merge(sources.rename(columns={"origin": "host"}), on=["run", "host"])
 
@@ -161,8 +166,8 @@ def of_sources(events: pd.DataFrame, sent: pd.DataFrame) -> pd.DataFrame:
 def control_heard(
     tables: RunTables, *, by_sources: bool = False, sending: bool = False
 ) -> pd.Series[float]:
-    """The number of datagrams without data that arrived for each multicast, at all nodes or at
-    sources."""
+    """Returns the number of datagrams without data that arrived for each multicast, at all nodes or
+    at sources."""
     heard = [
         per_message(tables, event, data=False, by_sources=by_sources, sending=sending)
         # An ACK names a multicast that its receiver has already.
@@ -172,7 +177,8 @@ def control_heard(
 
 
 def control_heard_per_member(tables: RunTables, *, sending: bool = False) -> pd.Series[float]:
-    """The mean of `control_heard` over all nodes but the sources; NaN if all nodes are sources."""
+    """Returns the datagrams without data that a node receives for each multicast, averaged over all
+    nodes but the sources; NaN if all nodes are sources."""
     heard, at_sources = (
         control_heard(tables, by_sources=by_sources, sending=sending)
         for by_sources in (False, True)
@@ -183,18 +189,19 @@ def control_heard_per_member(tables: RunTables, *, sending: bool = False) -> pd.
 
 
 def with_data(tables: RunTables, events: pd.DataFrame) -> pd.Series[bool]:
-    """Whether the type of each event is one that carries data (`Message.DATA`)."""
+    """Returns whether the type of each event is one that carries data (`Message.DATA`)."""
     return pd.Series(carry_data(tables, events["type"]), events.index, name="type")
 
 
 def carry_data(tables: RunTables, types: ArrayLike) -> NDArray[np.bool_]:
-    """Whether each of these message types carries data."""
+    """Returns whether each of these message types carries data."""
     return np.isin(types, tables.manifest.get("data_types", ()))
 
 
 @cached_frame
 def core_packets(tables: RunTables) -> pd.DataFrame:
-    """Columns batch, type, packets, per_multicast: the packets that the core forwarded for streams.
+    """Returns the packets that the core forwarded for streams, as columns batch, type, packets and
+    per_multicast.
 
     A packet that leaves through several interfaces counts once for each. `per_multicast` divides by
     the number of multicasts that the sources of all runs of the batch should send.
@@ -215,7 +222,8 @@ def core_packets(tables: RunTables) -> pd.DataFrame:
 
 
 def core_per_message(tables: RunTables, *, data: bool) -> pd.Series[float]:
-    """The number of core packets with data, or without, for each multicast, by row of `batches`."""
+    """Returns the number of core packets with data, or without, for each multicast, by row of
+    `batches`."""
     by_type = core_packets(tables)
     counts = by_type[with_data(tables, by_type) == data].groupby("batch")["per_multicast"].sum()
     packets = tables.batches["batch"].map(counts).fillna(0).astype(float)
@@ -225,7 +233,7 @@ def core_per_message(tables: RunTables, *, data: bool) -> pd.Series[float]:
 
 
 def should_send(runs: pd.DataFrame) -> pd.Series[float]:
-    """The number of multicasts that a run of each cell should have."""
+    """Returns the number of multicasts that a run of each cell should have."""
     words = runs["sources"].replace({"one": "1"})
     senders = words.where(words != "all", runs["nodes"]).astype(float)
     return senders * runs["messages"].astype(float)

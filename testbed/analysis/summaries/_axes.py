@@ -33,19 +33,20 @@ class TableCell:
     settings: _settings.Settings
 
     def position(self, axis: str) -> float:
-        """Its position on a numeric axis. A fault hits a number of hosts, or a share of them."""
+        """Returns the cell's position on a numeric axis. A fault hits a number of hosts, or a share
+        of them."""
         value: float = self.settings[axis]
         is_share = axis.endswith(" nodes") and isinstance(value, float)
         return value * self.settings["nodes"] if is_share else value
 
     def label(self, name: str) -> str:
-        """The value of a setting in words; "" if the cell lacks it."""
+        """Returns the value of a setting in words; "" if the cell lacks it."""
         if name not in self.settings:
             return ""
         value = self.settings[name]
         if name == "loss_ratio":
             return f"{100 * value:.4g}%"
-        return _settings.words(name, value, bare=True)
+        return _settings.format_setting(name, value, bare=True)
 
     def values(self, names: Iterable[str]) -> tuple[Any, ...]:
         return tuple(map(self.settings.get, names))
@@ -59,7 +60,7 @@ class Grid:
         self._rows, self.cells = rows, [*map(TableCell, rows, settings)]
         self.swept = [key.rpartition(".")[2] for key in swept]
         self._names: dict[frozenset[str], dict[TableCell, str]] = {}
-        self.varied = _settings.varied_by_protocol(settings)
+        self.varied = _settings.list_varied_within_protocol(settings)
         self.numeric = [
             name
             for name in self.varied
@@ -74,9 +75,9 @@ class Grid:
         self.axes.sort(key=lambda name: (name == "nodes", name == "loss_ratio"))
 
     def series(self, axis: str, cells: Sequence[TableCell]) -> Iterator[list[TableCell]]:
-        """The cells of one protocol that differ in this axis alone, in its order. Values without
-        an order, such as networks, give pairs: of the first value and each other one, and then,
-        if they are few, of the later values."""
+        """Yields each list of cells of one protocol that differ only in `axis`, sorted by it.
+        Values without an order, such as networks, give pairs: of the first value and each other
+        one, and then, if they are few, of the later values."""
         others = [name for name in self.axes if name != axis]
         for own in group((c for c in cells if axis in c.settings), lambda c: c.row["protocol"]):
             if axis not in self.numeric:
@@ -84,11 +85,18 @@ class Grid:
                 for at, value in enumerate(values if len(values) <= MOST_VALUES else values[:1]):
                     starts = [cell for cell in own if cell.settings[axis] == value]
                     ends = [cell for cell in own if cell.settings[axis] in values[at + 1 :]]
-                    yield from ([a, b] for b in ends for a in starts if not _differ([a, b], others))
+                    yield from (
+                        [a, b]
+                        for b in ends
+                        for a in starts
+                        if not _list_differing_settings([a, b], others)
+                    )
                 continue
             for line in group(own, lambda cell: cell.values(others)):
                 line.sort(key=lambda cell: cell.position(axis))
-                if axis != "nodes" and _differ(line, self.varied) != [axis]:  # a random search
+                if axis != "nodes" and _list_differing_settings(line, self.varied) != [
+                    axis
+                ]:  # a random search
                     yield from ([line[0], cell] for cell in line[1:])
                 elif len(line) > 1:
                     yield line
@@ -96,8 +104,8 @@ class Grid:
     def rivals(
         self, cells: Sequence[TableCell], lacks: Callable[[TableCell], int]
     ) -> Iterator[list[TableCell]]:
-        """Pairs of one protocol and each other one, under the same conditions. It is the first one
-        that `lacks` the fewest measures, because nobody can be compared with it in these."""
+        """Yields pairs of a reference cell and each rival under the same conditions. The reference
+        is the first cell that `lacks` the fewest measures."""
         shared = self.shared_by(RIVALS)
         levels = group(cells, lambda cell: cell.values(shared))
         ordered = [
@@ -108,12 +116,13 @@ class Grid:
             for cell in level:
                 is_same_protocol = cell.row["protocol"] == first.row["protocol"]
                 if cell is not first and not (
-                    is_same_protocol and _differ([first, cell], self.axes)
+                    is_same_protocol and _list_differing_settings([first, cell], self.axes)
                 ):
                     yield [first, cell]
 
     def shared_by(self, name: str) -> list[str]:
-        """The settings in which cells must agree to be compared across the values of another."""
+        """Returns the settings in which cells must agree to be compared across the values of the
+        setting `name`."""
         shared = [*_SIZE_AND_LOSS, *(axis for axis in self.axes if self._is_shared(axis, name))]
         return [axis for axis in shared if axis != name]
 
@@ -122,10 +131,10 @@ class Grid:
         return len({frozenset(cell.settings.get(axis) for cell in own) for own in rivals}) == 1
 
     def is_held(self, cells: Sequence[TableCell]) -> bool:
-        """Whether each numeric axis in which the cells agree has its typical value: the largest
-        size, and the middle value of any other setting."""
+        """Returns whether each numeric axis in which the cells agree has its typical value: the
+        largest size, and the middle value of any other setting."""
         own = [cell for cell in self.cells if cell.row["protocol"] == cells[-1].row["protocol"]]
-        for axis in {*self._agreed(cells)} & {*self.axes} & {*self.numeric}:
+        for axis in {*self._list_common_settings(cells)} & {*self.axes} & {*self.numeric}:
             positions = sorted({cell.position(axis) for cell in own if axis in cell.settings})
             if (
                 cells[-1].position(axis)
@@ -134,9 +143,9 @@ class Grid:
                 return False
         return True
 
-    def _agreed(self, cells: Sequence[TableCell]) -> list[str]:
-        """The varied settings in which these cells agree. A single cell keeps those that are no
-        numbers in its name."""
+    def _list_common_settings(self, cells: Sequence[TableCell]) -> list[str]:
+        """Returns the varied settings in which these cells agree. For a single cell, only the
+        numeric ones count, because its name has the others."""
         return [
             name
             for name in (self.varied if len(cells) > 1 else self.numeric)
@@ -144,26 +153,26 @@ class Grid:
         ]
 
     def conditions(self, cells: Sequence[TableCell], *, with_size: bool, more: str = "") -> str:
-        """`with 32 hosts and fan_out = 2 at 20% loss`: what other rows of the table lack. `more`
-        is a further setting in words."""
+        """Describes the settings that these cells share and other rows of the table do not, as in
+        `with 32 hosts and fan_out = 2 at 20% loss`. `more` is a further setting in words."""
         rows, first = [cell.row for cell in cells], cells[0]
-        agreed = [name for name in self._agreed(cells) if name not in _SIZE_AND_LOSS]
+        agreed = [name for name in self._list_common_settings(cells) if name not in _SIZE_AND_LOSS]
         words = [
-            *(_name_value(name, first.settings[name]) for name in agreed),
+            *(_format_setting(name, first.settings[name]) for name in agreed),
             *filter(None, [more]),
         ]
-        if with_size and not _differ(cells, ["nodes"]):
+        if with_size and not _list_differing_settings(cells, ["nodes"]):
             words.insert(0, f"{first.row['nodes']:,} hosts")
         settings = f"with {' and '.join(words)}" if words else ""
-        loss = _settings.shared_loss(rows, self._rows)
-        return f"{settings} {loss} {_settings.total_loss(rows)}".strip()
+        loss = _settings.describe_shared_loss(rows, self._rows)
+        return f"{settings} {loss} {_settings.describe_path_loss(rows)}".strip()
 
     def names(self, cells: Sequence[TableCell], but: Sequence[str] = ()) -> list[str]:
         """Returns the cells' names in the table. The settings in `but` are left out, and so are
         those in which the cells agree, because `conditions` names them."""
-        left_out = frozenset([*but, *self._agreed(cells)])
+        left_out = frozenset([*but, *self._list_common_settings(cells)])
         if left_out not in self._names:
-            everywhere = _settings.names([cell.settings for cell in self.cells], left_out)
+            everywhere = _settings.name_rows([cell.settings for cell in self.cells], left_out)
             self._names[left_out] = dict(zip(self.cells, everywhere, strict=True))
         return [self._names[left_out][cell] for cell in cells]
 
@@ -171,7 +180,7 @@ class Grid:
         """Returns two phrases for a comparison of `cells`: its subject, and what was varied or
         compared. Examples: ("push", "from 8 to 64 hosts"), and ("pull", "against push")."""
         if axis != RIVALS:
-            changed = [*dict.fromkeys([axis, *_differ(cells, self.varied)])]
+            changed = [*dict.fromkeys([axis, *_list_differing_settings(cells, self.varied)])]
             # A parameter that only the first of two networks has is in no name.
             first_only = {*self.varied} & cells[0].settings.keys() - cells[-1].settings.keys()
             own = _settings.phrases({n: cells[0].settings[n] for n in sorted(first_only)})
@@ -179,54 +188,66 @@ class Grid:
             spans += [_describe_span(name, cells, is_axis=False) for name in changed[1:]]
             return self.names(cells, but=changed)[-1], " and ".join(spans)
         first, second = (
-            " ".join([name, *(along(key, [cell]) for key in _differ(cells, _SIZE_AND_LOSS))])
+            " ".join(
+                [
+                    name,
+                    *(
+                        describe_axis_values(key, [cell])
+                        for key in _list_differing_settings(cells, _SIZE_AND_LOSS)
+                    ),
+                ]
+            )
             for name, cell in zip(self.names(cells), cells, strict=True)
         )
         return second, f"against {first}"
 
 
-def _differ(cells: Sequence[TableCell], names: Iterable[str]) -> list[str]:
-    """The settings in which the cells differ. A cell that lacks one agrees with any value."""
+def _list_differing_settings(cells: Sequence[TableCell], names: Iterable[str]) -> list[str]:
+    """Returns the settings in which the cells differ. A cell that lacks one agrees with any
+    value."""
     return [n for n in names if len({c.settings[n] for c in cells if n in c.settings}) > 1]
 
 
-def _name_value(name: str, value: Any) -> str:
-    """`timing = free`. After "with" or "from", only faults are clear without their setting."""
-    text = _settings.words(name, value)
+def _format_setting(name: str, value: Any) -> str:
+    """Formats a setting with its value, as in `timing = free`. After "with" or "from", only faults
+    are clear without their setting."""
+    text = _settings.format_setting(name, value)
     return f"{name} = {text}" if name in _settings.SELF_EXPLAINING and name != "faults" else text
 
 
 def _describe_span(
     name: str, cells: Sequence[TableCell], *, is_axis: bool, variant: str = ""
 ) -> str:
-    """`from fan_out = 0 to 8`, or `0 via 300 to 8` if the middle does not lie between the ends.
-    The `variant` of the first cell follows its value."""
+    """Describes the range of a setting: `from fan_out = 0 to 8`, or `0 via 300 to 8` if the middle
+    does not lie between the ends. The `variant` of the first cell follows its value."""
     if name in _SIZE_AND_LOSS:
-        return along(name, [cells[0], cells[-1]], " to ", preposition="from")
+        return describe_axis_values(name, [cells[0], cells[-1]], " to ", preposition="from")
     values = [cell.settings[name] for cell in cells if name in cell.settings]
-    *middle, last = (_settings.words(name, value, bare=True) for value in values[1:])
+    *middle, last = (_settings.format_setting(name, value, bare=True) for value in values[1:])
     is_numeric = all(type(value) in (int, float) for value in values)
     is_ordered = is_axis or (is_numeric and sorted(values) in (values, values[::-1]))
     via = f" via {' and '.join(middle)}" if middle and not is_ordered else ""
-    return f"from {_settings.label(_name_value(name, values[0]), variant)}{via} to {last}"
+    return f"from {_settings.label(_format_setting(name, values[0]), variant)}{via} to {last}"
 
 
-def along(axis: str, cells: Sequence[TableCell], joint: str = "", preposition: str = "") -> str:
-    """The values of cells on an axis: `with 8 to 64 hosts`, `with fan_out = 1, 2`. Sizes and
-    losses may get another `preposition`."""
+def describe_axis_values(
+    axis: str, cells: Sequence[TableCell], joint: str = "", preposition: str = ""
+) -> str:
+    """Describes the values of cells on an axis: `with 8 to 64 hosts`, `with fan_out = 1, 2`. Sizes
+    and losses may get another `preposition`."""
     values = [cell.settings[axis] for cell in cells]
     if axis == "nodes":
         return f"{preposition or 'with'} {joint.join(f'{value:,}' for value in values)} hosts"
     if axis != "loss_ratio":
         return f"with {axis} = {joint.join(map(_settings.value_words, values))}"
     if len(cells) == 1:
-        return _settings.loss_words([cells[0].row])
+        return _settings.describe_loss([cells[0].row])
     noun = _settings.loss_noun([cell.row for cell in cells])
     return f"{preposition or 'at'} {joint.join(f'{100 * value:.4g}%' for value in values)} {noun}"
 
 
 def group(items: Iterable[_T], key: Callable[[_T], Any]) -> list[list[_T]]:
-    """The items with equal keys, in the order in which the keys first occur."""
+    """Groups the items by their key, in the order in which the keys first occur."""
     groups: dict[Any, list[_T]] = {}
     for item in items:
         groups.setdefault(key(item), []).append(item)

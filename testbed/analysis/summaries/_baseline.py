@@ -16,9 +16,9 @@ from testbed.analysis.summaries._axes import RIVALS, Grid, TableCell, group
 def find_pairs(
     grid: Grid, cells: Sequence[TableCell], lacks: Callable[[TableCell], int]
 ) -> list[list[TableCell]]:
-    """Each cell after the baseline's cell with the same conditions. Of several protocols, the
-    baseline is that of a claim, or else the first one that ran most often and `lacks` the fewest
-    measures."""
+    """Returns [baseline, cell] for each cell that has a baseline under the same conditions. Of
+    several protocols, the baseline is that of a claim, or else the first one that ran most often
+    and `lacks` the fewest measures."""
     unordered = (
         axis
         for axis in grid.axes
@@ -31,7 +31,9 @@ def find_pairs(
     shared = grid.shared_by(axis)
     variants = group(cells, lambda c: c.values(n for n in (axis, *grid.axes) if n not in shared))
     if axis == RIVALS:
-        variants.sort(key=lambda own: (not _is_claimed(own[0]), -len(own), sum(map(lacks, own))))
+        variants.sort(
+            key=lambda own: (not _is_claimed_baseline(own[0]), -len(own), sum(map(lacks, own)))
+        )
     elif axis in grid.numeric:
         variants.sort(key=lambda own: own[0].settings.get(axis, 0))
     bases = {cell.values(shared): cell for cell in reversed(variants[0])}
@@ -39,13 +41,13 @@ def find_pairs(
     return [[base, cell] for base, cell in pairs if base is not cell]
 
 
-def _is_claimed(cell: TableCell) -> bool:
+def _is_claimed_baseline(cell: TableCell) -> bool:
     baselines = (each["claim"]["baseline"] for each in cell.row.get("comparisons", ()))
     return any(has_protocol(text, cell.row["protocol"]) for text in baselines)
 
 
 def find_settings(pairs: Sequence[Sequence[TableCell]]) -> _settings.Settings:
-    """The settings that tell the baseline from the cells that are compared with it."""
+    """Returns the settings that tell the baseline from the cells that are compared with it."""
     return {
         name: value
         for name, value in (pairs[0][0].settings.items() if pairs else ())

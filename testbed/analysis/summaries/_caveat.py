@@ -19,6 +19,8 @@ MISSING_LOADS = "missing loads"
 
 
 class Place(Enum):
+    """Where the screen shows a caveat that is not a footnote."""
+
     LINE = auto()
     DETAILS = auto()
     HEADLINE = auto()
@@ -41,5 +43,5 @@ def as_caveat(text: str) -> Caveat:
 
 
 def select(texts: Iterable[str], *places: Place) -> list[str]:
-    """Returns the distinct texts that go to one of these places if they are no footnotes."""
+    """Returns the distinct texts whose place, unless they become footnotes, is one of `places`."""
     return [*dict.fromkeys(text for text in texts if as_caveat(text).otherwise in places)]

@@ -35,12 +35,12 @@ def keeps_bounds(row: Row) -> bool:
     return bool(verdicts) and verdicts <= {SUPPORTED, VERIFIED}
 
 
-def _is_open(row: Row) -> bool:
+def _has_undecided_bounds(row: Row) -> bool:
     return not keeps_bounds(row) and all(bound["verdict"] != REFUTED for bound in row["bounds"])
 
 
 def bound_figures(rows: Sequence[Row]) -> list[Figure]:
-    """The columns that the bounds add to a table: their metrics, and the load in Mbit/s if
+    """Returns the columns that the bounds add to a table: their metrics, and the load in Mbit/s if
     a bound is in seconds or Mbit/s."""
     hosts = {bound["metric"]: bound["hosts"] for row in rows for bound in row.get("bounds", ())}
     hosts = {metric: share for metric, share in hosts.items() if metric in metrics.names()}
@@ -58,7 +58,7 @@ def choose(grid: Grid, shown: Figures) -> Choice | None:
     """Returns the cheapest cell that keeps the bounds. Only cells with the same size, loss, faults
     and bounds are rivals. Of several groups, it takes the largest size, then the highest loss."""
     judged = [cell for cell in grid.cells if cell.row.get("bounds")]
-    groups = group(judged, lambda cell: _get_task(cell.row))
+    groups = group(judged, lambda cell: _make_rivalry_key(cell.row))
     groups.sort(key=lambda cells: (cells[0].row["nodes"], cells[0].row["loss_ratio"]))
     prefix = "for equal faults, " if len({cell.row.get("faults") for cell in judged}) > 1 else ""
     for cells in reversed(groups):
@@ -69,7 +69,8 @@ def choose(grid: Grid, shown: Figures) -> Choice | None:
     return None
 
 
-def _get_task(row: Row) -> tuple[object, ...]:
+def _make_rivalry_key(row: Row) -> tuple[object, ...]:
+    """Returns what rivals must share: the size, the loss, the faults and the bounds."""
     bounds = (each["bound"] for each in row["bounds"])
     return row["nodes"], row["loss_ratio"], row.get("faults"), *bounds
 
@@ -78,7 +79,7 @@ def find_cheapest(rivals: Mapping[str, Row], shown: Figures) -> tuple[Row, str] 
     """Returns the cheapest of these rows that keeps all bounds, and a sentence that names it; None
     if costs are not comparable."""
     keepers = {name: row for name, row in rivals.items() if keeps_bounds(row)}
-    undecided = [row for row in rivals.values() if _is_open(row)]
+    undecided = [row for row in rivals.values() if _has_undecided_bounds(row)]
     first, *others = next(iter(keepers.values()))["bounds"]
     bound = "all bounds" if others else first["bound"]
     if len(keepers) == 1:
@@ -108,16 +109,17 @@ def find_cheapest(rivals: Mapping[str, Row], shown: Figures) -> tuple[Row, str] 
 
 
 def _choose_load(rows: Sequence[Row], shown: Figures) -> Measure | None:
-    """The load at the core or between the groups, if all rows have it on equal terms."""
-    if (figure := _loads.core(rows) or _loads.between_groups(rows)) is None:
+    """Returns the load at the core or between the groups, if all rows have it on equal terms."""
+    if (figure := _loads.core(rows) or _loads.choose_load_between_groups(rows)) is None:
         return None
     load = make_load_measure(figure, shown)
     return load if all(map(load.applies, rows)) and load.is_fair(rows) else None
 
 
 def _choose_cost(rows: Sequence[Row], shown: Figures) -> Measure | None:
-    """The total cost, if the protocols stop. Endless protocols are compared by their load,
-    because push needs about N ln N messages to reach all hosts with any fan-out."""
+    """Returns the measure by which the rows are ranked, or None if they have no comparable cost. It
+    is the total cost if the protocols stop. Endless protocols are compared by their load, because
+    push needs about N ln N messages to reach all hosts with any fan-out."""
     candidates = []
     if shown.cost and shown.topic is not figures.MEMBERS:
         candidates.append(Measure(COST, shown.cost, "the cost", shown))
@@ -125,7 +127,7 @@ def _choose_cost(rows: Sequence[Row], shown: Figures) -> Measure | None:
         candidates.append(Measure(COST, figures.figure("sent_bytes_per_second"), "the cost", shown))
     never_stop = all(_equal_terms.counted_until("traffic", row) for row in rows)
     core = _loads.core(rows)
-    load = core or _loads.between_groups(rows)
+    load = core or _loads.choose_load_between_groups(rows)
     packets, mbit = (figures.LOAD, MBIT) if core else (_loads.GROUPS_PER_ROUND, _GROUPS_MBIT)
     is_rate = load and load.metric in (packets, _loads.CROSSINGS)
     is_single = is_rate and shown.topic is figures.SINGLE

@@ -31,7 +31,8 @@ _SHARE_OF_REST = 0.9
 
 @dataclass(frozen=True)
 class ChosenMeasure(Measure):
-    """Any metric. Zero is a value like any other, and more may be better."""
+    """A measure made of any metric that the user chose. Zero is a value like any other, and more
+    may be better."""
 
     @property
     def head(self) -> str:
@@ -48,7 +49,8 @@ class ChosenMeasure(Measure):
         return "did not happen in some runs" if math.isinf(value) else ""
 
     def applies(self, row: Row) -> bool:
-        """A cell that missed hosts would seem fast or cheap for that reason."""
+        """Returns whether the row's mean may be tested. A cell that missed hosts would seem fast or
+        cheap for that reason."""
         if self.obstacle(row) or self.is_lower_bound(row):
             return False
         if self.kind == OTHER or traits(self.figure.metric).is_infinite_if_missed:
@@ -59,28 +61,28 @@ class ChosenMeasure(Measure):
 
 
 def with_choice(tables: RunTables, names: Sequence[str]) -> RunTables:
-    """The same tables with these metrics in place of the stored choice."""
+    """Returns the tables with `names` as the chosen metrics of their manifest."""
     if [*names] == tables.manifest.get("metrics", []):
         return tables
     return replace(tables, manifest={**tables.manifest, "metrics": [*names]})
 
 
-def without_choice(rows: Sequence[Row]) -> list[Row]:
+def clear_chosen_metrics(rows: Sequence[Row]) -> list[Row]:
     return [_row.merge(row, {"chosen_metrics": []}) for row in rows]
 
 
-def names(rows: Sequence[Row]) -> list[str]:
-    """The chosen metrics, in their order."""
+def list_chosen_metrics(rows: Sequence[Row]) -> list[str]:
+    """Returns the chosen metrics, in their order."""
     return [*dict.fromkeys(name for row in rows for name in row.get("chosen_metrics", ()))]
 
 
 def available(rows: Sequence[Row]) -> list[str]:
-    """The chosen metrics that some row has. Without any, a table has its usual columns."""
-    return [name for name in names(rows) if any(name in row for row in rows)]
+    """Returns the chosen metrics that some row has. Without any, a table has its usual columns."""
+    return [name for name in list_chosen_metrics(rows) if any(name in row for row in rows)]
 
 
 def list_claimed(rows: Sequence[Row]) -> list[str]:
-    """The metrics with a claimed law or comparison that some row has."""
+    """Returns the metrics with a claimed law or comparison that some row has."""
     claims = (
         (row, each) for row in rows for each in (*row.get("laws", ()), *row.get("comparisons", ()))
     )
@@ -88,8 +90,8 @@ def list_claimed(rows: Sequence[Row]) -> list[str]:
 
 
 def measures(rows: Sequence[Row], shown: Figures, usual: list[Measure]) -> list[Measure]:
-    """The columns of a table: the chosen metrics and the coverage, or else the `usual` ones.
-    The metrics of claimed laws join them.
+    """Returns the columns of a table: the chosen metrics and the coverage, or else the `usual`
+    ones. The metrics of claimed laws join them.
 
     A usual measure keeps its error rate, so the choice changes none of its tests. The other
     metrics share the rest.
@@ -116,12 +118,12 @@ def make_measure(name: str, rows: Sequence[Row], shown: Figures) -> Measure:
     else:
         kind = COST if traits(name).kind in ("cost", "rate") or display(name).cost else OTHER
     of_bounds = {each.metric: each for each in _cheapest.bound_figures(rows)}
-    return ChosenMeasure(kind, with_unit(of_bounds.get(name) or figures.figure(name)), name, shown)
+    return ChosenMeasure(kind, add_unit(of_bounds.get(name) or figures.figure(name)), name, shown)
 
 
-def with_unit(figure: Figure) -> Figure:
-    """The figure with a unit for sentences, and with a head that has the unit. The head gets only
-    the part that it lacks: `most sends (messages)`, `control per message (datagrams)`."""
+def add_unit(figure: Figure) -> Figure:
+    """Returns the figure with its unit added for sentences and for the column head. The head gets
+    only the part that it lacks: `most sends (messages)`, `control per message (datagrams)`."""
     unit = metrics.load(figure.metric).UNIT.removesuffix(" and run")
     unit = unit.replace("period", "round").replace("node", "host")
     if traits(figure.metric).is_share:
@@ -136,19 +138,23 @@ def with_unit(figure: Figure) -> Figure:
 
 
 def describe_means(row: Row, chosen: Sequence[Measure]) -> Iterator[str]:
-    """A sentence on each chosen metric of a single cell, which has no table."""
+    """Yields a sentence on each chosen metric of a single cell, which has no table."""
     for measure in chosen:
         name = measure.figure.metric
-        if name in names([row]) and measure.kind != COVERAGE and not measure.obstacle(row):
+        if (
+            name in list_chosen_metrics([row])
+            and measure.kind != COVERAGE
+            and not measure.obstacle(row)
+        ):
             mean = measure.figure.mean(row)
-            _, interval = _results.with_interval(mean)
+            _, interval = _results.format_with_interval(mean)
             amount = f"{'about ' if mean.is_rough else ''}{measure.amounts([row])}{interval}"
             omission = describe_omission(measure, row)
             yield f"the mean of {name} was {amount}" + (f", which {omission}" if omission else "")
 
 
 def describe_omission(measure: Measure, row: Row) -> str:
-    """Says that a time is too short, because hosts were missed; otherwise ""."""
+    """Returns a remark if a time is too short because hosts were missed; otherwise ""."""
     is_partial = measure.kind == TIME and not measure.applies(row)
     return "leaves out what did not arrive" if is_partial else ""
 
@@ -156,10 +162,10 @@ def describe_omission(measure: Measure, row: Row) -> str:
 def describe_missing(rows: Sequence[Row], chosen: Sequence[Measure]) -> Iterator[str]:
     """Names the chosen metrics that get no column."""
     rows = [*filter(figures.has_result, rows)]
-    lacking = [name for name in names(rows) if name not in available(rows)]
+    lacking = [name for name in list_chosen_metrics(rows) if name not in available(rows)]
     if lacking := [n for n in lacking if not any(_equal_terms.is_unmeasurable(n, r) for r in rows)]:
         yield describe_lack(lacking)
-    for measure in (each for each in chosen if each.figure.metric in names(rows)):
+    for measure in (each for each in chosen if each.figure.metric in list_chosen_metrics(rows)):
         if all(reasons := dict.fromkeys(map(measure.obstacle, rows))):
             yield f"there is no mean of {measure.figure.metric}: {' or '.join(reasons)}"
 

@@ -57,19 +57,20 @@ def word_claim(scopes: Sequence[Mapping[str, Any]], sizes: Sequence[int] = ()) -
     if bound.metric in FROM_SENDERS:
         terms.append("as sent")
     if rounds := sorted({scope["round_s"] for scope in scopes if scope.get("round_s")}):
-        terms.append(f"with rounds of {_join_ends([f'{each:.3g}' for each in rounds])} s")
+        terms.append(f"with rounds of {_format_range([f'{each:.3g}' for each in rounds])} s")
     if bound.grows:
-        span = [f"over {_join_ends([f'{nodes:,}' for nodes in sizes])} hosts"] if sizes else []
+        span = [f"over {_format_range([f'{nodes:,}' for nodes in sizes])} hosts"] if sizes else []
         return ", ".join([f"{_name_subject(bound)} = {bound.grows}", *terms, *span])
     if bound.baseline:
-        return ", ".join([_word_comparison(bound), "on average", *terms])
+        return ", ".join([_describe_comparison(bound), "on average", *terms])
     if traits(bound.metric).kind == "run_share" and bound.keeps(0) != bound.keeps(1):
-        return ", ".join([_word_share_of_runs(bound), *terms])
-    runs = "on average" if bound.of_mean else f"in {_percent(bound.share)} of the runs"
-    return ", ".join([_word_number(bound), runs, *terms])
+        return ", ".join([_describe_share_of_runs(bound), *terms])
+    runs = "on average" if bound.of_mean else f"in {_format_percent(bound.share)} of the runs"
+    return ", ".join([_describe_numeric_bound(bound), runs, *terms])
 
 
 def _list_terms(scopes: Sequence[Mapping[str, Any]]) -> Iterator[str]:
+    """Yields phrases on the hosts that were counted, and on the time window."""
     for key in ("counted_hosts", "window"):
         texts = dict.fromkeys(scope.get(key, "") for scope in scopes)
         some = " in some cells" if len(texts) > 1 and key == "window" else ""
@@ -77,12 +78,12 @@ def _list_terms(scopes: Sequence[Mapping[str, Any]]) -> Iterator[str]:
             yield " or ".join(filter(None, texts)) + some
 
 
-def _word_number(bound: Bound) -> str:
+def _describe_numeric_bound(bound: Bound) -> str:
     limits = list_limits(bound)
     head = _name_metric(bound)
     is_share = traits(bound.metric).is_share
     numbers = (
-        f"{'exactly' if word == '=' else word} {_percent(x) if is_share else f'{x:,.12g}'}"
+        f"{'exactly' if word == '=' else word} {_format_percent(x) if is_share else f'{x:,.12g}'}"
         for word, x in limits
     )
     amount = " and ".join(numbers) or "any number of"  # JSON cannot store an infinite limit
@@ -100,14 +101,14 @@ def _word_number(bound: Bound) -> str:
     return " ".join([text, *_name_cells(bound.cells, "for")])
 
 
-def _word_share_of_runs(bound: Bound) -> str:
+def _describe_share_of_runs(bound: Bound) -> str:
     share = bound.share if bound.keeps(1) else 1 - bound.share
     relations = ("over", "under") if bound.strict else ("at least", "at most")
     event = " ".join([_name_metric(bound), *_name_cells(bound.cells, "for")])
-    return f"{event} in {relations[bound.keeps(0)]} {_percent(share)} of the runs"
+    return f"{event} in {relations[bound.keeps(0)]} {_format_percent(share)} of the runs"
 
 
-def _word_comparison(bound: Bound) -> str:
+def _describe_comparison(bound: Bound) -> str:
     [(relation, factor)] = list_limits(bound)
     subject = _name_subject(bound)
     is_plural = _COUNTED.match(subject) or subject.startswith(("seconds", "kB"))
@@ -127,11 +128,12 @@ def _name_subject(bound: Bound) -> str:
 def _name_metric(bound: Bound) -> str:
     head = _HEADS.get(bound.metric) or figures.figure(bound.metric).head
     head = re.sub(r" per (round|multicast)\b", r" a \1", head)
-    return f"{head} {_percent(bound.hosts)} of the hosts" if bound.hosts else head
+    return f"{head} {_format_percent(bound.hosts)} of the hosts" if bound.hosts else head
 
 
 def _name_without_unit(bound: Bound) -> str:
-    """A head may have another unit than the metric, as in "kB sent a host"."""
+    """Returns the metric's name in words. It avoids a column head with a converted unit, such as
+    "kB sent a host"."""
     is_scaled = figures.figure(bound.metric).factor != 1
     return bound.metric.replace("_", " ") if is_scaled else _name_metric(bound)
 
@@ -149,15 +151,15 @@ def _name_cells(text: str, preposition: str) -> Iterator[str]:
         elif key == "nodes":
             yield f"with {join_words(values)} hosts"
         elif key == "loss_ratio" and all(re.fullmatch(r"\d*\.?\d+%?", each) for each in values):
-            losses = join_words(v if v.endswith("%") else _percent(float(v)) for v in values)
+            losses = join_words(v if v.endswith("%") else _format_percent(float(v)) for v in values)
             yield "without loss" if losses == "0%" else f"at {losses} loss"
         else:
             yield f"with {key} = {join_words(values)}"
 
 
-def _join_ends(texts: Sequence[str]) -> str:
+def _format_range(texts: Sequence[str]) -> str:
     return " to ".join(dict.fromkeys([texts[0], texts[-1]]))
 
 
-def _percent(share: float) -> str:
+def _format_percent(share: float) -> str:
     return f"{100 * share:.10g}%"

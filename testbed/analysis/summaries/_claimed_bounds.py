@@ -30,7 +30,9 @@ class BoundSummary(NamedTuple):
 def add_remedies(verdicts: Sequence[Verdict], rows: Sequence[Row], advise: Advise) -> list[Verdict]:
     """Returns the verdicts on bounds. Each open one has the remedy for all cells of its bound."""
     remedies = {
-        alike[0].part: _word_remedy([each for row in alike for each in row.details], rows, advise)
+        alike[0].part: _describe_remedy(
+            [each for row in alike for each in row.details], rows, advise
+        )
         for alike in group(verdicts, lambda verdict: verdict.part)
     }
     return [
@@ -39,7 +41,7 @@ def add_remedies(verdicts: Sequence[Verdict], rows: Sequence[Row], advise: Advis
     ]
 
 
-def summarize(rows: Sequence[Row], verdicts: Sequence[Verdict]) -> Iterator[BoundSummary]:
+def summarize_bounds(rows: Sequence[Row], verdicts: Sequence[Verdict]) -> Iterator[BoundSummary]:
     """Yields a summary of each bound. A sweep has no `verdicts`. Those of a stored result overrule
     its rows, which are judged anew."""
     entries = [each for row in rows for each in row.get("bounds", ())]
@@ -50,13 +52,15 @@ def summarize(rows: Sequence[Row], verdicts: Sequence[Verdict]) -> Iterator[Boun
         words = word_claim(cells) if has_terms else describe_claim(stored[0]) if stored else name
         remedies = [each.remedy for each in stored]
         if not stored:
-            remedies = [_word_remedy(cells, rows, _law_remedies.describe)]
+            remedies = [_describe_remedy(cells, rows, _law_remedies.describe)]
         elif sorted(each.verdict for each in stored) != sorted(each["verdict"] for each in cells):
             cells = [{"verdict": each.verdict} for each in stored]
         yield BoundSummary(words, cells, [*filter(None, dict.fromkeys(remedies))])
 
 
-def _word_remedy(cells: Sequence[Mapping[str, Any]], rows: Sequence[Row], advise: Advise) -> str:
+def _describe_remedy(
+    cells: Sequence[Mapping[str, Any]], rows: Sequence[Row], advise: Advise
+) -> str:
     """Joins the changes that the cells of a bound need. More runs come last, because they help
     only if nothing else stands in the way."""
     changes = [Change(**each["change"]) for each in cells if each.get("change")]

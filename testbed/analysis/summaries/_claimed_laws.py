@@ -41,18 +41,20 @@ _ENOUGH_RUNS = 20
 
 
 def is_law_or_comparison(verdict: Verdict) -> bool:
-    """Whether a verdict is on a user's law or comparison, and so spans several cells."""
+    """Returns whether a verdict is on a user's law or comparison, and so spans several cells."""
     return verdict.claim == BOUND and "sizes" in verdict.conditions
 
 
-def judge(
+def judge_laws(
     rows: Sequence[Row], swept: Sequence[str] = (), advise: Advise = _law_remedies.describe
 ) -> list[Verdict]:
     """Returns a verdict for each claimed law and each series of sizes among the summary rows."""
     verdicts = []
     metrics = {law["bound"]: law["metric"] for row in rows for law in row.get("laws", ())}
     for law, metric in metrics.items():
-        kinds = _kinds.select_measuring([row for row in rows if _find_entry(row, law)], metric)
+        kinds = _kinds.select_kinds_with_metric(
+            [row for row in rows if _find_entry(row, law)], metric
+        )
         for kind, own in kinds.items():
             for settings, series in split_series(Grid(own, swept)):
                 name = " ".join(_name_series(settings, kind if len(kinds) > 1 else ""))
@@ -76,8 +78,9 @@ def split_series(grid: Grid) -> Iterator[tuple[dict[str, Any], list[Row]]]:
 
 
 def _list_series_axes(grid: Grid) -> list[str]:
-    """If several parameters of the topology each set the size, a series follows the one with the
-    most values, and each value of the others has a series of its own."""
+    """Returns the settings that tell series of sizes apart. If several parameters of the topology
+    each set the size, a series follows the one with the most values, and each value of the others
+    has a series of its own."""
     settings = [cell.settings for cell in grid.cells]
     names = {name for cell in grid.cells for name in cell.row.get("parameters", ())}
     parameters = [name for name in grid.varied if name.removeprefix("topology.") in names]
@@ -96,7 +99,7 @@ def _list_series_axes(grid: Grid) -> list[str]:
 
 def _name_series(settings: Mapping[str, Any], kind: str) -> Iterator[str]:
     yield settings["protocol"]
-    if words := [_settings.words(name, value) for name, value in settings.items()][1:]:
+    if words := [_settings.format_setting(name, value) for name, value in settings.items()][1:]:
         yield f"({', '.join(words)})"
     if kind:
         yield kind
@@ -135,7 +138,7 @@ def _judge_series(
         evidence=entries[0]["evidence"],
         clock=entries[0]["clock"],
         shown=" to ".join(map(_format_mean, ends)) if math.isfinite(sum(ends)) else "",
-        curves=() if obstacle else _draw_law(means, law, metric, name),
+        curves=() if obstacle else _make_law_curves(means, law, metric, name),
         details=tuple(_obstacles.describe_cell(cell, name) for cell in cells),
     )
     [verdict] = decide([finding], {})
@@ -146,7 +149,7 @@ def _judge_series(
     elif doubts:
         reasons, change = [*finding.doubts], _obstacles.join_remedies(cells)
     else:
-        reasons, change = [decision.reason], _choose_addition(rows, means, law, decision)
+        reasons, change = [decision.reason], _choose_more_runs_or_size(rows, means, law, decision)
     return replace(verdict, reasons=tuple(reasons), remedy=advise(change, rows) if change else "")
 
 
@@ -166,10 +169,11 @@ def _find_obstacles(cells: Sequence[Evidence]) -> Iterator[Obstacle]:
     yield from _obstacles.find_too_few_runs(cells)
 
 
-def _choose_addition(
+def _choose_more_runs_or_size(
     rows: Sequence[Row], means: _laws.Means, law: str, decision: _laws.Decision
 ) -> Change:
-    """Asks for more runs if half of them would decide with the same means, and else for a size."""
+    """Returns the change that is likely to decide an open law: more runs if half of them would
+    decide it with the same means, or else a larger size."""
     runs = {row["nodes"]: row["runs"] for row in rows}
     for factor in () if decision.hosts else (2, 4, 8):
         wanted = factor * min(runs.values())
@@ -186,7 +190,7 @@ def _choose_addition(
     return Change("Add a size", {"nodes": [largest]})
 
 
-def _draw_law(means: _laws.Means, law: str, metric: str, name: str) -> tuple[Curve, ...]:
+def _make_law_curves(means: _laws.Means, law: str, metric: str, name: str) -> tuple[Curve, ...]:
     if not (line := _laws.fit_line(means, law)):
         return ()
     between = dict.fromkeys(map(round, np.geomspace(min(means), max(means), 16)))
@@ -194,7 +198,7 @@ def _draw_law(means: _laws.Means, law: str, metric: str, name: str) -> tuple[Cur
     return (_curves.curve(wording.metric(metric), {**between, **means}, label, line, name=name),)
 
 
-def sum_up(verdicts: Sequence[Verdict]) -> Iterator[str]:
+def summarize_verdicts(verdicts: Sequence[Verdict]) -> Iterator[str]:
     """Yields a sentence for each claim and range of sizes."""
     for alike in group(verdicts, describe_claim):
         clauses = []

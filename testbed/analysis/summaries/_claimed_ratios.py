@@ -55,11 +55,12 @@ class _Ratio:
         return own / baseline if baseline > 0 else math.inf if own > 0 else math.nan
 
     def interval(self, level: float) -> Interval:
-        """Fieller's interval, as in `compare`. Each end takes the errors in its own direction."""
+        """Returns Fieller's interval of the ratio, as in `compare`. Each end takes the errors in
+        its own direction."""
         if not math.isfinite(self.value):
             return Interval(math.nan, math.nan)
-        low, _ = _find_interval(self.baseline.up, self.own.down, level)
-        _, high = _find_interval(self.baseline.down, self.own.up, level)
+        low, _ = _compute_ratio_interval(self.baseline.up, self.own.down, level)
+        _, high = _compute_ratio_interval(self.baseline.down, self.own.up, level)
         return Interval(low, high)
 
 
@@ -76,13 +77,13 @@ class _Pair:
     test: PairTest = _UNDECIDED
 
 
-def judge(
+def judge_comparisons(
     rows: Sequence[Row], swept: Sequence[str] = (), advise: Advise = _law_remedies.describe
 ) -> list[Verdict]:
     """Returns a verdict for each claimed comparison and each protocol that it is about."""
     verdicts = []
     for name in dict.fromkeys(each["bound"] for row in rows for each in row.get("comparisons", ())):
-        kinds = _kinds.select_measuring(rows, _find_entry(rows, name)["metric"])
+        kinds = _kinds.select_kinds_with_metric(rows, _find_entry(rows, name)["metric"])
         for kind, own in kinds.items():
             pairs = [*_make_pairs(Grid(own, swept), name)]
             judged = [
@@ -149,7 +150,11 @@ def _name_cells(cells: Sequence[TableCell], axes: Sequence[str]) -> Iterator[str
     differing = _settings.differing([cell.settings for cell in cells])
     for cell in cells:
         shown = [axis for axis in axes if axis in differing and axis in cell.settings]
-        words = [_settings.words(axis, cell.settings[axis]) for axis in shown if axis != "protocol"]
+        words = [
+            _settings.format_setting(axis, cell.settings[axis])
+            for axis in shown
+            if axis != "protocol"
+        ]
         protocol = f"of {cell.row['protocol']} " if "protocol" in shown else ""
         yield (protocol + (f"with {', '.join(words)}" if words else "")).strip()
 
@@ -178,16 +183,17 @@ def _test_pair(pair: _Pair, table: Sequence[Row]) -> _Pair:
     return replace(pair, ratio=ratio, test=test)
 
 
-def _find_interval(baseline: Estimate, own: Estimate, level: float) -> tuple[float, float]:
+def _compute_ratio_interval(baseline: Estimate, own: Estimate, level: float) -> tuple[float, float]:
     gap = combine([-1.0, 1.0], [baseline, own])
     half_width = gap.interval(level).high - gap.value
-    return _measures.ratio_interval(
+    return _measures.compute_ratio_interval(
         [baseline.value, own.value], [baseline.se**2, own.se**2], half_width
     )
 
 
 def make_side(mean: figures.Mean) -> Side:
-    """Returns a mean of the table with its errors. Those of a binomial interval are unequal."""
+    """Converts a mean of the table to one side of a ratio test, with its downward and upward
+    errors. Those of a binomial interval are unequal."""
     student = mean.estimate
     if not mean.binomial_trials:
         return Side(student, student, mean.samples)
@@ -197,7 +203,8 @@ def make_side(mean: figures.Mean) -> Side:
 
 
 def _is_clear_in_table(metric: str, pair: Sequence[Row], table: Sequence[Row]) -> bool:
-    """Whether the table shows the factor of two rows without parentheses, at its strictest."""
+    """Returns whether the table shows the factor of two rows without parentheses, at its
+    strictest."""
     shown = figures.of(table)
     usual = _measures.choose_measures(table, shown, has_misses=False)
     measures = (
@@ -296,7 +303,7 @@ def _describe_range(pairs: Sequence[_Pair], factor: float, sizes: Sequence[int])
 
 
 def _format_ratios(ratios: Sequence[float], limit: float) -> list[str]:
-    """Returns two digits of each, or more if different ratios would look equal, or if one would
+    """Formats each ratio with two digits, or with three if different ratios would look equal or
     seem to be at the limit."""
     numbers = [*ratios, limit]
     for digits in 2, 3:

@@ -57,12 +57,13 @@ class _Variant(NamedTuple):
 
 
 def describe_runs(tables: Iterable[RunTables]) -> list[str]:
-    """Returns the line for stored runs; none if they have no faults."""
+    """Returns the `faults:` line of stored runs in a list, which is empty without faults."""
     return describe_cells([cell for each in tables for cell in cell_conditions.of(each).values()])
 
 
 def describe_cells(cells: Sequence[Conditions]) -> list[str]:
-    """Returns the line for some cells; none if they have no faults. It breaks after each fault."""
+    """Returns the `faults:` line of some cells in a list, which is empty without faults. It breaks
+    after each fault."""
     by_fault: defaultdict[object, list[_Variant]] = defaultdict(list)
     for cell in cells:
         seen: Counter[object] = Counter()
@@ -91,7 +92,7 @@ def name_live_faults(cell: Conditions) -> str:
     names = []
     for fault in cell.faults:
         sides = (
-            join_words(_list_spans(side, cell)) if isinstance(side, tuple) else side
+            join_words(_list_host_ranges(side, cell)) if isinstance(side, tuple) else side
             for side in fault.sets or [fault.link or fault.nodes]
         )
         hosts = ", and ".join("all hosts" if side == "all" else str(side) for side in sides)
@@ -104,7 +105,7 @@ def name_live_faults(cell: Conditions) -> str:
     return "; ".join(names)
 
 
-def _list_spans(nodes: Sequence[int], cell: Conditions) -> list[str]:
+def _list_host_ranges(nodes: Sequence[int], cell: Conditions) -> list[str]:
     """Returns the names of some hosts, with "h1-h4" for three or more names in a series."""
     try:
         names = [cell.graph.hosts[node].name for node in nodes]
@@ -215,7 +216,9 @@ def _name_targets(variants: Sequence[_Variant]) -> tuple[str, bool]:
         selectors: list[Any] = [each.fault.nodes for each in variants]
         is_single = all(map(_is_single, selectors))
         if isinstance(first.nodes, int | float):
-            text = _count_hosts(selectors, of_live=any(v.spares_dead_hosts for v in variants))
+            text = _describe_host_count(
+                selectors, of_live=any(v.spares_dead_hosts for v in variants)
+            )
         else:
             names = dict.fromkeys(_name_hosts(each.fault.nodes, each) for each in variants)
             text = _join_alternatives(
@@ -236,7 +239,7 @@ def _is_single(selector: Selector | None) -> bool:
     return isinstance(selector, int) and selector == 1
 
 
-def _count_hosts(amounts: Sequence[float], *, of_live: bool = False) -> str:
+def _describe_host_count(amounts: Sequence[float], *, of_live: bool = False) -> str:
     """Returns "3 random hosts" for whole numbers, and "50% of the hosts" for shares."""
     if isinstance(amounts[0], float):
         hosts = "live hosts" if of_live else "hosts"
@@ -246,9 +249,9 @@ def _count_hosts(amounts: Sequence[float], *, of_live: bool = False) -> str:
 
 def _name_hosts(selector: Selector | None, variant: _Variant) -> str:
     if isinstance(selector, int | float):
-        return _count_hosts([selector])
+        return _describe_host_count([selector])
     if isinstance(selector, tuple):
-        spans = _list_spans(selector, variant.cell)
+        spans = _list_host_ranges(selector, variant.cell)
         is_short = 0 < len(spans) <= _MAX_VALUES
         return join_words(spans) if is_short else f"{len(selector):,} chosen hosts"
     if (distance := after_source(selector)) is not None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from testbed.analysis.queries._cell_choice import means_value
+from testbed.analysis.queries._cell_choice import text_matches_value
 from testbed.analysis.summaries import _settings, cell_summary
 from testbed.analysis.summaries._saves import advise_label
 from testbed.analysis.summaries.differences import Group
@@ -11,8 +11,8 @@ from testbed.records.tables import RunTables
 
 
 def choose_group(tables: RunTables, name: str) -> Group:
-    """The cells of a protocol, or those with `SETTING=VALUE`. Raises `UsageError` if there are
-    none."""
+    """Returns the cells of a protocol, or those with `SETTING=VALUE`. Raises `UsageError` if there
+    are none."""
     setting, equals, text = (part.strip() for part in name.partition("="))
     if not equals:
         known = sorted(set(tables.runs["protocol"]))
@@ -39,7 +39,8 @@ def choose_group(tables: RunTables, name: str) -> Group:
     cells = [
         row["cell"]
         for row, value in having
-        if means_value(text, value) or (key == "faults" and means_value(text, row["faults"]))
+        if text_matches_value(text, value)
+        or (key == "faults" and text_matches_value(text, row["faults"]))
     ]
     if not cells:
         values = dict.fromkeys(_settings.value_words(value) for _, value in having)

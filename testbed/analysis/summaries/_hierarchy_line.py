@@ -14,7 +14,7 @@ from topologies.parts.elements import LISTED
 
 
 def hierarchy_lines(networks: Iterable[tuple[str, Graph, frozenset[str] | None]]) -> list[str]:
-    """A line for each name of a network and each of its cores, and another one if the core counts
+    """Returns a line on the core and the groups of each network, and another one if the core counts
     some packets more than once. A radio field gets none.
 
     A network is its name, its graph, and its `Conditions.counting_returns`.
@@ -22,10 +22,10 @@ def hierarchy_lines(networks: Iterable[tuple[str, Graph, frozenset[str] | None]]
     graphs = defaultdict(list)
     for name, graph, counting_returns in networks:
         if not graph.near:
-            graphs[name, _core_in_words(graph)].append((graph, counting_returns))
+            graphs[name, _describe_core(graph)].append((graph, counting_returns))
     lines: list[str] = []
     for (name, core), own in graphs.items():
-        lines.append(LongNote(f"{name}: {core}; {_groups_in_words([graph for graph, _ in own])}"))
+        lines.append(LongNote(f"{name}: {core}; {_describe_groups([graph for graph, _ in own])}"))
         if route := next(filter(None, starmap(_find_route_counted_twice, own)), None):
             lines.append(
                 f"{name}: some routes leave the core and enter it again, such as "
@@ -35,8 +35,8 @@ def hierarchy_lines(networks: Iterable[tuple[str, Graph, frozenset[str] | None]]
 
 
 def name_cores(graphs: Iterable[Graph]) -> str:
-    """For example "core r0", "core r3 (chosen from the routes)" or "no core"; "" for a radio
-    field."""
+    """Names the cores of the graphs, as in "core r0", "core r3 (chosen from the routes)" or "no
+    core"; "" for a radio field."""
     cores: dict[tuple[str, str], None] = {}
     for graph in (graph for graph in graphs if not graph.near):
         remark = ""
@@ -61,7 +61,8 @@ def _counts_local_packets(graph: Graph) -> bool:
 def _find_route_counted_twice(
     graph: Graph, counting_returns: frozenset[str] | None
 ) -> tuple[str, ...]:
-    """A route between two hosts whose packets add more than 1 to the core's load; () if none."""
+    """Returns a route between two hosts whose packets add more than 1 to the core's load; () if
+    none."""
     if not (graph.static_paths or graph.find_reentry()):
         return ()
     for receivers, paths in zip(graph.receiver_groups, routed_paths(graph), strict=True):
@@ -72,8 +73,8 @@ def _find_route_counted_twice(
     return ()
 
 
-def _core_in_words(graph: Graph) -> str:
-    """For example "core router r0", "core switches s1, s2" or "no core router"."""
+def _describe_core(graph: Graph) -> str:
+    """Describes the core, as in "core router r0", "core switches s1, s2" or "no core router"."""
     cores = [router for router in graph.routers if router.name in graph.cores]
     if not cores:
         return "no core router"
@@ -87,8 +88,8 @@ def _core_in_words(graph: Graph) -> str:
     return words
 
 
-def _groups_in_words(graphs: Sequence[Graph]) -> str:
-    """For example "groups: 2 at the top level, 4 within them, 8 subnets"."""
+def _describe_groups(graphs: Sequence[Graph]) -> str:
+    """Describes the groups, as in "groups: 2 at the top level, 4 within them, 8 subnets"."""
     tops, inner = [], []
     for graph in graphs:
         nested = [graph.groups(graph.span(subnet.name).start) for subnet in graph.subnets]
@@ -98,10 +99,12 @@ def _groups_in_words(graphs: Sequence[Graph]) -> str:
     if max(counts) == 1:
         return "all hosts are one group"
     if tops == counts:
-        return f"groups: the {_span(counts)} subnets"
-    within = f"{_span(inner)} within them, " if any(inner) else ""
-    return f"groups: {_span(tops)} at the top level, {within}{_span(counts)} subnets"
+        return f"groups: the {_format_range(counts)} subnets"
+    within = f"{_format_range(inner)} within them, " if any(inner) else ""
+    return (
+        f"groups: {_format_range(tops)} at the top level, {within}{_format_range(counts)} subnets"
+    )
 
 
-def _span(counts: Sequence[int]) -> str:
+def _format_range(counts: Sequence[int]) -> str:
     return " to ".join(dict.fromkeys(f"{count:,}" for count in (min(counts), max(counts))))

@@ -36,8 +36,8 @@ _UNIFORM_PROTOCOLS = ("push", "pull", "push_pull")
 def fit_interval(
     metric: str, row: Mapping[str, Any], samples: Floats, level: float
 ) -> dict[str, Any]:
-    """Returns the row's entry for a metric, which has Student's interval of the `samples`, with the
-    interval that suits the metric."""
+    """Returns the row's entry for a metric, with an interval that suits the metric in place of
+    Student's interval of the `samples`."""
     entry = {key: value for key, value in row[metric].items() if key not in EXTRA_KEYS}
     if entry["low"] is None:
         return entry
@@ -70,8 +70,8 @@ def fit_interval(
 
 
 def _find_range(metric: str, row: Mapping[str, Any], samples: Floats) -> tuple[float, float]:
-    """An end that a sample has passed does not count: a user's metric may be negative, or a ratio
-    above 1, without declaring that."""
+    """Returns the lowest and highest possible value of a metric. A limit that a sample has passed
+    is dropped: a user's metric may be negative, or a ratio above 1, without declaring that."""
     floor, ceiling = traits(metric).range
     if traits(metric).counts_hosts:
         ceiling = float(row["nodes"])
@@ -82,7 +82,8 @@ def _find_range(metric: str, row: Mapping[str, Any], samples: Floats) -> tuple[f
 
 
 def _count_due_deliveries(metric: str, row: Mapping[str, Any]) -> float:
-    """The mean for a run; 0 unless the metric is a share of deliveries."""
+    """Returns the mean number of deliveries due in a run; 0 unless the metric is a share of
+    deliveries."""
     if traits(metric).kind != "delivery_share":
         return 0
     removed = sum(row[name]["mean"] for name in ("hosts_dead", "hosts_cut_off") if name in row)

@@ -20,7 +20,8 @@ def classify(row: Row) -> str:
 
 
 def divided(rows: Sequence[Row]) -> dict[str, Sequence[Row]]:
-    """The rows by the words for their kind; under "" unless live gossip has mixed them."""
+    """Groups the rows by the phrase for their kind of run. All are under "" unless live gossip has
+    mixed several kinds."""
     kinds = {
         kind: [row for row in rows if classify(row) == kind]
         for kind in (SPREADING, SATURATED, IDLE)
@@ -31,7 +32,8 @@ def divided(rows: Sequence[Row]) -> dict[str, Sequence[Row]]:
 
 
 def answering(rows: Sequence[Row]) -> dict[str, Sequence[Row]]:
-    """The rows by their kind, without single rumors that have only prepared a series of loads."""
+    """Groups the rows by their kind of run, without single rumors that only prepared a series of
+    loads."""
     kinds = divided(rows)
     rumors = sum(row["runs"] for row in kinds.get(SPREADING, ()))
     if 2 < rumors == len(kinds.get(SATURATED, ())):
@@ -39,7 +41,8 @@ def answering(rows: Sequence[Row]) -> dict[str, Sequence[Row]]:
     return kinds
 
 
-def select_measuring(rows: Sequence[Row], metric: str) -> dict[str, Sequence[Row]]:
-    """Returns the kinds of `answering` that have a metric; all of them if none has it."""
+def select_kinds_with_metric(rows: Sequence[Row], metric: str) -> dict[str, Sequence[Row]]:
+    """Returns the rows by kind of run, for the kinds that have the metric; all kinds if none has
+    it."""
     kinds = answering(rows)
     return {kind: own for kind, own in kinds.items() if any(metric in row for row in own)} or kinds

@@ -43,6 +43,8 @@ def has_size_in_parameters(rows: Sequence[Row]) -> bool:
 
 
 def with_all_sizes(change: Change, rows: Sequence[Row], *, always: bool = False) -> dict[str, Any]:
+    """Returns the settings of a change. If it adds sizes, or `always`, `nodes` includes those of
+    the rows."""
     settings = {**change.settings}
     if always or "nodes" in settings:
         settings["nodes"] = sorted({*(row["nodes"] for row in rows), *settings.get("nodes", ())})

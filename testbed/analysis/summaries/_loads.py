@@ -64,59 +64,70 @@ class Load(Figure):
 
 
 def choose_loads(rows: Sequence[Row]) -> list[Load]:
-    """The loads that describe some rows: the core's, or without a core the load between the
+    """Returns the loads that describe some rows: the core's, or without a core the load between the
     top-level groups; and the busiest router's if a network has no core or a doubtful one."""
-    loads = core(rows), between_groups(rows), busiest(rows) if needs_busiest(rows) else None
+    loads = (
+        core(rows),
+        choose_load_between_groups(rows),
+        choose_busiest_load(rows) if needs_busiest_router(rows) else None,
+    )
     return [*filter(None, loads)]
 
 
-def needs_busiest(rows: Sequence[Row]) -> bool:
-    """Whether the network of some row has no core, or a doubtful one; or no core had a load."""
+def needs_busiest_router(rows: Sequence[Row]) -> bool:
+    """Returns whether the network of some row has no core, or a doubtful one; or no core had a
+    load."""
     has_no_core = any("busiest_router" in row and "core_routers" not in row for row in rows)
-    return has_no_core or any(map(busier_router, rows)) or _is_core_idle(rows)
+    return has_no_core or any(map(get_busier_router, rows)) or _is_core_idle(rows)
 
 
 def _is_core_idle(rows: Sequence[Row]) -> bool:
-    """Whether no packet crossed the core while all hosts gossiped, as behind a failed link."""
+    """Returns whether no packet crossed the core while all hosts gossiped, as behind a failed
+    link."""
     is_idle = all(_row.get_entry(row, figures.LOAD).get("mean") == 0 for row in rows)
     return is_idle and figures.is_saturated(rows)
 
 
 def core(rows: Sequence[Row]) -> Load | None:
-    """The core's load; None if no row has a count of it."""
+    """Returns the core's load; None if no row has a count of it."""
     if figures.has_detection_only(rows):
-        return _choose({"core_bytes_per_second": "byte{s} a second"}, rows, "core load", CORE)
-    load = _choose(_OF_CORE, rows, "core load", CORE)
+        return _choose_load_metric(
+            {"core_bytes_per_second": "byte{s} a second"}, rows, "core load", CORE
+        )
+    load = _choose_load_metric(_OF_CORE, rows, "core load", CORE)
     if load and _equal_terms.mixes_windows(load.metric, rows) and has_crossings(rows):
         return replace(load, metric=CROSSINGS)
     return load
 
 
-def between_groups(rows: Sequence[Row]) -> Load | None:
-    """The load between the top-level groups; None if no row has a count of it."""
+def choose_load_between_groups(rows: Sequence[Row]) -> Load | None:
+    """Returns the load between the top-level groups; None if no row has a count of it."""
     head = "load between groups"
     if figures.has_detection_only(rows):
-        return _choose(
+        return _choose_load_metric(
             {"between_groups_bytes_per_second": "byte{s} a second"}, rows, head, BETWEEN_GROUPS
         )
-    return _choose(_OF_GROUPS, rows, head, BETWEEN_GROUPS)
+    return _choose_load_metric(_OF_GROUPS, rows, head, BETWEEN_GROUPS)
 
 
-def busiest(rows: Sequence[Row]) -> Load | None:
-    """The load of each cell's busiest router, under its name if all cells have the same one. None
-    if no router forwarded a packet, as on a single switched LAN."""
+def choose_busiest_load(rows: Sequence[Row]) -> Load | None:
+    """Returns the load of each cell's busiest router, under its name if all cells have the same
+    one. None if no router forwarded a packet, as on a single switched LAN."""
     if not any(_row.get_entry(row, metric).get("mean") for row in rows for metric in _OF_BUSIEST):
         return None
     names = {row["busiest_router"] for row in rows if "busiest_router" in row}
     place = Place(f"busiest {figures.device(rows)}")
     if len(names) == 1:
         place = Place(names.pop(), is_proper_name=True)
-    return _choose(_OF_BUSIEST, rows, f"load of {place.name}", place)
+    return _choose_load_metric(_OF_BUSIEST, rows, f"load of {place.name}", place)
 
 
-def _choose(units: dict[str, str], rows: Sequence[Row], head: str, place: Place) -> Load | None:
-    """The first of the metrics that most rows have. A rate per round says nothing about protocols
-    that forward at once, or about programs, whose periods differ."""
+def _choose_load_metric(
+    units: dict[str, str], rows: Sequence[Row], head: str, place: Place
+) -> Load | None:
+    """Returns a load for the first of the metrics in `units` that most rows have; None if no row
+    has one. A rate per round says nothing about protocols that forward at once, or about programs,
+    whose periods differ."""
     has_streams = any(map(_row.is_stream, rows))
     has_rounds = not (has_streams or figures.has_programs(rows) or all(map(in_ms, rows)))
     has_rounds |= figures.is_saturated(rows) or figures.has_detection_only(rows)
@@ -130,7 +141,8 @@ def _choose(units: dict[str, str], rows: Sequence[Row], head: str, place: Place)
 
 
 def mixes_rounds(metric: str, rows: Sequence[Row]) -> bool:
-    """Whether a metric is a rate per round, and rows of one size were given different rounds."""
+    """Returns whether a metric is a rate per round, and rows of one size were given different
+    rounds."""
     if not traits(metric).is_per_round or figures.is_saturated(rows):
         return False
     rounds = {(row["nodes"], row.get("given_round_s")) for row in rows}
@@ -138,8 +150,9 @@ def mixes_rounds(metric: str, rows: Sequence[Row]) -> bool:
 
 
 def has_crossings(rows: Sequence[Row]) -> bool:
-    """Whether all rows have `CROSSINGS`, and the core's counts confirm them. A run that missed
-    a host has none, and the mean of the other runs is not the cell's load."""
+    """Returns whether all rows have the senders' count of packets between subnets, and the core's
+    counts confirm it. A run that missed a host has none, and the mean of the other runs is not the
+    cell's load."""
     return all(_has_all_crossings(row) and row.get("crossings_are_core_load") for row in rows)
 
 
@@ -149,7 +162,8 @@ def _has_all_crossings(row: Row) -> bool:
 
 
 def describe_crossings(rows: Sequence[Row]) -> str:
-    """What `CROSSINGS` are in these rows, for a note."""
+    """Returns a note that says whether the senders' count of packets between subnets is the core's
+    load."""
     if has_crossings(rows):
         return f"the core's load {UNTIL_LAST}"
     if not all(map(_has_all_crossings, rows)):
@@ -157,27 +171,28 @@ def describe_crossings(rows: Sequence[Row]) -> str:
     return f"what hosts sent {UNTIL_LAST}; the core's counts do not confirm it"
 
 
-def busier_router(row: Row) -> str:
-    """The router or ring that carried clearly more than a chosen core, or ""."""
+def get_busier_router(row: Row) -> str:
+    """Returns the router or ring that carried clearly more than a chosen core, or ""."""
     return str(row.get("busier_than_core", ""))
 
 
 def notes(rows: Sequence[Row]) -> list[str]:
-    """Says why `choose_loads` has the busiest router, and names it if its heading does not."""
-    if not (needs_busiest(rows) and busiest(rows)):
+    """Returns a note that says why the busiest router's load is shown, and names that router; none
+    if it is not shown."""
+    if not (needs_busiest_router(rows) and choose_busiest_load(rows)):
         return []
     device = figures.device(rows)
     reason = "there is no core"
     if any("core_routers" in row for row in rows):
         reason += " in some cells"
-    if between_groups(rows):
+    if choose_load_between_groups(rows):
         reason += ", so the load is counted between the top-level groups"
-    if busier := [*dict.fromkeys(filter(None, map(busier_router, rows)))]:
+    if busier := [*dict.fromkeys(filter(None, map(get_busier_router, rows)))]:
         cause, own = "the chosen core is in doubt", rows
-        if {row["protocol"] for row in rows if busier_router(row)} == {SPARES_CORE}:
+        if {row["protocol"] for row in rows if get_busier_router(row)} == {SPARES_CORE}:
             cause = f"{SPARES_CORE} spares the chosen core"
             own = [row for row in rows if row["protocol"] == SPARES_CORE]
-        some = "" if all(map(busier_router, own)) else "in some cells, "
+        some = "" if all(map(get_busier_router, own)) else "in some cells, "
         routers = wording.listed(busier, "others")
         reason = f"{cause}: {some}{routers} carried more of the packets between subnets"
     elif _is_core_idle(rows):

@@ -20,15 +20,17 @@ _MAX_CHARS = 40
 
 
 def list_settings(cells: Sequence[Conditions]) -> list[dict[str, Any]]:
-    """The settings of each cell, `without_digests`."""
+    """Returns the settings of each cell, with readable names in place of the digests of long
+    values."""
     return without_digests([cell.settings for cell in cells], [cell.parameters for cell in cells])
 
 
 def without_digests(
     settings: Sequence[Mapping[str, Any]], parameters: Sequence[Mapping[str, Any]]
 ) -> list[dict[str, Any]]:
-    """Copies of the settings of some cells, with words for their long values. Equal values get
-    equal words. `parameters` has the whole texts of each cell's topology parameters."""
+    """Returns copies of the settings of some cells, with readable names for their long values.
+    Equal values get equal words. `parameters` has the whole texts of each cell's topology
+    parameters."""
     copies = [{**own} for own in settings]
     for name in {name for own in settings for name in own if _has_digest(own[name])}:
         if name == "label" and not any("... #" in str(own.get(name)) for own in settings):
@@ -46,8 +48,9 @@ def without_digests(
 
 
 def find_varied_number(texts: Sequence[Any]) -> tuple[str, list[float]] | None:
-    """If texts differ in one number only, its name, such as `r0-r1,r0-r2 loss_ratio`, and its value
-    in each. The number may stand at several places."""
+    """Returns the name and the values of the one number in which the texts differ; None if they
+    differ in more. A name is, for example, `r0-r1,r0-r2 loss_ratio`. The number may stand at
+    several places."""
     fields = [each.partition("=") for each in _describe_differences(texts)]
     names, numbers = {name for name, _, _ in fields}, [number for *_, number in fields]
     if len(names) != 1 or not all(re.fullmatch(r"\d*\.?\d+", number) for number in numbers):
@@ -57,7 +60,7 @@ def find_varied_number(texts: Sequence[Any]) -> tuple[str, list[float]] | None:
 
 
 def find_stand_in(value: Any) -> str:
-    """The digest or number that stands for a long value; "" for any other value."""
+    """Returns the digest or number that stands for a long value; "" for any other value."""
     if not isinstance(value, str):
         return ""
     if match := _DIGEST.search(value):
@@ -77,7 +80,7 @@ def _name_texts(texts: Sequence[Any]) -> list[str]:
 
 
 def _describe_differences(texts: Sequence[Any]) -> list[str]:
-    """For each text, the fields that not all texts have, each after its places."""
+    """Returns, for each text, the fields that not all texts have, each after its places."""
     fields = [_split_fields(text) if isinstance(text, str) else [] for text in texts]
     shared = set.intersection(*map(set, fields or [[]]))
     descriptions = []
@@ -91,7 +94,8 @@ def _describe_differences(texts: Sequence[Any]) -> list[str]:
 
 
 def _split_fields(text: str) -> list[tuple[str, str]]:
-    """Each field with its place: `a-b x=1,y=2` has ("a-b", "x=1") and ("a-b", "y=2")."""
+    """Splits a text into pairs of place and field: `a-b x=1,y=2` gives ("a-b", "x=1") and ("a-b",
+    "y=2")."""
     return [
         (_FIELD.sub("", part).strip(" ,"), field[0])
         for part in text.split(";")

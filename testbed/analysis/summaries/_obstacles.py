@@ -53,7 +53,7 @@ def find_obstacles(cells: Sequence[Evidence]) -> Iterator[Obstacle]:
     for cell in sorted(cells, key=lambda cell: not cell.entry["is_stuck"]):
         yield from _check_runs(cell, bound, measure, rows)
     yield from _check_timers(cells, bound)
-    yield from _check_terms(rows, bound)
+    yield from _check_comparability(rows, bound)
 
 
 def find_too_few_runs(cells: Sequence[Evidence]) -> Iterator[Obstacle]:
@@ -68,7 +68,7 @@ def find_too_few_runs(cells: Sequence[Evidence]) -> Iterator[Obstacle]:
 
 
 def list_doubts(cells: Sequence[Evidence]) -> list[str]:
-    """Returns the reasons why a claim cannot hold by these cells."""
+    """Returns the doubts that keep these cells from supporting a claim."""
     doubts = [doubt for cell in cells for doubt in cell.entry["doubts"]]
     if any(cell.row.get("runs_before_fault") for cell in cells):
         doubts.append("some runs ended before their fault; let it begin earlier")
@@ -82,8 +82,8 @@ def describe_cell(cell: Evidence, series: str) -> dict[str, Any]:
 
 
 def join_remedies(cells: Sequence[Evidence]) -> Change | None:
-    """Returns the first change that a cell names, or else the settings against the blocks and
-    doubts of all cells. A script has no such settings."""
+    """Returns the first change that a cell suggests, or else one that combines the remedies of all
+    cells; None if there is none. A script has no such settings."""
     for change in filter(None, (cell.entry["change"] for cell in cells)):
         return Change(**change)
     largest = dict(sorted(remedy for cell in cells for remedy in cell.entry["remedies"].items()))
@@ -94,8 +94,9 @@ def join_remedies(cells: Sequence[Evidence]) -> Change | None:
 def _check_runs(
     cell: Evidence, bound: Bound, measure: _measures.Measure, rows: Sequence[Row]
 ) -> Iterator[Obstacle]:
-    """A cell that missed hosts would seem fast or cheap for that reason. Only a comparison of the
-    hosts that were reached may rest on it."""
+    """Yields the obstacles in one cell's runs, such as missed hosts or an early end. A cell that
+    missed hosts would seem fast or cheap for that reason. Only a comparison of the hosts that were
+    reached may rest on it."""
     (row, entry, where), metric, shown = cell, bound.metric, measure.shown
     is_on_misses = bool(bound.baseline) and traits(metric).is_share and not display(metric).cost
     is_stopped = figures.stopped(row) and not row.get("stalled_rounds")
@@ -109,7 +110,7 @@ def _check_runs(
     if has_coverage and shown.share(row) < 1 - ALIKE and not is_on_misses:
         yield Obstacle(f"runs {where} missed over a tenth of the hosts; gossip for longer")
     if math.isinf(measure.value(row)) and traits(metric).is_infinite_if_missed:
-        yield _explain_missed(f"{where}, a run missed a host", bound, rows)
+        yield _make_missed_host_obstacle(f"{where}, a run missed a host", bound, rows)
     if metric not in row:
         yield Obstacle(f"runs {where} have no {metric}")
     # A finite time is that of the hosts that were reached.
@@ -117,7 +118,7 @@ def _check_runs(
         yield Obstacle(f"{where}: {measure.obstacle(row) or 'hosts missed'}")
 
 
-def _explain_missed(reason: str, bound: Bound, rows: Sequence[Row]) -> Obstacle:
+def _make_missed_host_obstacle(reason: str, bound: Bound, rows: Sequence[Row]) -> Obstacle:
     weaker = "seconds_to_half" if in_seconds(bound.metric) else "rounds_to_half"
     if not all(math.isfinite(figures.figure(weaker).mean(row).value) for row in rows):
         return Obstacle(f"{reason}, and some runs did not reach half of the hosts")
@@ -128,18 +129,18 @@ def _check_timers(cells: Sequence[Evidence], bound: Bound) -> Iterator[Obstacle]
     rounds = 2 * max(cell.entry["timer_rounds"] for cell in cells)
     change = Change("Let them run longer", {"linger_rounds": rounds, "horizon_rounds": 2 * rounds})
     if cells[0].entry["during_spread"]:
-        change = _measure_steady_load(bound)
+        change = _suggest_steady_load(bound)
     for timer in filter(None, (cell.entry["unfired_timer"] for cell in cells)):
         yield Obstacle(f"{timer}, and the runs ended before that", change)
 
 
-def _measure_steady_load(bound: Bound) -> Change:
+def _suggest_steady_load(bound: Bound) -> Change:
     metric = figures.LOAD if bound.metric == CROSSINGS else bound.metric  # core_load lacks it
     claim = format_typed(replace(bound, metric=metric))
     return Change("Measure the steady load", {}, "core_load", claim)
 
 
-def _check_terms(rows: Sequence[Row], bound: Bound) -> Iterator[Obstacle]:
+def _check_comparability(rows: Sequence[Row], bound: Bound) -> Iterator[Obstacle]:
     """Yields the reasons why the means of the rows are not comparable."""
     mismatches = [*find_mismatches(bound.metric, rows)]
     is_in_rounds = traits(bound.metric).kind == "time" and not in_seconds(bound.metric)

@@ -10,13 +10,14 @@ from topologies.parts._setting_names import impairs_level
 
 
 def find_levels(parameters: Sequence[Mapping[str, Any]]) -> list[str]:
-    """The levels that any of the cells impair, sorted."""
+    """Returns the levels that any of the cells impair, sorted."""
     return sorted({name for own in parameters for name in own if impairs_level(name, own[name])})
 
 
 def complete(settings: Sequence[dict[str, Any]], parameters: Sequence[Mapping[str, Any]]) -> None:
-    """Changes the `settings` of each cell. A level that it lacks becomes "". Beside a hierarchy
-    with `branches`, its `depth` and `fan_out` are written as `branches` too."""
+    """Adds to each cell's `settings` the parameters that only other cells were given. A level that
+    it lacks becomes "". Beside a hierarchy with `branches`, its `depth` and `fan_out` are written
+    as `branches` too."""
     cells = [*zip(settings, parameters, strict=True)]
 
     def name_setting(parameter: str) -> str:

@@ -13,8 +13,8 @@ from testbed.analysis.summaries.figures import Figure, Figures, healthy, part_of
 
 
 def choose_figures(rows: Sequence[Row]) -> Figures:
-    """The figures that a headline states. If no row has usable figures on its own topic, such as
-    flipped bits, then missed hosts are the topic."""
+    """Returns the figures that a headline states. If no row has usable figures on its own topic,
+    such as flipped bits, then missed hosts are the topic."""
     shown, rows = figures.of(rows), [*filter(figures.has_result, rows)]
     if shown.topic is None:  # a cell without a receiver has no share of deliveries
         shown = figures.of(rows := [*filter(figures.has_receiver, rows)] or rows)
@@ -36,7 +36,7 @@ def choose_figures(rows: Sequence[Row]) -> Figures:
 
 
 def has_figures(row: Row, shown: Figures) -> bool:
-    """Whether the figures of a row can be understood without the table."""
+    """Returns whether the figures of a row can be understood without the table."""
     if _row.is_detector(row) or shown.topic is None:
         return _row.is_detector(row)
     is_of_minority = 2 * figures.figure(shown.topic.metric).mean(row).runs <= healthy(row)
@@ -58,13 +58,15 @@ def has_figures(row: Row, shown: Figures) -> bool:
 
 
 def has_failed(row: Row, shown: Figures) -> bool:
-    """Whether a run missed a host, or a report of a failure."""
+    """Returns whether a run missed a host, or a report of a failure."""
     return bool(shown.topic and shown.topic.best is not None and not shown.is_whole(row))
 
 
-def describe(row: Row, shown: Figures, measures: Sequence[Measure], among: Sequence[Row]) -> str:
-    """The predicate of a sentence: what a row achieved, its other `measures`, and the cause of any
-    failure. The row is one of those `among`."""
+def describe_result(
+    row: Row, shown: Figures, measures: Sequence[Measure], among: Sequence[Row]
+) -> str:
+    """Returns a row's result as a sentence without its subject: what it achieved, its other
+    `measures`, and the cause of any failure. `among` has all rows of the table."""
     has_missed = has_failed(row, shown)
     if _row.is_detector(row):
         parts = [
@@ -75,17 +77,19 @@ def describe(row: Row, shown: Figures, measures: Sequence[Measure], among: Seque
         ]
         text = wording.listed(parts[:1] if has_missed and len(among) > 1 else parts)
     elif has_missed:
-        text = achievement(row, shown) + _describe_costs(row, measures)
+        text = describe_achievement(row, shown) + _describe_costs(row, measures)
     else:
-        return achievement(row, shown) + _describe_time(row, shown) + _describe_costs(row, measures)
-    cause = (
-        cause_of_misses(row, shown, among) if has_missed and has_cause(row, shown, among) else ""
-    )
+        return (
+            describe_achievement(row, shown)
+            + _describe_time(row, shown)
+            + _describe_costs(row, measures)
+        )
+    cause = explain_misses(row, shown, among) if has_missed and has_cause(row, shown, among) else ""
     return ": ".join(filter(None, [text, cause]))
 
 
 def states_size(row: Row, shown: Figures) -> bool:
-    """Whether the text of `describe` has the number of hosts."""
+    """Returns whether the sentence on a row's result has the number of hosts."""
     if _row.is_detector(row):
         return False
     counts_hosts = shown.topic in (figures.STREAM, figures.REPLICAS) and shown.is_whole(row)
@@ -93,23 +97,23 @@ def states_size(row: Row, shown: Figures) -> bool:
 
 
 def has_cause(row: Row, shown: Figures, among: Sequence[Row]) -> bool:
-    """Whether the end of its runs can explain why a row fell short. It explains neither flipped
-    bits, nor outdated replicas in runs that missed no delivery."""
+    """Returns whether the end of its runs can explain why a row fell short. It explains neither
+    flipped bits, nor outdated replicas in runs that missed no delivery."""
     if shown.topic is figures.MEMBERS:
         return bool(row.get("runs_with_reports_due"))
     if shown.topic is figures.REPLICAS:
-        died_out = max(0, _mean("died_out", row))
+        died_out = max(0, _get_mean("died_out", row))
         return figures.stopped(row, among) / healthy(row) + died_out + shown.share(row) > 1 - 1e-9
     return shown.topic is not figures.FLIPS
 
 
-def cause_of_misses(row: Row, shown: Figures, among: Sequence[Row]) -> str:
-    """Why the runs of a row missed hosts; "" if that is not known."""
+def explain_misses(row: Row, shown: Figures, among: Sequence[Row]) -> str:
+    """Returns why the runs of a row missed hosts; "" if that is not known."""
     runs, causes = healthy(row), []
     if shown.topic is figures.MEMBERS:
-        which = _count_runs(row["runs_with_reports_due"], runs)
+        which = _describe_run_count(row["runs_with_reports_due"], runs)
         verb = "ended" if shown.share(row) else "may have ended"  # it may never report anything
-        return f"{which} {verb} too early, with reports outstanding; {longer_runs([row])}"
+        return f"{which} {verb} too early, with reports outstanding; {suggest_longer_runs([row])}"
     died_out = figures.figure("died_out").mean(row)
     if died_out.value > 0:
         count = round(died_out.value * died_out.runs)
@@ -119,7 +123,7 @@ def cause_of_misses(row: Row, shown: Figures, among: Sequence[Row]) -> str:
             f"the multicast {end}" + (f" in {count:,} of {runs:,} runs" if count < runs else "")
         )
     if count := figures.stopped(row, among):
-        which = _count_runs(count, runs)
+        which = _describe_run_count(count, runs)
         limit = "duration_s" if row.get("duration_s") else "horizon_rounds"
         if idle := row.get("stalled_rounds"):
             silence = f"no host sent another payload in the last {idle:,} rounds of {which}"
@@ -133,15 +137,15 @@ def cause_of_misses(row: Row, shown: Figures, among: Sequence[Row]) -> str:
     return join_clauses(causes)
 
 
-def _count_runs(count: int, runs: int) -> str:
+def _describe_run_count(count: int, runs: int) -> str:
     if count < runs:
         return f"{count:,} of {runs:,} runs"
     return "the runs" if runs > 1 else "the run"
 
 
 def describe_horizons(rows: Sequence[Row]) -> str:
-    """When the stopped runs of some rows ended: `40 to 640 rounds`. A program without a period has
-    no rounds."""
+    """Says when the stopped runs of some rows ended, as in `40 to 640 rounds`. A program without a
+    period has no rounds."""
     has_rounds = all(row.get("has_period", True) for row in rows)
     lengths = [
         (rounds or row["stopped_after_rounds"] or 0) * (1 if has_rounds else row["round_s"])
@@ -153,26 +157,26 @@ def describe_horizons(rows: Sequence[Row]) -> str:
     return figures.figure("rounds_to_all").say(span) if has_rounds else f"{span} s"
 
 
-def longer_runs(rows: Sequence[Row]) -> str:
-    """The remedy for runs that ended before all failures were reported."""
+def suggest_longer_runs(rows: Sequence[Row]) -> str:
+    """Returns the remedy for runs that ended before all failures were reported."""
     has_duration = any(row.get("duration_s") for row in rows)
     return "raise duration_s" if has_duration else "see linger_rounds and horizon_rounds"
 
 
 def join_clauses(clauses: Sequence[str]) -> str:
-    """`this, that, and the third`."""
+    """Joins clauses in the form `this, that, and the third`."""
     return ", and ".join(filter(None, [", ".join(clauses[:-1]), *clauses[-1:]]))
 
 
 def describe_uncompared(rows: Sequence[Row], shown: Figures) -> str:
-    """A result that all rows share although they cannot be compared; "" if there is none. It
-    continues the sentence `push ran with 8 hosts`."""
+    """Returns a result that all rows share although they cannot be compared; "" if there is none.
+    It continues the sentence `push ran with 8 hosts`."""
     if not all(map(healthy, rows)):  # nothing is known of a cell whose runs are all void
         return ""
     topic, rows = shown.topic, [*filter(figures.has_result, rows)]
     if topic and topic.best is None:
         return "" if any(map(shown.share, rows)) else f", and {describe_no_load(topic, rows)}"
-    shares, delivered = [100 * _mean(figures.STREAM.metric, row) for row in rows], ""
+    shares, delivered = [100 * _get_mean(figures.STREAM.metric, row) for row in rows], ""
     if all(map(math.isfinite, shares)):
         delivered = f", and delivered {figures.span(shares, 100, '%')} of the multicasts"
     if not any(map(figures.has_receiver, rows)):
@@ -195,25 +199,25 @@ def describe_no_receiver(rows: Sequence[Row]) -> str:
 
 
 def describe_no_load(topic: figures.Topic, rows: Sequence[Row]) -> str:
-    """`sent no packets through the core router`. A protocol that is silent everywhere must not seem
-    to spare the core."""
-    if all(_mean(figures.BUSIEST["router"], row) == 0 for row in rows):
+    """Says where no packets were sent, as in `sent no packets through the core router`. A protocol
+    that is silent everywhere must not seem to spare the core."""
+    if all(_get_mean(figures.BUSIEST["router"], row) == 0 for row in rows):
         return "sent no packets through any router"
     return f"sent no packets {topic._place}"
 
 
 def waits_for_first_round(row: Row) -> bool:
-    """Whether the sources sent only messages without a payload, and the timing gave the other hosts
-    no round. A protocol in which these must ask, such as pull, then never spreads."""
+    """Returns whether the sources sent only messages without a payload, and the timing gave the
+    other hosts no round. A protocol in which these must ask, such as pull, then never spreads."""
     if row.get("timing") not in ("restart", "immediate") or _row.is_program(row):
         return False
     if _row.is_stream(row):
-        return _mean("data_per_message", row) == 0 < _mean("control_per_message", row)
-    return _mean("updates", row) == 0 < _mean("traffic", row)
+        return _get_mean("data_per_message", row) == 0 < _get_mean("control_per_message", row)
+    return _get_mean("updates", row) == 0 < _get_mean("traffic", row)
 
 
-def achievement(row: Row, shown: Figures) -> str:
-    """What a row achieved, and at how many hosts: `reached all 64 hosts`."""
+def describe_achievement(row: Row, shown: Figures) -> str:
+    """Returns what a row achieved, and at how many hosts: `reached all 64 hosts`."""
     topic, nodes = shown.topic, row["nodes"]
     assert topic is not None
     is_whole = shown.is_whole(row)
@@ -239,25 +243,26 @@ def achievement(row: Row, shown: Figures) -> str:
     share = shown.share(row)
     if topic.best is None:
         mean = figures.figure(topic.metric).mean(row)
-        load, interval = with_interval(mean)
+        load, interval = format_with_interval(mean)
         is_one = (figures.number(mean.value) if mean.is_rough else load) == "1"
         return topic.part.format(load, s="" if is_one else "s") + interval
-    text = topic.part.format(percent(1 - share if topic is figures.FLIPS else share))
+    text = topic.part.format(format_percent(1 - share if topic is figures.FLIPS else share))
     is_stream = _row.is_stream(row)  # its shares include hosts that are cut off
     left_out = figures.hosts("dead", row) if is_stream else figures.removed(row)
     if topic in (figures.STREAM, figures.REPLICAS) and left_out:
         text += f" that {'was' if topic is figures.STREAM else 'were'} "
         text += _describe_remaining(row, with_cut_off=is_stream)
-    has_agreed = topic is figures.REPLICAS and math.isfinite(_mean("rounds_to_agreement", row))
+    has_agreed = topic is figures.REPLICAS and math.isfinite(_get_mean("rounds_to_agreement", row))
     return f"{text}, although the replicas of each run agreed" if has_agreed else text
 
 
-def percent(share: float) -> str:
+def format_percent(share: float) -> str:
     return f"{part_of(100 * share, 100)}%"
 
 
 def _describe_remaining(row: Row, *, with_cut_off: bool = False) -> str:
-    """What the hosts were that count. A host that drops packets is up, but does not count."""
+    """Returns the state of the hosts that count, such as `up and connected`. A host that drops
+    packets is up, but does not count."""
     states = {"dropping": "forwarding"} | ({} if with_cut_off else {"cut_off": "connected"})
     return wording.listed(["up", *(word for s, word in states.items() if figures.hosts(s, row))])
 
@@ -265,13 +270,14 @@ def _describe_remaining(row: Row, *, with_cut_off: bool = False) -> str:
 def _describe_time(row: Row, shown: Figures) -> str:
     if not (shown.topic and shown.time and math.isfinite((mean := shown.time.mean(row)).value)):
         return ""
-    value, interval = with_interval(mean)
+    value, interval = format_with_interval(mean)
     time = shown.time.say(value) + interval
     return f" {'in a mean of' if healthy(row) > 1 else shown.topic.took} {time}"
 
 
-def with_interval(mean: figures.Mean) -> tuple[str, str]:
-    """`4.5` and ` (95% interval 4.1 to 4.9)`; or `about 4.5`, if the runs are too few for one."""
+def format_with_interval(mean: figures.Mean) -> tuple[str, str]:
+    """Returns a mean and its interval as texts: `4.5` and ` (95% interval 4.1 to 4.9)`. If the runs
+    are too few for an interval, returns `about 4.5` and ""."""
     if mean.is_rough:
         return f"about {figures.number(mean.value)}", ""
     if not (mean.scatters or mean.binomial_trials):
@@ -281,8 +287,8 @@ def with_interval(mean: figures.Mean) -> tuple[str, str]:
 
 
 def _describe_costs(row: Row, measures: Sequence[Measure]) -> str:
-    """`, for 5 messages a host and 17 packets a round through the core`. If all counts ended at
-    the same point, that is said once."""
+    """Returns a clause on the row's costs, such as `, for 5 messages a host and 17 packets a round
+    through the core`. If all counts ended at the same point, that is said once."""
     costs = [each for kind in (MISTAKES, COST, LOAD) for each in measures if each.kind == kind]
     stated = [
         each
@@ -303,8 +309,8 @@ def _describe_amount(figure: Figure | str, row: Row) -> str:
     return figure.say(figures.number(figure.mean(row).value))
 
 
-def _mean(metric: str, row: Row) -> float:
-    """NaN if the row lacks the metric."""
+def _get_mean(metric: str, row: Row) -> float:
+    """Returns the row's mean of a metric; NaN if the row lacks it."""
     return figures.figure(metric).mean(row).value
 
 
@@ -312,21 +318,21 @@ def _mean(metric: str, row: Row) -> float:
 
 
 def _describe_detections(row: Row) -> Iterator[str]:
-    if (noticed := _mean("noticed", row)) == 1:
+    if (noticed := _get_mean("noticed", row)) == 1:
         time = _describe_amount("seconds_to_last_notice", row)
         yield f"detected each failure on all hosts in a mean of {time}"
     elif noticed < 1:
-        is_silent = not (noticed or _mean("false_convictions", row) > 0)
+        is_silent = not (noticed or _get_mean("false_convictions", row) > 0)
         is_silent &= _row.is_program(row)
         hint = " (does the pattern `failed` match its logs?)" if is_silent else ""
-        yield f"gave {percent(noticed)} of the failure reports that were due{hint}"
+        yield f"gave {format_percent(noticed)} of the failure reports that were due{hint}"
 
 
 def _describe_pauses(row: Row) -> Iterator[str]:
-    convictions, noticed = _mean("pause_convictions", row), _mean("pause_noticed", row)
+    convictions, noticed = _get_mean("pause_convictions", row), _get_mean("pause_noticed", row)
     if noticed > 0:
         if noticed < 1:
-            hosts = f"{percent(noticed)} of the running hosts"
+            hosts = f"{format_percent(noticed)} of the running hosts"
         elif convictions == row["nodes"] - 1 and not figures.removed(row):
             hosts = f"all {row['nodes'] - 1:,} others"
         else:
@@ -340,14 +346,14 @@ def _describe_pauses(row: Row) -> Iterator[str]:
 
 
 def _describe_mistakes(row: Row) -> str:
-    if _mean("false_conviction_rate", row) > 0:
+    if _get_mean("false_conviction_rate", row) > 0:
         return f"made {_describe_amount('false_conviction_rate', row)}"
-    if _mean("false_convictions", row) > 0:
+    if _get_mean("false_convictions", row) > 0:
         return f"began with {_describe_amount('false_convictions', row)}"
     if "false_convictions" in row:
         return "made no false conviction"
     if _row.is_stream(row):
-        return f"delivered {percent(_mean('delivery_ratio', row))} of the multicasts"
+        return f"delivered {format_percent(_get_mean('delivery_ratio', row))} of the multicasts"
     hint = " that name a host (see the pattern `failed`)" if _row.is_program(row) else ""
     return f"has no failure reports{hint}"
 

@@ -136,7 +136,7 @@ _LATER_FIELDS = Row.__optional_keys__ - _FirstFields.__optional_keys__
 
 
 def get_entry(row: Row, metric: str) -> Entry:
-    """Returns an empty entry if the row lacks the metric."""
+    """Returns the row's statistics of a metric; an empty entry if the row lacks it."""
     return cast(Entry, row.get(metric) or {})
 
 
@@ -173,7 +173,8 @@ def merge(*parts: Mapping[str, Any]) -> Row:
 
 
 def unflatten(row: Row, swept: Collection[str]) -> Row:
-    """Takes the `swept` keys that `flatten` has put in place of later fields out of a row."""
+    """Returns the row without the `swept` keys that `flatten` has put in place of later fields.
+    They go back to `_point`."""
     point = {key: get_field(row, key) for key in _LATER_FIELDS.intersection(swept) if key in row}
     if "_point" in row or not point:
         return row
@@ -181,20 +182,21 @@ def unflatten(row: Row, swept: Collection[str]) -> Row:
 
 
 def is_program(row: Row) -> bool:
-    """Whether the nodes were an external program, whose rounds the testbed does not time."""
+    """Returns whether the nodes were an external program, whose rounds the testbed does not
+    time."""
     return row.get("timing", "") is None
 
 
 def is_stream(row: Row) -> bool:
-    """Whether the runs sent a stream of multicasts that had a receiver."""
+    """Returns whether the runs sent a stream of multicasts that had a receiver."""
     return "delivery_ratio" in row
 
 
 def is_detector(row: Row) -> bool:
-    """Whether the runs are about failure detection alone."""
+    """Returns whether the runs are about failure detection alone."""
     return bool(row.get("only_detects"))
 
 
 def has_partial_costs(row: Row) -> bool:
-    """Whether the count of the costs ended before the protocol had stopped sending."""
+    """Returns whether the count of the costs ended before the protocol had stopped sending."""
     return bool(row.get("cost_until"))

@@ -12,8 +12,9 @@ _SIMULATED, _ON_HOSTS = "simulated", "on emulated hosts"
 
 
 def describe(grid: Grid, cells: Sequence[TableCell] = ()) -> str:
-    """Returns `means of 10 simulated runs with 16 hosts and fan-out 2 at 5% loss`. Without `cells`,
-    it is about the whole grid, and leaves out the size, the loss and other shared settings."""
+    """Says which runs the means are of, as in `means of 10 simulated runs with 16 hosts and fan-out
+    2 at 5% loss`. Without `cells`, it is about the whole grid, and leaves out the size, the loss
+    and other shared settings."""
     rows = [cell.row for cell in cells or grid.cells]
     count = figures.span([*filter(None, map(figures.healthy, rows))] or [0])
     number, noun = f"means of {count}", "runs"
@@ -37,7 +38,8 @@ def describe(grid: Grid, cells: Sequence[TableCell] = ()) -> str:
 
 
 def _name_method(row: Row) -> str:
-    """Returns "" for a row of an earlier version, which lacks its evidence."""
+    """Says how a row was measured, such as "simulated"; "" for a row of an earlier version, which
+    lacks its evidence."""
     settings = row.get("settings", {})
     if settings.get("engine"):
         return "in a model of rounds"

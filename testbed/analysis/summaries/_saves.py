@@ -29,7 +29,8 @@ def advise_label(rows: Sequence[Row]) -> str:
 
 
 def describe(tables: RunTables) -> Iterator[str]:
-    """Yields the lines; none for an experiment."""
+    """Yields a line with the label that all saves of a script share, and a warning if saves in one
+    row differ clearly. Yields nothing for an experiment."""
     if not (runs_before := tables.manifest.get("script", {}).get("runs_before")):
         return
     cells = cell_conditions.of(tables)
@@ -53,8 +54,9 @@ def describe(tables: RunTables) -> Iterator[str]:
 def _test_cells(
     tables: RunTables, runs_before: Sequence[int]
 ) -> Iterator[tuple[float, int, str, list[int]]]:
-    """Yields a p-value, with its cell, its metric, and the two saves that differ most. For each
-    save, `runs_before` has the number of the last run that was stored before it."""
+    """Tests whether the saves within each cell differ. Yields each p-value with its cell, its
+    metric, and the two saves that differ most. For each save, `runs_before` has the number of the
+    last run that was stored before it."""
     runs, batches = metrics.per_run(tables), metrics.per_batch(tables)
     runs = runs[~runs["voided"].astype(bool)].set_index("run")
     runs = runs.reindex(columns=["cell", "kind", "rounds_to_all", "residue"])

@@ -45,21 +45,21 @@ _NUMERIC_FIELD = re.compile(r"(\w+)=(\d+(?:\.\d+)?)(?=[ ,;]|$)")
 
 
 def find_varied(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[dict[str, Any]]:
-    """For each row, its protocol, size and loss, and the other settings that were varied. Rows of a
-    sweep also have the `swept` keys."""
-    settings = _readable_differences(rows, swept)
+    """Returns, for each row, its protocol, size and loss, and the other settings that were varied.
+    Rows of a sweep also have the `swept` keys."""
+    settings = _find_readable_differences(rows, swept)
     fixed = _find_fixed(rows, settings, swept)
     return [{name: own[name] for name in own if name not in fixed} for own in settings]
 
 
 def fixed(rows: Sequence[Row], swept: Sequence[str] = ()) -> dict[str, str]:
-    """The settings in which protocols or topologies differ, although nobody varied them. Each name
-    has its words: `fan_out = 2 for push, 1 for pull and push_pull`."""
-    settings = _readable_differences(rows, swept)
+    """Returns the settings in which protocols or topologies differ, although nobody varied them.
+    Each name has its words: `fan_out = 2 for push, 1 for pull and push_pull`."""
+    settings = _find_readable_differences(rows, swept)
     owner_of = _find_fixed(rows, settings, swept)
     if "retention" not in differing(settings):
         for row, own in zip(rows, settings, strict=True):
-            if _all_settings(row).get("retention") == STOPS:
+            if _collect_settings(row).get("retention") == STOPS:
                 own["retention"], owner_of["retention"] = STOPS, "protocol"
     stated = {}
     for name, owner in owner_of.items():
@@ -72,12 +72,13 @@ def fixed(rows: Sequence[Row], swept: Sequence[str] = ()) -> dict[str, str]:
 
 
 def fixed_line(rows: Sequence[Row], swept: Sequence[str] = ()) -> str:
-    """The `fixed` settings as the line below an answer; "" if there are none."""
+    """Returns the `settings:` line below an answer, with the settings that come with a protocol or
+    topology; "" if there are none."""
     stated = fixed(rows, swept).values()
     return f"settings: {'; '.join(stated)}" if stated else ""
 
 
-def _readable_differences(rows: Sequence[Row], swept: Sequence[str]) -> list[dict[str, Any]]:
+def _find_readable_differences(rows: Sequence[Row], swept: Sequence[str]) -> list[dict[str, Any]]:
     parameters = [row.get("parameters", {}) for row in rows]
     return _long_values.without_digests(all_differences(rows, swept), parameters)
 
@@ -85,7 +86,7 @@ def _readable_differences(rows: Sequence[Row], swept: Sequence[str]) -> list[dic
 def _find_fixed(
     rows: Sequence[Row], settings: Sequence[Settings], swept: Sequence[str]
 ) -> dict[str, str]:
-    """The settings that have one value for each protocol, or one for each topology, with
+    """Returns the settings that only follow from the protocol or the topology, each mapped to
     "protocol" or "topology"."""
     options = {*_OF_RUN, *_COMMON_OPTIONS, *(n for row in rows for n in row.get("options") or ())}
     parameters = {"grouping", *(name for row in rows for name in row.get("parameters", ()))}
@@ -100,18 +101,19 @@ def _find_fixed(
 
 
 def all_differences(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[dict[str, Any]]:
-    """For each row, its protocol, size and loss, and all other settings in which the rows differ.
+    """Returns, for each row, its protocol, size and loss, and all other settings in which the rows
+    differ.
 
     A setting differs if two rows have it with different values. So an option that only one of two
     protocols has does not count.
     """
-    settings = [_all_settings(row) for row in rows]
+    settings = [_collect_settings(row) for row in rows]
     _qualify_parameters(rows, settings)
     _optional_parameters.complete(settings, [row.get("parameters", {}) for row in rows])
     _split_impairments(rows, settings)
     _choose_fault_settings(rows, settings)
     _add_unequal_rounds(rows, settings)
-    _drop_chosen_for_programs(settings)
+    _drop_program_defaults(settings)
     networks = [repr([r.get(key) for key in ("topology", "nodes", "loss_ratio")]) for r in rows]
     networks = [key + repr(row.get("parameters")) for key, row in zip(networks, rows, strict=True)]
     shown = {*IN_COLUMNS, *differing(settings)}
@@ -126,12 +128,12 @@ def all_differences(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[dict
         if name not in words_in_names and not is_field:  # `repeats` is no condition
             shown.add(name)
             for own, row in zip(settings, rows, strict=True):
-                own[name] = _hashable(_row.get_swept(row, key))
+                own[name] = _make_hashable(_row.get_swept(row, key))
     return [{name: value for name, value in own.items() if name in shown} for own in settings]
 
 
 def differing(settings: Sequence[Settings]) -> list[str]:
-    """The names of the settings that have more than one value."""
+    """Returns the names of the settings that have more than one value."""
     values: dict[str, set[Any]] = {}
     for own in settings:
         for name, value in own.items():
@@ -140,29 +142,30 @@ def differing(settings: Sequence[Settings]) -> list[str]:
 
 
 def varies_within(settings: Sequence[Settings], name: str, groups: Iterable[Any]) -> bool:
-    """Whether two rows of one group differ in a setting. `groups` has a key for each row."""
+    """Returns whether two rows of one group differ in a setting. `groups` has a key for each
+    row."""
     pairs = {(key, own[name]) for key, own in zip(groups, settings, strict=True) if name in own}
     return len(pairs) > len(dict(pairs))
 
 
-def varied_by_protocol(settings: Sequence[Settings]) -> list[str]:
-    """The settings in which two rows of one protocol differ."""
+def list_varied_within_protocol(settings: Sequence[Settings]) -> list[str]:
+    """Returns the settings in which two rows of one protocol differ."""
     protocols = [own["protocol"] for own in settings]
     return [name for name in differing(settings) if varies_within(settings, name, protocols)]
 
 
 def paired(settings: Sequence[Settings]) -> list[str]:
-    """The settings that change only together with the size, as a list in `[run]` does."""
+    """Returns the settings that change only together with the size, as a list in `[run]` does."""
     sizes = [(own["protocol"], own["nodes"]) for own in settings]
     return [
         name
-        for name in varied_by_protocol(settings)
+        for name in list_varied_within_protocol(settings)
         if name not in IN_COLUMNS and not varies_within(settings, name, sizes)
     ]
 
 
-def names(settings: Sequence[Settings], but: Collection[str] = ()) -> list[str]:
-    """The protocol of each row, with the settings in which it differs from the others:
+def name_rows(settings: Sequence[Settings], but: Collection[str] = ()) -> list[str]:
+    """Returns the protocol of each row, with the settings in which it differs from the others:
     `push (fan_out = 2, sync)`. Size and loss are left out, and so are the settings `but`."""
     shown = {*differing(settings)} - {*IN_COLUMNS, *but}
     return [
@@ -172,13 +175,13 @@ def names(settings: Sequence[Settings], but: Collection[str] = ()) -> list[str]:
 
 
 def name_arms(arms: Sequence[Arm]) -> list[str]:
-    """The name of each arm: its protocol, and how it differs from the others."""
+    """Returns the name of each arm: its protocol, and how it differs from the others."""
     return [*map(label, (arm.protocol for arm in arms), variants(arms))]
 
 
 def variants(arms: Sequence[Arm]) -> list[str]:
-    """For each arm, the `phrases` of the settings that were varied, with its loss if arms differ in
-    it. Arms are compared at the sizes that all have."""
+    """Returns, for each arm, a text with the settings that were varied, and with its loss if arms
+    differ in it. Arms are compared at the sizes that all have."""
     shared_sizes = {cell.nodes for cell in arms[0].cells} if arms else set()
     shared_sizes.intersection_update(*({cell.nodes for cell in arm.cells} for arm in arms))
     rows = []
@@ -194,7 +197,8 @@ def variants(arms: Sequence[Arm]) -> list[str]:
 
 
 def as_row(cell: Conditions) -> Row:
-    """The fields of a summary's row from which its name is made, without the text of its faults."""
+    """Returns a partial summary row for a cell, with the fields from which its name is made. It
+    lacks the text of the faults."""
     settings = cell.effective_settings
     if "round_s" in settings:  # as it was given, so that hosts and simulator agree on "auto"
         settings["round_s"] = cell.run.round_s or "auto"
@@ -204,24 +208,27 @@ def as_row(cell: Conditions) -> Row:
 
 
 def describe_script(cell: Conditions) -> dict[str, Any]:
-    """The fields that only the rows of a script have."""
+    """Returns the fields that only the rows of a script have."""
     label = {} if cell.label is None else {"label": cell.label}
     has_faults = cell.is_live and cell.faults
     return label | ({"faults_in_words": _fault_line.name_live_faults(cell)} if has_faults else {})
 
 
 def label(protocol: str, variant: str) -> str:
-    """A protocol with the `phrases` of its variant, if it has one."""
+    """Returns a protocol's name, followed by its variant in parentheses if it has one."""
     return f"{protocol} ({variant})" if variant else protocol
 
 
 def phrases(settings: Settings) -> str:
-    """Settings as they stand in a name: `fan_out = 2, adaptive`."""
-    return ", ".join(words(n, value, bare=is_choice(n, value)) for n, value in settings.items())
+    """Formats settings as they stand in a name: `fan_out = 2, adaptive`."""
+    return ", ".join(
+        format_setting(n, value, bare=is_choice(n, value)) for n, value in settings.items()
+    )
 
 
-def words(name: str, value: Any, *, bare: bool = False) -> str:
-    """A setting with its value: `fan_out = 2`, `access delay_ms=10`. If `bare`, only the value."""
+def format_setting(name: str, value: Any, *, bare: bool = False) -> str:
+    """Formats a setting with its value: `fan_out = 2`, `access delay_ms=10`. If `bare`, only the
+    value."""
     if name == "nodes" and not bare:
         return f"{value:,} hosts"
     if name == "loss_ratio" and not bare:
@@ -237,7 +244,7 @@ def words(name: str, value: Any, *, bare: bool = False) -> str:
 
 
 def value_words(value: Any) -> str:
-    """A value as a user would type it."""
+    """Formats a value as a user would type it."""
     if isinstance(value, bool):
         return str(value).lower()
     if isinstance(value, float):
@@ -246,7 +253,8 @@ def value_words(value: Any) -> str:
 
 
 def loss_noun(rows: Sequence[Row]) -> str:
-    """What `loss_ratio` is in these rows. Links and faults may lose packets of their own."""
+    """Returns the noun for `loss_ratio` in these rows, such as "loss" or "added loss". Links and
+    faults may lose packets of their own."""
     is_added = any(
         row.get("other_losses")
         or any(abs(end - row["loss_ratio"]) > 1e-9 for end in row.get("path_loss") or ())
@@ -259,21 +267,23 @@ def loss_noun(rows: Sequence[Row]) -> str:
     return f"initial {noun}" if any(row.get("loss_is_initial") for row in rows) else noun
 
 
-def loss_words(rows: Sequence[Row]) -> str:
-    """`at 20% loss` or `without loss`, for rows with one `loss_ratio`."""
+def describe_loss(rows: Sequence[Row]) -> str:
+    """Returns `at 20% loss` or `without loss`, for rows with one `loss_ratio`."""
     ratio = rows[0]["loss_ratio"]
     return f"at {100 * ratio:.4g}% {loss_noun(rows)}" if ratio else f"without {loss_noun(rows)}"
 
 
-def shared_loss(rows: Sequence[Row], grid: Sequence[Row]) -> str:
-    """The loss of some rows of a grid in words; "" if they differ in it, or if no cell has any."""
+def describe_shared_loss(rows: Sequence[Row], grid: Sequence[Row]) -> str:
+    """Returns the loss of some rows of a grid in words; "" if they differ in it, or if no cell has
+    any."""
     if not any(row["loss_ratio"] for row in grid):
         return "on lossy links" if all(map(_has_lossy_links, rows)) else ""
-    return loss_words(rows) if len({row["loss_ratio"] for row in rows}) == 1 else ""
+    return describe_loss(rows) if len({row["loss_ratio"] for row in rows}) == 1 else ""
 
 
-def total_loss(rows: Sequence[Row]) -> str:
-    """`(39% between hosts)`, if the rows have one `loss_ratio`, and links lose more."""
+def describe_path_loss(rows: Sequence[Row]) -> str:
+    """Returns the loss between hosts, as in `(39% between hosts)`, if the rows have one
+    `loss_ratio` and their paths lose another share; otherwise ""."""
     ends = [100 * end for row in rows for end in row.get("path_loss") or ()]
     ratio, *others = {row["loss_ratio"] for row in rows}
     is_lossy = ratio or all(map(_has_lossy_links, rows))
@@ -284,19 +294,20 @@ def total_loss(rows: Sequence[Row]) -> str:
 
 
 def _has_lossy_links(row: Row) -> bool:
-    """A weather may end the loss with which the links began."""
+    """Returns whether links lose or corrupt packets, and no `weather` fault may end that."""
     is_lossy = any(row.get("path_loss", ())) or "corruption" in row.get("other_losses", ())
     return is_lossy and "weather" not in row.get("fault_kinds", ())
 
 
 def is_choice(name: str, value: Any) -> bool:
-    """Whether a value is a word that can stand without its setting's name."""
+    """Returns whether a value is a word that can stand without its setting's name."""
     is_word = isinstance(value, str) and value.isidentifier() and " " not in name
     return is_word and name not in _OF_RUN and name not in UNIMPAIRED
 
 
-def _all_settings(row: Row) -> dict[str, Any]:
-    """Rows that earlier versions wrote lack `settings`, but have most of them as fields."""
+def _collect_settings(row: Row) -> dict[str, Any]:
+    """Returns all settings of a row, with hashable values. Rows that earlier versions wrote lack
+    `settings`, but have most of them as fields."""
     if "settings" in row:
         settings = dict(row["settings"])
     else:
@@ -307,15 +318,16 @@ def _all_settings(row: Row) -> dict[str, Any]:
     settings |= {name: _row.get_field(row, name) for name in IN_COLUMNS}
     if not settings.get("timing"):  # a program has none
         settings.pop("timing", None)
-    return {name: _hashable(value) for name, value in settings.items() if value is not None}
+    return {name: _make_hashable(value) for name, value in settings.items() if value is not None}
 
 
-def _hashable(value: Any) -> Any:
+def _make_hashable(value: Any) -> Any:
     return json.dumps(value, default=repr) if isinstance(value, dict | list) else value
 
 
 def _qualify_parameters(rows: Sequence[Row], settings: Sequence[dict[str, Any]]) -> None:
-    """The `fan_out` of a hierarchy is not that of a protocol, also in a row that has only one."""
+    """Prefixes `topology.` to each topology parameter that has the name of a protocol's option in
+    any row, such as `fan_out`."""
     options = {name for row in rows for name in row.get("options") or ()}
     options |= {name for name in _COMMON_OPTIONS if any(row.get(name) for row in rows)}
     for row, own in zip(rows, settings, strict=True):
@@ -325,8 +337,8 @@ def _qualify_parameters(rows: Sequence[Row], settings: Sequence[dict[str, Any]])
 
 
 def _split_impairments(rows: Sequence[Row], settings: Sequence[dict[str, Any]]) -> None:
-    """If texts such as `r0-r1 rate_mbit=10` differ only in their numbers, each number becomes a
-    setting of its own: `links r0-r1 rate_mbit`."""
+    """Makes a setting of each number, such as `links r0-r1 rate_mbit`, if texts such as
+    `r0-r1 rate_mbit=10` differ only in their numbers."""
     for name in differing(settings):
         texts = [row.get("parameters", {}).get(name, "") for row in rows]
         if not all(isinstance(text, str) and _NUMERIC_FIELD.search(text) for text in texts):
@@ -342,9 +354,9 @@ def _split_impairments(rows: Sequence[Row], settings: Sequence[dict[str, Any]]) 
 
 
 def _choose_fault_settings(rows: Sequence[Row], settings: Sequence[dict[str, Any]]) -> None:
-    """Faults with the same fields are told apart by these: `kill at_s = 3`. Otherwise the whole
-    description of the faults stands for their fields, except for a weather's profile. So it does
-    for a script, which has not typed these fields."""
+    """Keeps either the fields of the faults (`kill at_s = 3`) or their whole description among the
+    settings. The fields stay if all rows have the same ones, unless a script made the faults. A
+    weather's profile always stays."""
     field_names = {tuple(row.get("fault_settings", ())) for row in rows}
     if len(field_names) > 1 or any("faults_in_words" in row for row in rows):
         for row, own in zip(rows, settings, strict=True):
@@ -358,7 +370,8 @@ def _choose_fault_settings(rows: Sequence[Row], settings: Sequence[dict[str, Any
 
 
 def _add_unequal_rounds(rows: Sequence[Row], settings: Sequence[dict[str, Any]]) -> None:
-    """The length of a round may not change a run, but it decides which of two is faster."""
+    """Adds `round_s` to the settings if rows of one size differ in it. The length of a round may
+    not change a run, but it decides which of two is faster."""
     given = [{"round_s": row.get("given_round_s") or "auto"} for row in rows]
     given = [each if row.get("has_period") else {} for each, row in zip(given, rows, strict=True)]
     if varies_within(given, "round_s", (row["nodes"] for row in rows)):
@@ -366,14 +379,16 @@ def _add_unequal_rounds(rows: Sequence[Row], settings: Sequence[dict[str, Any]])
             own |= each
 
 
-def _drop_chosen_for_programs(settings: Sequence[dict[str, Any]]) -> None:
-    """A program is the only kind of row without a `timing`."""
+def _drop_program_defaults(settings: Sequence[dict[str, Any]]) -> None:
+    """Removes the settings that the testbed chose for programs, unless they were varied. A program
+    is the only kind of row without a `timing`."""
     programs = [own for own in settings if "timing" not in own]
-    for name in {*_CHOSEN_FOR_PROGRAMS} - {*varied_by_protocol(programs)}:
+    for name in {*_CHOSEN_FOR_PROGRAMS} - {*list_varied_within_protocol(programs)}:
         for own in programs:
             own.pop(name, None)
 
 
 def capitalize(text: str) -> str:
-    """Names that are no words, such as `push_pull` and `srm`, keep their first letter."""
+    """Capitalizes the first letter of a text. Names that are no words, such as `push_pull` and
+    `srm`, keep their first letter."""
     return text if re.match(r"\w*_|[^\Waeiouy]{2,}\b", text) else text[0].upper() + text[1:]

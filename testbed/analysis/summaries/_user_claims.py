@@ -22,7 +22,10 @@ def judge_means(
     rows: Sequence[Row], swept: Sequence[str] = (), advise: Advise = _law_remedies.describe
 ) -> list[Verdict]:
     """Returns the verdicts on laws and comparisons, which span several summary rows."""
-    return [*_claimed_laws.judge(rows, swept, advise), *_claimed_ratios.judge(rows, swept, advise)]
+    return [
+        *_claimed_laws.judge_laws(rows, swept, advise),
+        *_claimed_ratios.judge_comparisons(rows, swept, advise),
+    ]
 
 
 def judge_all(
@@ -34,10 +37,10 @@ def judge_all(
     verdicts = [*judge_means(rows, advise=advise), *on_numbers]
     judged = [each["claim"] for verdict in verdicts for each in verdict.details[:1]]
     unjudged = [each for each in read_bounds(tables.manifest) if to_fields(each) not in judged]
-    return [*verdicts, *(_leave_open(bound, tables) for bound in unjudged)]
+    return [*verdicts, *(_make_open_verdict(bound, tables) for bound in unjudged)]
 
 
-def _leave_open(bound: Bound, tables: RunTables) -> Verdict:
+def _make_open_verdict(bound: Bound, tables: RunTables) -> Verdict:
     finding = Finding(
         claim=BOUND,
         part=str(bound),

@@ -78,10 +78,10 @@ def _compute_rows(tables: RunTables) -> list[Row]:
     busiest_labels = {kind: loads.busiest(tables, kind)["label"] for kind in loads.KINDS}
     busiest_routers = loads.busiest(tables, "router")["name"]
     bound_verdicts, missed_patterns = (
-        _bounds_by_cell(tables),
+        _judge_bounds_by_cell(tables),
         _missed_hosts.describe_by_cell(tables),
     )
-    waits = _polling.waits(tables)
+    waits = _polling.tabulate_waits(tables)
     for cell, runs in per_run.groupby("cell"):
         valid_runs = runs[~runs["voided"].astype(bool)]
         batches = per_batch[(per_batch["cell"] == cell) & ~per_batch["voided"].astype(bool)]
@@ -149,7 +149,7 @@ def _compute_rows(tables: RunTables) -> list[Row]:
             row["crossings_are_core_load"] = True
         row |= _widen_load_interval(tables, row)
         if conditions.run.kind == "saturated" and len(batches):
-            lengths = _independent_runs.run_lengths(tables, batches)
+            lengths = _independent_runs.measure_run_lengths(tables, batches)
             row["measured_rounds"] = [min(lengths), max(lengths)]
             if timer := _independent_runs.find_biasing_timer(tables, row["cell"], batches):
                 row["slow_timer"] = timer
@@ -194,7 +194,7 @@ def _compute_rows(tables: RunTables) -> list[Row]:
     return summaries
 
 
-def _bounds_by_cell(tables: RunTables) -> dict[int, list[dict[str, Any]]]:
+def _judge_bounds_by_cell(tables: RunTables) -> dict[int, list[dict[str, Any]]]:
     """Returns, by cell, the verdict on each bound that the experiment's `[expect]` table sets."""
     by_cell: dict[int, list[dict[str, Any]]] = {}
     for verdict in bounds.judge(tables):
@@ -220,7 +220,9 @@ def _widen_load_interval(tables: RunTables, row: Mapping[str, Any]) -> dict[str,
     """
     cell = row["cell"]
     name = (
-        _added_load.METRIC if cell in _added_load.at_core(tables) else _between_groups.PER_MULTICAST
+        _added_load.METRIC
+        if cell in _added_load.measure_at_core(tables)
+        else _between_groups.PER_MULTICAST
     )
     if not program_runs.programs(tables) or (load := row.get(name, {})).get("sd") is None:
         return {}
@@ -271,7 +273,7 @@ def _summarise_endings(
         "last_stopped_after_rounds": max(horizons, default=None),
         "stalled_rounds": math.floor(stalled_rounds + 1e-6) if stalled_rounds > 0 else None,
         "cost_until": _costs.counted_until(tables, valid_runs, conditions),
-        "ends_at_last_delivery": _costs.planned_end(tables, valid_runs, conditions)
+        "ends_at_last_delivery": _costs.describe_planned_end(tables, valid_runs, conditions)
         == _costs.UNTIL_LAST,
         "runs_cut_short": int(_costs.is_cut_short(valid_runs).sum()),
         "runs_without_multicast": int((run_outcomes["ended"] == outcomes.NO_MULTICAST).sum()),
@@ -359,10 +361,12 @@ def _describe_routers(
     graph = networks.graph(cell)
     core_fields: dict[str, Any] = {"core_routers": len(graph.cores)} if graph.cores else {}
     if graph.core_is_chosen:
-        from testbed.analysis.queries._core_rivals import busier_than_core  # it imports networkx
+        from testbed.analysis.queries._core_rivals import (
+            find_busier_than_core,  # it imports networkx
+        )
 
         spares_core = cell["protocol"] == _core_counts.SPARES_CORE
-        if busier := busier_than_core(tables, cell["index"], graph, spares_core=spares_core):
+        if busier := find_busier_than_core(tables, cell["index"], graph, spares_core=spares_core):
             core_fields["busier_than_core"] = busier
     return {"busiest_is_switch": graph.router(busiest_router).switch, **core_fields}
 
@@ -415,7 +419,7 @@ def names(rows: Sequence[Row]) -> list[str]:
     show them in columns of their own.
     """
     settings = _settings.find_varied(rows)
-    return _settings.names(settings, but=_settings.paired(settings))
+    return _settings.name_rows(settings, but=_settings.paired(settings))
 
 
 def names_in_trials(rows: Sequence[Row]) -> list[str]:
@@ -425,7 +429,7 @@ def names_in_trials(rows: Sequence[Row]) -> list[str]:
     trials = [(row.get("trial", index), row["protocol"]) for index, row in enumerate(rows)]
     swept_settings = [
         name
-        for name in _settings.varied_by_protocol(settings)
+        for name in _settings.list_varied_within_protocol(settings)
         if not _settings.varies_within(settings, name, trials)
     ]
-    return _settings.names(settings, but=[*swept_settings, *_settings.paired(settings)])
+    return _settings.name_rows(settings, but=[*swept_settings, *_settings.paired(settings)])

@@ -64,7 +64,8 @@ class Mean:
         return 2 * self._half_width > 1e-8 * abs(self.value)
 
     def is_below(self, other: Mean, alpha: float) -> bool:
-        """By Welch's test, one-sided. A mean without an interval is below no other."""
+        """Returns whether this mean is below another by Welch's one-sided test. A mean without an
+        interval is below no other."""
         if math.isnan(self.low + other.low) or self.value >= other.value * (1 - 1e-4):
             return False
         if not (self.scatters or other.scatters):
@@ -73,12 +74,13 @@ class Mean:
         return estimates.combine([1.0, -1.0], [other.estimate, self.estimate]).p_above(0) <= alpha
 
     def times(self, factor: float) -> Mean:
+        """Returns this mean and its interval multiplied by a factor."""
         scaled = factor * self.value, factor * self.low, factor * self.high
         half_width = self.student_half_width and factor * self.student_half_width
         return Mean(*scaled, self.runs, half_width, self.binomial_trials, self.draws)
 
     def less(self, other: Mean) -> Mean:
-        """The difference of two independent means, with Welch's interval."""
+        """Returns this mean minus an independent one, with Welch's interval."""
         gap = estimates.combine([1.0, -1.0], [self.estimate, other.estimate])
         fewer = min(self, other, key=lambda mean: mean.samples)
         return Mean(gap.value, *gap.interval(LEVEL), fewer.runs, draws=fewer.draws)
@@ -97,7 +99,8 @@ class Figure:
     """Converts from the unit of the metric."""
 
     def mean(self, row: Row) -> Mean:
-        """It is infinite if it is in some run, and NaN if the row lacks the metric."""
+        """Returns the row's mean in the displayed unit. It is infinite if a run's value is, and NaN
+        if the row lacks the metric."""
         summary = _row.get_entry(row, self.metric) or {"mean": math.nan}
         value = math.inf if summary["mean"] is None else summary["mean"]
         ends = summary.get("low"), summary.get("high")
@@ -113,7 +116,8 @@ class Figure:
         return self.unit.format(s="s")
 
     def counted(self, rows: Sequence[Row]) -> str:
-        """What follows the unit of a cost that is no total in all these rows; otherwise ""."""
+        """Returns a phrase that says until when a partial cost was counted in these rows; otherwise
+        ""."""
         if self.metric == _TO_LAST and any(hosts("missed", row) > 0 for row in rows):
             return "until the last delivery"
         if self.metric in (_TO_LAST, "core_crossings_per_round"):
@@ -121,7 +125,7 @@ class Figure:
         return _equal_terms.cost_words(self.metric, rows)
 
     def say(self, numbers: str) -> str:
-        """One number or several, with the unit."""
+        """Returns the formatted `numbers` followed by the unit."""
         unit = self.unit.format(s="" if numbers == "1" else "s")
         return f"{numbers} {unit}".rstrip()
 
@@ -133,7 +137,7 @@ _IN_MS = {"rounds_to_all": "seconds_to_all", "t_last": "seconds_to_last"}
 
 
 def figure(metric: str) -> Figure:
-    """Any metric, also a user's own."""
+    """Returns the heading, unit and scale with which a metric is shown, also a user's own."""
     shown = display(metric)
     return Figure(metric, shown.head or wording.metric(metric), shown.shown_as, shown.factor)
 
@@ -214,25 +218,27 @@ class Figures:
     cost: Figure | None
 
     def share(self, row: Row) -> float:
-        """How much went right, 0..1; for a load, the load."""
+        """Returns the row's share of success, 0..1, such as that of the hosts reached; for a load,
+        the load."""
         assert self.topic is not None
         value = figure(self.topic.metric).mean(row).value
         return 1 - value if self.topic.best == 0 else value
 
     def is_whole(self, row: Row) -> bool:
-        """Whether nothing went wrong in any run."""
+        """Returns whether nothing went wrong in any run."""
         return self.topic is not None and self.topic.best is not None and self.share(row) == 1
 
     def narrowed(self, rows: Sequence[Row]) -> Figures:
-        """For some of the rows: their own costs, if these are on equal terms."""
+        """Returns the figures for a subset of the rows: `traffic` replaces `traffic_to_last` if it
+        is comparable among them."""
         is_shared = self.cost and self.cost.metric == _TO_LAST
         if is_shared and not _equal_terms.mixes_costs("traffic", rows):
             return replace(self, cost=figure("traffic"))
         return self
 
     def best(self, rows: Sequence[Row]) -> list[Row]:
-        """The rows that no other one beats: by being worse in nothing, and better in something.
-        A total and a partial cost never beat each other."""
+        """Returns the Pareto front: the rows that no other row beats in success, time and cost. A
+        total and a partial cost never beat each other."""
         if self.topic is None:
             return list(rows)
         if (cost := self.cost) and _equal_terms.mixes_costs(cost.metric, rows):
@@ -250,22 +256,23 @@ class Figures:
 
 
 def of(rows: Sequence[Row]) -> Figures:
-    """The figures that all rows have whose runs sent a multicast."""
+    """Returns the topic, time and cost that describe the rows. Rows without a result are
+    ignored."""
     rows = [row for row in rows if has_result(row)]
 
-    def first(metrics: Sequence[str]) -> Figure | None:
+    def find_shared_figure(metrics: Sequence[str]) -> Figure | None:
         return next((figure(name) for name in metrics if all(name in row for row in rows)), None)
 
     if is_saturated(rows):
-        return Figures(_load(rows), None, None)
+        return Figures(_choose_load_topic(rows), None, None)
     topics = (MEMBERS, FLIPS, REPLICAS, STREAM, SINGLE)
-    topic = next((each for each in topics if rows and first([each.metric])), None)
+    topic = next((each for each in topics if rows and find_shared_figure([each.metric])), None)
     if topic is None:
         return Figures(None, None, None)
     by_rounds = _equal_terms.rounds_distort("seconds_to_all", rows)
     by_seconds = has_programs(rows) and not by_rounds
     times = [name for name in topic.times if by_seconds and name.startswith("seconds")]
-    time, cost = first([*times, *topic.times]), first(topic.costs)
+    time, cost = find_shared_figure([*times, *topic.times]), find_shared_figure(topic.costs)
     # If all rounds are "auto", their lengths only follow the load of the machine.
     given = {row["nodes"] for row in rows if row.get("given_round_s")}
     periods = {
@@ -275,17 +282,17 @@ def of(rows: Sequence[Row]) -> Figures:
     if time and rounds_differ and time.metric == "rounds_to_agreement":
         time = None
     if time and time.metric in _IN_MS and (rounds_differ or all(map(in_ms, rows))):
-        time = time if by_rounds else first([_IN_MS[time.metric], time.metric])
+        time = time if by_rounds else find_shared_figure([_IN_MS[time.metric], time.metric])
     counted = cost and cost.metric in ("traffic", "core_packets_per_multicast")
     # A count would weigh all messages alike. Beside a time in ms, the table has bytes anyway.
     large = counted and any(map(has_large_messages, rows))
     if large or (topic is SINGLE and all(map(in_ms, rows))):
-        cost = first(["sent_bytes"]) or cost
+        cost = find_shared_figure(["sent_bytes"]) or cost
     if cost and cost.metric == "sent_bytes":
         cost = _bytes(rows)
     ends = {UNTIL_LAST if r.get("ends_at_last_delivery") else r.get("cost_until") for r in rows}
     if cost and cost.metric == "traffic" and ends == {"", UNTIL_LAST}:
-        cost = first([_TO_LAST]) or cost
+        cost = find_shared_figure([_TO_LAST]) or cost
     return Figures(topic, time, cost)
 
 
@@ -294,8 +301,9 @@ def _bytes(rows: Sequence[Row]) -> Figure:
     return replace(cost, unit="kB a host and multicast") if is_stream else cost
 
 
-def _load(rows: Sequence[Row]) -> Topic | None:
-    """The load of the core, or else between the groups, or of the busiest link or router."""
+def _choose_load_topic(rows: Sequence[Row]) -> Topic | None:
+    """Returns a topic for the first load that all rows have: of the core, between groups, or of the
+    busiest link or router."""
     single = all(row.get("core_routers", 1) == 1 for row in rows)
     places = {
         LOAD: "through the core router" if single else "through the core routers together",
@@ -310,8 +318,8 @@ def _load(rows: Sequence[Row]) -> Topic | None:
 
 
 def columns(rows: Sequence[Row], shown: Sequence[str]) -> list[Figure]:
-    """The figures of a table: the hosts if not all were reached, and the metrics that are `shown`
-    together with those of the headline. Only those that some row has."""
+    """Returns the figures of a table: the hosts if not all were reached, and the metrics that are
+    `shown` together with those of the headline. Only those that some row has."""
     stated = of(rows)
     by_metric = {name: figure(name) for name in shown}
     if LOAD in by_metric and any("added_core_packets" in row and LOAD not in row for row in rows):
@@ -337,7 +345,7 @@ def columns(rows: Sequence[Row], shown: Sequence[str]) -> list[Figure]:
 
 
 def hosts(state: str, row: Row) -> float:
-    """The mean number of hosts that were dead, cut_off, missed and so on."""
+    """Returns the mean number of hosts in a state, such as "dead", "cut_off" or "missed"."""
     if f"hosts_{state}" in row:
         return figure(f"hosts_{state}").mean(row).value
     # Rows that earlier versions wrote have only the residue.
@@ -345,22 +353,23 @@ def hosts(state: str, row: Row) -> float:
 
 
 def removed(row: Row) -> float:
-    """The mean number of hosts that were dead or cut off."""
+    """Returns the mean number of hosts that were dead or cut off."""
     return hosts("dead", row) + hosts("cut_off", row)
 
 
 def has_receiver(row: Row) -> bool:
-    """Whether faults left more than one host on average, or one that was missed."""
+    """Returns whether faults left more than one host on average, or one that was missed."""
     return bool(removed(row) < max(1, row["nodes"] - 1) or hosts("missed", row) > 0)
 
 
 def vary(states: Iterable[str], rows: Sequence[Row]) -> bool:
-    """Whether the runs of a row differ in the number of hosts with one of these states."""
+    """Returns whether the runs of a row differ in the number of hosts with one of these states."""
     return any(_row.get_entry(row, f"hosts_{state}").get("sd") for state in states for row in rows)
 
 
 def dead(rows: Sequence[Row], *, dropping: str = "dropping") -> str:
-    """What the hosts were that count as dead: "dead", "paused", "dead or dropping"."""
+    """Returns the word for the hosts that count as dead, such as "dead", "paused" or "dead or
+    dropping"."""
     alive = {"paused": "paused", "dropping": dropping}
     killed = any(hosts("dead", r) - sum(hosts(state, r) for state in alive) > 1e-9 for r in rows)
     states = [word for state, word in alive.items() if any(hosts(state, row) for row in rows)]
@@ -368,7 +377,7 @@ def dead(rows: Sequence[Row], *, dropping: str = "dropping") -> str:
 
 
 def stopped(row: Row, among: Sequence[Row] = ()) -> int:
-    """The runs that were stopped at their horizon. In streams about membership, a dead host
+    """Counts the runs that were stopped at their horizon. In streams about membership, a dead host
     is not meant to get the multicasts of that time. So they count only `among` rows that are about
     something else."""
     of_members = all(MEMBERS.metric in each and _row.is_stream(each) for each in (row, *among))
@@ -377,24 +386,25 @@ def stopped(row: Row, among: Sequence[Row] = ()) -> int:
 
 
 def horizon(row: Row, factor: float = 1.0) -> str:
-    """The rounds after which the first run of a row was stopped, times a factor. It is rounded
-    down, so that the runs took more."""
+    """Returns the rounds after which the first run of a row was stopped, times a factor. It is
+    rounded down, so that the runs took more."""
     tenths = math.floor(10 * factor * (row["stopped_after_rounds"] or 0) + 1e-6)
     return f"{tenths / 10:.1f}".removesuffix(".0")
 
 
 def healthy(row: Row) -> int:
-    """The number of runs that count."""
+    """Counts the runs of a row that are not void."""
     return int(row["runs"] - row["voided"])
 
 
 def has_result(row: Row) -> bool:
-    """Whether a run counts that sent a multicast, or needed none."""
+    """Returns whether the row has a valid run that sent a multicast, or needed none."""
     return bool(healthy(row) > row.get("runs_without_multicast", 0))
 
 
 def has_detection_only(rows: Sequence[Row]) -> bool:
-    """Whether some rows are about failure detection alone, so that nothing else can be compared."""
+    """Returns whether some rows are about failure detection alone, so that nothing else can be
+    compared."""
     return any(map(_row.is_detector, rows))
 
 
@@ -403,7 +413,8 @@ def has_programs(rows: Sequence[Row]) -> bool:
 
 
 def is_saturated(rows: Sequence[Row]) -> bool:
-    """Whether all nodes spread one multicast from the start, so that only the load is measured."""
+    """Returns whether all nodes spread one multicast from the start, so that only the load is
+    measured."""
     return (
         bool(rows)
         and not has_detection_only(rows)
@@ -414,19 +425,21 @@ def is_saturated(rows: Sequence[Row]) -> bool:
 
 
 def device(rows: Sequence[Row]) -> str:
-    """What the busiest router of the rows is."""
+    """Returns "switch" if the busiest router of every row is a switch, and otherwise "router"."""
     return "switch" if all(row.get("busiest_is_switch") for row in rows) else "router"
 
 
 def number(value: float, digits: int = 2) -> str:
-    """With that many significant digits, but with all before the point, and with no exponent."""
+    """Formats a number with so many significant digits, but with all before the point, and with no
+    exponent."""
     if abs(value) >= 10 ** (digits - 1):
         return f"{value:,.0f}"
     return np.format_float_positional(value + 0.0, digits, fractional=False, trim="-")
 
 
 def numbers(values: Sequence[float]) -> list[str]:
-    """With two significant digits, or with up to four if different values would look equal."""
+    """Formats numbers with two significant digits, or with up to four if different values would
+    look equal."""
     different = len({number(value, 4) for value in values})
     tried = ([number(value, digits) for value in values] for digits in (2, 3, 4))
     return next(texts for texts in tried if len(set(texts)) == different)
@@ -435,7 +448,7 @@ def numbers(values: Sequence[float]) -> list[str]:
 def span(
     values: Sequence[float], whole: float = 0, unit: str = "", *, in_order: bool = False
 ) -> str:
-    """The range of the values, or two values `in_order`. They may be parts of a `whole`."""
+    """Formats the range of the values, or two values `in_order`. They may be parts of a `whole`."""
     is_pair = in_order and len(values) == 2
     ends = values if is_pair else [min(values), max(values)]
     texts = [part_of(end, whole) for end in ends] if whole else numbers(ends)
@@ -443,7 +456,8 @@ def span(
 
 
 def part_of(value: float, whole: float) -> str:
-    """A part with one decimal, or with more if it would look like nothing or like the whole."""
+    """Formats a part of a whole with one decimal, or with more if it would look like 0 or like the
+    whole."""
     places = 1
     while round(value, places) in (0, whole) and 0 < value < whole and places < 9:
         places += 1

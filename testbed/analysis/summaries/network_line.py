@@ -28,8 +28,8 @@ from topologies.parts import _rule_version
 
 
 def of_runs(tables: Sequence[RunTables]) -> list[str]:
-    """The lines for stored runs of one experiment; none if their topology is not known here. Those
-    on a script's saves come first."""
+    """Returns the lines on the networks of stored runs of one experiment; none if their topology is
+    not known here. Those on a script's saves come first."""
     saves = [line for each in tables for line in _saves.describe(each)]
     manifests = [each.manifest for each in tables]
     cells = (
@@ -45,8 +45,8 @@ def of_runs(tables: Sequence[RunTables]) -> list[str]:
 
 
 def of_cells(cells: Iterable[Mapping[str, Any]], engine: str = "") -> list[str]:
-    """A line for each topology of a manifest's cells, with ranges over all its cells. Further
-    lines name its core and groups, and what a script's network has lost. The line on the
+    """Returns a line for each topology of a manifest's cells, with ranges over all its cells.
+    Further lines name its core and groups, and what a script's network has lost. The line on the
     faults comes first."""
     cells, by_topology = [*cells], defaultdict(list)
     has_faults = any(cell.get("faults") for cell in cells)
@@ -60,23 +60,24 @@ def of_cells(cells: Iterable[Mapping[str, Any]], engine: str = "") -> list[str]:
             (cell.get("network"), cell["nodes"], cell["loss_ratio"], repr(cell["parameters"])): cell
             for cell in own
         }
-        graphs = [*map(_graph, distinct.values())]
-        lines.append(_describe(name, graphs))
+        graphs = [*map(_load_graph, distinct.values())]
+        lines.append(_describe_network(name, graphs))
         if name != "two_subnets" or own[0].get("network"):  # the lecture's network needs none
             lines += hierarchy_lines(
                 (name, graph, cell.get("counting_returns"))
                 for graph, cell in zip(graphs, distinct.values(), strict=True)
             )
-        if places := _subnets_of_faults(own):
+        if places := _locate_fault_subnets(own):
             lines.append(f"faults on {name}: {places}")
         if left_out := dict.fromkeys(part for cell in own for part in cell.get("left_out", ())):
             lines.append(f"left out of {name}: {'; '.join(left_out)}")
-    return lines + _transport(cells)
+    return lines + _describe_transport(cells)
 
 
-def _subnets_of_faults(cells: Sequence[Mapping[str, Any]]) -> str:
-    """Where the subnets of a user's network lie that faults name: "s5 is the subnet at e". With few
-    hosts some routers have no subnet, so the place may depend on the size."""
+def _locate_fault_subnets(cells: Sequence[Mapping[str, Any]]) -> str:
+    """Says at which router each subnet lies that a fault names in a user's network: "s5 is the
+    subnet at e". With few hosts some routers have no subnet, so the place may depend on the
+    size."""
     sizes: defaultdict[str, defaultdict[str, set[int]]] = defaultdict(lambda: defaultdict(set))
     for cell in (cell for cell in cells if cell.get("network") and cell.get("faults")):
         graph = networks.graph(cell)
@@ -94,8 +95,8 @@ def _subnets_of_faults(cells: Sequence[Mapping[str, Any]]) -> str:
     )
 
 
-def _transport(cells: Sequence[Mapping[str, Any]]) -> list[str]:
-    """A line on the cells that went over the model of TCP; none if there are none."""
+def _describe_transport(cells: Sequence[Mapping[str, Any]]) -> list[str]:
+    """Returns a line on the cells that went over the model of TCP; none if there are none."""
     if all(cell.get("run", {}).get("transport") != "tcp" for cell in cells):
         return []
     every = [from_cell(cell) for cell in cells]
@@ -109,8 +110,9 @@ def _transport(cells: Sequence[Mapping[str, Any]]) -> list[str]:
     return []  # a sweep over the transport has a column for it
 
 
-def _graph(cell: Mapping[str, Any]) -> Graph:
-    """Takes the graph that the run has built, because a large one takes seconds."""
+def _load_graph(cell: Mapping[str, Any]) -> Graph:
+    """Returns a cell's network. It reuses the graph that the run has built, because a large one
+    takes seconds."""
     if cell.get("network") or networks.impairment_rule(cell) != _rule_version.LATEST:
         return networks.graph(cell)
     stored = sorted(cell["parameters"].items())
@@ -118,9 +120,9 @@ def _graph(cell: Mapping[str, Any]) -> Graph:
     return build_graph(cell["topology"], cell["nodes"], cell["loss_ratio"], parameters)
 
 
-def _describe(name: str, graphs: Sequence[Graph]) -> LongNote:
-    """The short form has the core in place of the counts of routers and links, and names only the
-    impairments that the network has."""
+def _describe_network(name: str, graphs: Sequence[Graph]) -> LongNote:
+    """Returns the line on a topology's sizes and impairments. The short form has the core in place
+    of the counts of routers and links, and names only the impairments that the network has."""
     counts, ends = defaultdict(list), defaultdict[Quantity, list[float]](list)
     corrupts = radio = False
     link_loss = 0.0
@@ -136,22 +138,24 @@ def _describe(name: str, graphs: Sequence[Graph]) -> LongNote:
         corrupts |= any(link.corrupt_ratio for link in graph.impairments())
         link_loss = max([link_loss, *(link.loss_ratio for link in graph.impairments())])
         radio |= bool(graph.near)
-    parts = [_count(numbers, *nouns) for nouns, numbers in counts.items()]
+    parts = [_format_count(numbers, *nouns) for nouns, numbers in counts.items()]
     if radio:
         parts.append("which stand for a radio field")
     delays, losses, rates = ends.values()
-    rate = f"{_range(rates)} Mbit/s"
+    rate = f"{_format_range(rates)} Mbit/s"
     if max(rates) == math.inf:
         rate = (
-            f"{_number(min(rates))} Mbit/s to unlimited" if min(rates) < math.inf else "unlimited"
+            f"{_format_number(min(rates))} Mbit/s to unlimited"
+            if min(rates) < math.inf
+            else "unlimited"
         )
-    loss = _range([100 * each for each in losses])
+    loss = _format_range([100 * each for each in losses])
     corruption = " and corruption" if corrupts else ""
-    paths = f"delay {_range(delays)} ms, loss {loss}%{corruption}, rate {rate}"
+    paths = f"delay {_format_range(delays)} ms, loss {loss}%{corruption}, rate {rate}"
     adds_up = max(losses) > link_loss + 1e-9  # then no setting of a link has this figure
-    per_link = f" per path (up to {_number(100 * link_loss)}% per link)" if adds_up else ""
+    per_link = f" per path (up to {_format_number(100 * link_loss)}% per link)" if adds_up else ""
     impairments = {
-        f"one-way delay {_range(delays)} ms": any(delays),
+        f"one-way delay {_format_range(delays)} ms": any(delays),
         f"loss {loss}%{per_link}": any(losses),
         "corruption": corrupts,
         f"rate {rate}": min(rates) < math.inf,
@@ -169,15 +173,17 @@ def _describe(name: str, graphs: Sequence[Graph]) -> LongNote:
     )
 
 
-def _count(counts: Sequence[int], singular: str, plural: str) -> str:
-    return f"{_range(counts)} {plural if max(counts) > 1 else singular}" if any(counts) else ""
+def _format_count(counts: Sequence[int], singular: str, plural: str) -> str:
+    return (
+        f"{_format_range(counts)} {plural if max(counts) > 1 else singular}" if any(counts) else ""
+    )
 
 
-def _range(values: Sequence[float]) -> str:
-    return " to ".join(dict.fromkeys(map(_number, (min(values), max(values)))))
+def _format_range(values: Sequence[float]) -> str:
+    return " to ".join(dict.fromkeys(map(_format_number, (min(values), max(values)))))
 
 
-def _number(value: float) -> str:
+def _format_number(value: float) -> str:
     if value >= 1000:
         return f"{value:,.0f}"
     return format_float_positional(value, 4, fractional=False, trim="-")

@@ -56,18 +56,21 @@ GROWING = ("t_last_s", *tuple(OF_RUN)[3:], "core")
 
 
 def streams_of(tables: Sequence[RunTables]) -> list[pd.DataFrame]:
-    """The runs of each directory that can be compared, with `variant`, `evidence` and metrics."""
+    """Returns the runs of each directory that can be compared, with `variant`, `evidence` and
+    metrics."""
     frames = []
     for one in tables:
-        runs = _alike(metrics.per_run(one).assign(evidence=one.evidence))
-        control = {name: runs["run"].map(count) for name, count in _control(one).items()}
+        runs = _select_faultless_streams(metrics.per_run(one).assign(evidence=one.evidence))
+        control = {
+            name: runs["run"].map(count) for name, count in _count_control_datagrams(one).items()
+        }
         t_last_s = runs["seconds_to_last"]
         frames.append(runs.assign(t_last_s=t_last_s, **control)[~runs["voided"].astype(bool)])
     return variant_names.named(tables, frames, beside=BESIDE)
 
 
-def _control(tables: RunTables) -> dict[str, pd.Series[float]]:
-    """Datagrams without data for each multicast while the source sends, by run.
+def _count_control_datagrams(tables: RunTables) -> dict[str, pd.Series[float]]:
+    """Counts, by run, the datagrams without data for each multicast while the source sends.
 
     Unknown for programs, because they write no trace.
     """
@@ -84,7 +87,7 @@ def _control(tables: RunTables) -> dict[str, pd.Series[float]]:
 
 
 def table(tables: Sequence[RunTables]) -> pd.DataFrame:
-    """One row for each `ARM`: means over runs, and growth over the sizes of its line.
+    """Returns one row for each `ARM`: means over runs, and growth over the sizes of its line.
 
     `*_low` and `*_high` of a share and a time are Student's interval over runs. They are missing
     for a single run, and if all runs have the same value, for example because everything arrived:
@@ -92,34 +95,44 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
     together. `*_exponent` is the slope in log-log axes, with its interval: missing with fewer than
     three sizes, or a mean of zero.
     """
-    rows = [row for one, runs in _compared(tables) for row in _rows(one, runs)]
+    rows = [
+        row
+        for one, runs in _pair_tables_with_streams(tables)
+        for row in _summarize_cells(one, runs)
+    ]
     if not rows:
         return pd.DataFrame(columns=ARM)
     rows.sort(key=lambda row: [row[name] for name in ARM])
-    costs = pd.DataFrame([_plain(row) for row in rows])
+    costs = pd.DataFrame([_flatten_estimates(row) for row in rows])
     growth = [
         {
             f"{name}_exponent{part}": number
             for name in GROWING
-            for part, number in zip(("", "_low", "_high"), _growth(line, name), strict=True)
+            for part, number in zip(
+                ("", "_low", "_high"), _estimate_exponent(line, name), strict=True
+            )
         }
-        for line in _lines(rows).values()
+        for line in _group_by_series(rows).values()
         for _ in line
     ]
     return pd.concat([costs, pd.DataFrame(growth)], axis=1)
 
 
 def types(tables: Sequence[RunTables]) -> pd.DataFrame:
-    """One row for each `ARM`, place and message type: datagrams per multicast, over all runs
-    together.
+    """Returns one row for each `ARM`, place and message type: datagrams per multicast, over all
+    runs together.
 
     Places: `core` (packets that it forwarded, one for each way out, to the end of the runs),
     `sender sends` and `sender hears`, where control is counted as in `table`. If a type does not
     occur in a place, it has no row there.
     """
     rows = []
-    for one, runs in _compared(tables):
-        sent, core, batches = streams.multicasts(one), streams.core_packets(one), _healthy(one)
+    for one, runs in _pair_tables_with_streams(tables):
+        sent, core, batches = (
+            streams.multicasts(one),
+            streams.core_packets(one),
+            _select_valid_batches(one),
+        )
         events = streams.of_sources(one.events[one.events["time_ns"] >= 0], sent)
         carries = streams.with_data(one, events)
         events = pd.concat([events[carries], streams.while_sending(events[~carries], sent)])
@@ -132,7 +145,7 @@ def types(tables: Sequence[RunTables]) -> pd.DataFrame:
             whole, part = (each["run"].isin(cell_runs["run"]).sum() for each in (sent, before_last))
             seen = {"core": core[core["batch"].isin(own)].groupby("type")["per_multicast"].mean()}
             for place, at_sender in (("sender sends", sends), ("sender hears", heard)):
-                counts = _by_type(at_sender, cell_runs)
+                counts = _count_by_type(at_sender, cell_runs)
                 seen[place] = counts / np.where(counts.index.isin(data), whole, part)
             rows += [
                 {name: cell_runs.iloc[0][name] for name in ARM}
@@ -146,8 +159,11 @@ def types(tables: Sequence[RunTables]) -> pd.DataFrame:
 
 
 def unjudged(tables: Sequence[RunTables]) -> pd.DataFrame:
-    """The first run of each cell that is not compared only because all of its runs are voided."""
-    named = variant_names.named(tables, [_alike(one.runs) for one in tables], beside=BESIDE)
+    """Returns the first run of each cell that is not compared only because all of its runs are
+    voided."""
+    named = variant_names.named(
+        tables, [_select_faultless_streams(one.runs) for one in tables], beside=BESIDE
+    )
     runs = pd.concat(named, keys=range(len(tables)), names=["place"])
     voided = (
         runs["voided"].astype(bool).groupby([runs.index.get_level_values("place"), runs["cell"]])
@@ -155,30 +171,32 @@ def unjudged(tables: Sequence[RunTables]) -> pd.DataFrame:
     return runs[voided.transform("all")].groupby(["place", "cell"]).first()
 
 
-def _alike(runs: pd.DataFrame) -> pd.DataFrame:
-    """The streams without faults other than lost datagrams."""
+def _select_faultless_streams(runs: pd.DataFrame) -> pd.DataFrame:
+    """Returns the streams without faults other than lost datagrams."""
     return runs[(runs["kind"] == "stream") & (runs["faults"] == "")]
 
 
-def _compared(tables: Sequence[RunTables]) -> Iterator[tuple[RunTables, pd.DataFrame]]:
-    """Each directory that has runs to compare, with these runs as `streams_of` returns them."""
+def _pair_tables_with_streams(
+    tables: Sequence[RunTables],
+) -> Iterator[tuple[RunTables, pd.DataFrame]]:
+    """Yields each run directory that has streams to compare, together with these runs."""
     for one, runs in zip(tables, streams_of(tables), strict=True):
         if len(runs):
             yield one, runs
 
 
-def _healthy(tables: RunTables) -> pd.DataFrame:
+def _select_valid_batches(tables: RunTables) -> pd.DataFrame:
     batches = metrics.per_batch(tables)
     return batches[~batches["voided"].astype(bool)]
 
 
-def _by_type(events: pd.DataFrame, runs: pd.DataFrame) -> pd.Series[int]:
+def _count_by_type(events: pd.DataFrame, runs: pd.DataFrame) -> pd.Series[int]:
     return events[events["run"].isin(runs["run"])].groupby("type").size()
 
 
-def _rows(tables: RunTables, runs: pd.DataFrame) -> Iterator[dict[str, Any]]:
-    """One row for each cell, in which measured values are `Estimate`s."""
-    batches, pairs = _healthy(tables), streams.pairs(tables)
+def _summarize_cells(tables: RunTables, runs: pd.DataFrame) -> Iterator[dict[str, Any]]:
+    """Yields one row for each cell, in which measured values are `Estimate`s."""
+    batches, pairs = _select_valid_batches(tables), streams.pairs(tables)
     conditions = cell_conditions.of(tables)
     for cell, cell_runs in runs.groupby("cell"):
         own = batches[batches["cell"] == cell]
@@ -190,19 +208,20 @@ def _rows(tables: RunTables, runs: pd.DataFrame) -> Iterator[dict[str, Any]]:
             "cost_until": _costs.counted_until(tables, cell_runs, conditions[int(str(cell))]),
             "median_s": waited.median(),
             "p95_s": waited.quantile(0.95),
-            **{name: _mean(cell_runs, parts) for name, parts in OF_RUN.items()},
-            **{name: _mean(own, parts) for name, parts in OF_BATCH.items()},
+            **{name: _estimate_mean_of_sum(cell_runs, parts) for name, parts in OF_RUN.items()},
+            **{name: _estimate_mean_of_sum(own, parts) for name, parts in OF_BATCH.items()},
         }
 
 
-def _mean(rows: pd.DataFrame, parts: Sequence[str]) -> Estimate:
-    """The mean of a sum of columns. It has no error if there are fewer than two numbers."""
+def _estimate_mean_of_sum(rows: pd.DataFrame, parts: Sequence[str]) -> Estimate:
+    """Returns the mean of a sum of columns. It has no error if there are fewer than two numbers."""
     values = rows[[*parts]].sum(axis=1, skipna=False).dropna()
     return estimates.mean(values) if len(values) > 1 else Estimate(float(values.mean()), np.nan)
 
 
-def _plain(row: Mapping[str, Any]) -> dict[str, Any]:
-    """A row of the table, with estimates as numbers. Those in `BOUNDED` have an interval."""
+def _flatten_estimates(row: Mapping[str, Any]) -> dict[str, Any]:
+    """Returns a row of the table, with estimates as numbers. Those in `BOUNDED` have an
+    interval."""
     plain: dict[str, Any] = {}
     for name, value in row.items():
         plain[name] = value.value if isinstance(value, Estimate) else value
@@ -213,16 +232,17 @@ def _plain(row: Mapping[str, Any]) -> dict[str, Any]:
     return plain
 
 
-def _lines(rows: Sequence[Mapping[str, Any]]) -> dict[Any, list[Mapping[str, Any]]]:
-    """Sorted rows by `SERIES`."""
+def _group_by_series(rows: Sequence[Mapping[str, Any]]) -> dict[Any, list[Mapping[str, Any]]]:
+    """Groups the rows by their values of `SERIES`, and keeps their order."""
     lines: dict[Any, list[Mapping[str, Any]]] = {}
     for row in rows:
         lines.setdefault(tuple(row[name] for name in SERIES), []).append(row)
     return lines
 
 
-def _growth(line: Sequence[Mapping[str, Any]], name: str) -> tuple[float, float, float]:
-    """The exponent over the sizes of a line. It has an interval if each size has several counts."""
+def _estimate_exponent(line: Sequence[Mapping[str, Any]], name: str) -> tuple[float, float, float]:
+    """Returns the exponent of a column's growth over the sizes of a line, and the ends of its
+    interval. It has an interval if each size has several counts."""
     means = [row[name] for row in line]
     if len({row["nodes"] for row in line}) < 3 or not all(mean.value > 0 for mean in means):
         return (np.nan,) * 3

@@ -39,7 +39,7 @@ class _DirectoryCell:
     """The cells of its directory with its protocol and topology, itself included."""
 
     def values_by_size(self, setting: str) -> dict[Any, Any]:
-        """The values that a setting has among the siblings."""
+        """Returns the values that a setting has among the siblings."""
         if setting == "network":  # its text also changes with the loss and the parameters
             return {
                 (c.topology, c.nodes, c.loss_ratio, str(c.parameters)): c.settings["network"]
@@ -57,7 +57,8 @@ def named(
     among: str = "protocol",
     beside: Collection[str] = (),
 ) -> list[pd.DataFrame]:
-    """Rows of runs, for each directory, with a column `variant` that says in what each differs.
+    """Returns each directory's frame of runs with a column `variant`, which says how a run's
+    settings differ from the others.
 
     A row is compared with all rows of all directories that have the same value in the column
     `among`. `variant` is empty if there is only one. `beside` names conditions that the plot shows
@@ -86,13 +87,14 @@ def named(
 
 
 def of(frame: pd.DataFrame, arm: tuple[str, str]) -> pd.DataFrame:
-    """The rows that belong to one (protocol, variant)."""
+    """Returns the rows that belong to one (protocol, variant)."""
     return frame[(frame["protocol"] == arm[0]) & (frame["variant"] == arm[1])]
 
 
 def _name_cells(cells: Sequence[_DirectoryCell], beside: Collection[str]) -> list[str]:
-    """How long runs were watched, and whether a fault spares the source, mostly follow from other
-    settings. They are named only if two names would be equal without them."""
+    """Returns the variant name of each cell. How long runs were watched, and whether a fault spares
+    the source, mostly follow from other settings, so they are named only if two names would
+    otherwise be equal."""
     differing = _find_differences(cells, beside)
     major = {
         setting: values
@@ -100,13 +102,13 @@ def _name_cells(cells: Sequence[_DirectoryCell], beside: Collection[str]) -> lis
         if setting not in cell_conditions.WINDOW and not setting.endswith(" source")
     }
     short, full = (
-        [_describe(settings, position) for position in range(len(cells))]
+        [_format_variant(settings, position) for position in range(len(cells))]
         for settings in (major, differing)
     )
     return short if len({*short}) == len({*full}) else full
 
 
-def _describe(differing: Mapping[str, Sequence[Any]], position: int) -> str:
+def _format_variant(differing: Mapping[str, Sequence[Any]], position: int) -> str:
     own = {setting: values[position] for setting, values in differing.items()}
     return _settings.phrases({name: own[name] for name in own if own[name] not in (None, "")})
 
@@ -114,7 +116,7 @@ def _describe(differing: Mapping[str, Sequence[Any]], position: int) -> str:
 def _find_differences(
     cells: Sequence[_DirectoryCell], beside: Collection[str]
 ) -> dict[str, list[Any]]:
-    """The settings that make variants, with the value of each cell."""
+    """Returns the settings that make variants, with the value of each cell."""
     conditions = [cell.conditions for cell in cells]
     parameters = {name for each in conditions for name in each.parameters}
     if len({each.topology for each in conditions}) == 1:  # then these alone may tell cells apart
@@ -126,8 +128,10 @@ def _find_differences(
     ).items():
         if setting in _MAY_FOLLOW_SIZE:
             by_size = [cell.values_by_size(setting) for cell in cells]
-            if not all(_are_one_list(setting, *pair) for pair in combinations(by_size, 2)):
-                differing[setting] = [_join(each.values()) for each in by_size]
+            if not all(
+                _are_consistent_by_size(setting, *pair) for pair in combinations(by_size, 2)
+            ):
+                differing[setting] = [_join_distinct(each.values()) for each in by_size]
         elif setting.removeprefix("topology.") not in parameters or len({*values} - {None}) > 1:
             # If a topology lacks a parameter, the topologies' names differ already.
             differing[setting] = values
@@ -141,14 +145,14 @@ def _find_differences(
     return {name: [own[name] for own in by_cell] for name in differing}
 
 
-def _are_one_list(setting: str, one: Mapping[Any, Any], other: Mapping[Any, Any]) -> bool:
-    """Whether two lists of values by size may be parts of one list, by the rule for arms."""
+def _are_consistent_by_size(setting: str, one: Mapping[Any, Any], other: Mapping[Any, Any]) -> bool:
+    """Returns whether two mappings from size to a setting's value may be parts of one series."""
     if common := one.keys() & other.keys():
         return all(one[size] == other[size] for size in common)
     return setting in _GRAPHS or not {*one.values()}.isdisjoint(other.values())
 
 
-def _join(values: Collection[Any]) -> Any:
-    """The one value of a list, or its different values as a text."""
+def _join_distinct(values: Collection[Any]) -> Any:
+    """Returns the one value of a list, or its different values as a text."""
     first, *others = dict.fromkeys(values)
     return ",".join(map(str, (first, *others))) if others else first

@@ -36,20 +36,20 @@ class Varied:
 
 
 def of(rows: Sequence[Row], swept: Sequence[str] = ()) -> Varied | None:
-    """None if no cell has a result, or if the cells have no conditions in common. Rows of a sweep
-    also have the `swept` settings."""
+    """Returns the cells that differ only in the main varied setting; None if no cell has a result,
+    or if the cells have no conditions in common. Rows of a sweep also have the `swept` settings."""
     named = [pair for pair in zip(labels(rows, swept), rows, strict=True) if has_result(pair[1])]
     if not named:
         return None
     several = len({name for name, _ in named}) > 1
     if several or len({row["loss_ratio"] for _, row in named}) > 1:
-        sizes = _shared(named, "nodes", by="" if several else "loss_ratio")
+        sizes = _find_shared_values(named, "nodes", by="" if several else "loss_ratio")
         named = [pair for pair in named if not sizes or pair[1]["nodes"] == sizes[-1]]
-    if several and (losses := _shared(named, "loss_ratio")):
+    if several and (losses := _find_shared_values(named, "loss_ratio")):
         named = [pair for pair in named if pair[1]["loss_ratio"] == losses[len(losses) // 2]]
     kept = [row for _, row in named]
     differ = [key for key in _HELD if len({_row.get_field(row, key) for row in kept}) > 1]
-    loss = _settings.shared_loss(kept, rows)
+    loss = _settings.describe_shared_loss(kept, rows)
     settings = _settings.find_varied(kept, swept)
     keys = [key for key in _settings.differing(settings) if key not in _settings.paired(settings)]
     if len(keys) == 1 and all(type(each.get(keys[0])) in (int, float) for each in settings):
@@ -65,23 +65,25 @@ def of(rows: Sequence[Row], swept: Sequence[str] = ()) -> Varied | None:
 
 
 def labels(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[str]:
-    """The protocol of each row, with the settings, also swept ones, that tell it apart."""
+    """Returns the protocol of each row, with the settings, also swept ones, that tell it apart."""
     settings = _settings.find_varied(rows, swept)
-    return _settings.names(settings, but=_settings.paired(settings))
+    return _settings.name_rows(settings, but=_settings.paired(settings))
 
 
 def words(key: str, *rows: Row) -> str:
-    """The value that these rows share for a numeric setting."""
+    """Returns a phrase for the value of a numeric setting that these rows share, such as
+    `with 8 hosts`."""
     row = rows[0]
     if key == "nodes":
         return f"with {row['nodes']:,} hosts"
     if key != "loss_ratio":
-        return f"with {_settings.words(key, _row.get_field(row, key))}"
-    return _settings.loss_words(rows)
+        return f"with {_settings.format_setting(key, _row.get_field(row, key))}"
+    return _settings.describe_loss(rows)
 
 
-def _shared(named: Sequence[tuple[str, Row]], key: str, by: str = "") -> list[Any]:
-    """The sorted values of a setting that all names have, or all values of the setting `by`."""
+def _find_shared_values(named: Sequence[tuple[str, Row]], key: str, by: str = "") -> list[Any]:
+    """Returns the sorted values of `key` that occur with every name, or with every value of the
+    setting `by`."""
     groups: dict[Any, set[Any]] = {}
     for name, row in named:
         groups.setdefault(_row.get_field(row, by) if by else name, set()).add(

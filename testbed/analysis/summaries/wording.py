@@ -56,12 +56,13 @@ METRICS = {"t_last": "rounds to last"}
 
 
 def metric(name: str) -> str:
-    """A metric in words, for the head of a column."""
+    """Returns a metric in words, for the head of a column."""
     return METRICS.get(name, name.replace("_", " "))
 
 
 def name(row: Verdict, rows: Sequence[Verdict]) -> str:
-    """The name of a row among others: `C1 form`, or for a bound `seconds_to_all at most 10`."""
+    """Returns the name of a row among others: `C1 form`, or for a bound
+    `seconds_to_all at most 10`."""
     named = part(row, rows)
     if row.own:
         return f"{row.own}, as {row.claim} {named}"
@@ -69,20 +70,20 @@ def name(row: Verdict, rows: Sequence[Verdict]) -> str:
 
 
 def part(row: Verdict, rows: Sequence[Verdict], *, title: str | None = None) -> str:
-    """The name of a part. If it has several rows, the name also says how this one differs: first by
-    its kind of evidence, then by its conditions. A `title` replaces the part's own name.
-    """
+    """Returns the name of a part. If it has several rows, the name also says how this one differs:
+    first by its kind of evidence, then by its conditions. A `title` replaces the part's own
+    name."""
     alike = [other for other in rows if (other.claim, other.part) == (row.claim, row.part)]
-    same = [_beside(row, other) for other in alike if other.evidence == row.evidence]
+    same = [_align_conditions(row, other) for other in alike if other.evidence == row.evidence]
     source = [SOURCE.get(row.evidence, row.evidence)] if len(same) < len(alike) else []
     label = ", ".join(filter(None, [*source, distinguishing_conditions(row.conditions, same)]))
     title = row.part if title is None else title
     return f"{title} ({label})" if label else title
 
 
-def _beside(row: Verdict, other: Verdict) -> Mapping[str, Any]:
-    """The conditions of another row. If its protocol is another one, only the conditions that both
-    protocols have."""
+def _align_conditions(row: Verdict, other: Verdict) -> Mapping[str, Any]:
+    """Returns the conditions of the `other` verdict. If its protocol differs, those that not both
+    protocols have are taken from `row`."""
     if row.conditions.get("protocol") == other.conditions.get("protocol"):
         return other.conditions
     shared = {
@@ -94,7 +95,7 @@ def _beside(row: Verdict, other: Verdict) -> Mapping[str, Any]:
 
 
 def number(value: float | Interval) -> str:
-    """Three digits; "" for a number that does not exist."""
+    """Formats a number or an interval with three digits; "" for NaN."""
     if isinstance(value, Interval):
         if value.low == -math.inf:
             return f"at most {number(value.high)}"
@@ -103,7 +104,7 @@ def number(value: float | Interval) -> str:
 
 
 def measured(row: Verdict) -> str:
-    """The number with its interval, at the level for its family."""
+    """Formats the measured value of a verdict with its interval."""
     if math.isnan(row.measured):
         return "not run" if not row.runs and row.verdict != NOT_RUN else ""
     if row.low == row.high:
@@ -112,8 +113,8 @@ def measured(row: Verdict) -> str:
 
 
 def decisive(rows: Sequence[Verdict], says: Mapping[str, str]) -> Verdict | None:
-    """The verdict that speaks for a claim: on a part that decides it, if possible one that `says`
-    has a sentence for. None if nothing was measured."""
+    """Returns the worst measured verdict of a claim, if possible on a part that `says` has a
+    sentence for. None if nothing was measured."""
     measurements = [row for row in rows if not (row.check or math.isnan(row.measured))]
     for worse in (REFUTED, INCONCLUSIVE):
         measurements = [row for row in measurements if row.verdict == worse] or measurements
@@ -124,8 +125,8 @@ def decisive(rows: Sequence[Verdict], says: Mapping[str, str]) -> Verdict | None
 
 
 def fact(row: Verdict, words: str) -> str:
-    """A sentence on what a claim is about, with the number that was measured and those that are
-    allowed. `words` is `Part.says`."""
+    """Returns a sentence on what a claim is about, with the number that was measured and those that
+    are allowed. `words` is `Part.says`."""
     words = "" if row.summary else words
     if "{note}" in words and row.notes:
         text = words.format(note=row.notes[0])
@@ -133,12 +134,13 @@ def fact(row: Verdict, words: str) -> str:
         own = words and "{note}" not in words
         text = words.replace("{}", "{:.3g}") if own else f"{row.unit}: {{:.3g}}"
         place = text[text.index("{") : text.index("}") + 1]
-        text = text.format(row.measured) + _allowed(row.margin, place)
+        text = text.format(row.measured) + _describe_allowed_values(row.margin, place)
     return f"{text[0].upper()}{text[1:]}."
 
 
 def summary(row: Verdict, registered: Part | None) -> str:
-    """The line for a part that holds, see `Part.summary`; "" if it has none or does not hold."""
+    """Returns the line for a part that holds, see `Part.summary`; "" if it has none or does not
+    hold."""
     if registered is None or row.verdict not in HELD:
         return ""
     if "{note}" in registered.summary and not row.notes:
@@ -150,7 +152,7 @@ def summary(row: Verdict, registered: Part | None) -> str:
 
 
 def by_size(row: Verdict) -> dict[str, str]:
-    """The means of the smallest, a middle and the largest size, by the size."""
+    """Returns the means of the smallest, a middle and the largest size, by the size."""
     means = {each["nodes"]: each["mean"] for each in row.details if "mean" in each}
     if not means:
         return {}
@@ -161,28 +163,28 @@ def by_size(row: Verdict) -> dict[str, str]:
 
 
 def explain(row: Verdict, registered: Part | None, name: str) -> str:
-    """What a verdict found, in sentences that agree with it. `name` tells its part from others."""
+    """Returns sentences on what a verdict found. `name` tells its part from others."""
     if row.verdict not in HELD or registered is None:
         # `Part.says` is worded for a part that holds, and the reason may be another number.
-        return " ".join([f"{name}. {fact(row, '')}", *map(_sentence, row.reasons)])
+        return " ".join([f"{name}. {fact(row, '')}", *map(_make_sentence, row.reasons)])
     text = fact(row, registered.says)
-    text = f"{_sentence(row.shown)} {text}" if row.shown and registered.needs_sizes else text
+    text = f"{_make_sentence(row.shown)} {text}" if row.shown and registered.needs_sizes else text
     if registered.by_size and (means := by_size(row)):
         sizes_text = (
             f"{registered.by_size}: {listed([*means.values()])} for {listed([*means])} hosts"
         )
-        return f"{_sentence(sizes_text)} {text}"
+        return f"{_make_sentence(sizes_text)} {text}"
     return text
 
 
-def _sentence(text: str) -> str:
-    """The text with a full stop. It may begin with a name, which keeps its first letter."""
+def _make_sentence(text: str) -> str:
+    """Returns the text with a full stop. It may begin with a name, which keeps its first letter."""
     first = text.partition(" ")[0]
     return f"{text[0].upper()}{text[1:]}." if first.isalpha() else f"{text}."
 
 
 def rule(row: Verdict) -> str:
-    """The values for which a part holds: `at most 1.4`, `within 25% of 1`, `53.1 to 56.9`.
+    """Returns the values for which a part holds: `at most 1.4`, `within 25% of 1`, `53.1 to 56.9`.
     If the part fails although its figure keeps that rule, another rule has decided."""
     if row.margin is None:
         return ""
@@ -200,8 +202,8 @@ def rule(row: Verdict) -> str:
     return f"{number(low)} to {number(high)}"
 
 
-def _allowed(margin: Interval | None, place: str) -> str:
-    """The values for which a part holds; "" if there is only one."""
+def _describe_allowed_values(margin: Interval | None, place: str) -> str:
+    """Returns the values for which a part holds; "" if there is only one."""
     if margin is None or math.isclose(*margin, rel_tol=1e-6):
         return ""
     low, high = (place.format(end) for end in margin)
@@ -211,8 +213,8 @@ def _allowed(margin: Interval | None, place: str) -> str:
 
 
 def word(row: Verdict) -> str:
-    """The verdict in a word. A user's protocol keeps a claim or breaks it; only the lecture's can
-    refute it. In its constants and its choice of targets, it may just differ."""
+    """Returns the verdict in a word. A user's protocol keeps a claim or breaks it; only the
+    lecture's can refute it. In its constants and its choice of targets, it may just differ."""
     if row.own and row.p_refute <= ALPHA and not _registry.standing([row]).deciding and row.runs:
         return "differs"
     words = {SUPPORTED: "kept", VERIFIED: "kept", REFUTED: "broken"} if row.own else {}
@@ -220,18 +222,18 @@ def word(row: Verdict) -> str:
 
 
 def claim_status(rows: Sequence[Verdict]) -> str:
-    """The summary of the verdicts on one claim: a key of `STANDINGS`."""
+    """Returns the summary of the verdicts on one claim: a key of `STANDINGS`."""
     return _registry.standing(rows).word if rows else _standing.WAS_NOT_RUN
 
 
 def judged(rows: Sequence[Verdict]) -> tuple[int, int]:
-    """How many parts of one claim were judged, of how many. Checks do not count."""
+    """Returns how many parts of one claim were judged, of how many. Checks do not count."""
     parts = {row.part for row in rows if not row.check and row.verdict != NOT_RUN}
     return len(parts), max(len(parts), *(row.parts for row in rows))
 
 
 def missing(rows: Sequence[Verdict]) -> str:
-    """The claims of which only some parts were judged: `C2 (2 of 3), C15 (2 of 10)`."""
+    """Returns the claims of which only some parts were judged: `C2 (2 of 3), C15 (2 of 10)`."""
     reasons = {}
     for claim in dict.fromkeys(row.claim for row in rows):
         part, whole = judged([row for row in rows if row.claim == claim])
@@ -241,21 +243,24 @@ def missing(rows: Sequence[Verdict]) -> str:
 
 
 def undecided_claims(rows: Sequence[Verdict]) -> list[str]:
-    """The claims that are still open."""
+    """Returns the claims that are still open."""
     claims = {row.claim: [other for other in rows if other.claim == row.claim] for row in rows}
     return [claim for claim, parts in claims.items() if claim_status(parts) == OPEN]
 
 
 def judgeable(rows: Sequence[Verdict]) -> list[Verdict]:
-    """The verdicts that an experiment shows: its bounds, and the claims that its runs judge."""
-    hidden = {(each.id, each.own) for each in _registry.standings(rows) if _is_unfit(each)}
+    """Returns the verdicts that an experiment shows: its bounds, and the claims that its runs
+    judge."""
+    hidden = {
+        (each.id, each.own) for each in _registry.standings(rows) if _is_too_sparse_to_show(each)
+    }
     return [row for row in rows if (row.claim, row.own) not in hidden]
 
 
-def _is_unfit(standing: Standing) -> bool:
-    """Whether there are too few runs or sizes for a claim, and what remains is not worth a line:
-    it refutes nothing, no sentence describes it, and it is no part of a title whose growth could
-    be judged."""
+def _is_too_sparse_to_show(standing: Standing) -> bool:
+    """Returns whether there are too few runs or sizes for a claim, and what remains is not worth a
+    line: it refutes nothing, no sentence describes it, and it is no part of a title whose growth
+    could be judged."""
     parts = standing.claim.parts if standing.claim else {}
     rows = [row for row in standing.rows if not row.check]
     too_few = [row for row in rows if row.blocked or _standing.lacks_sizes(standing.claim, row)]
@@ -273,11 +278,11 @@ def _is_unfit(standing: Standing) -> bool:
 
 
 def sum_up(rows: Sequence[Verdict]) -> str:
-    """One sentence on all claims: `12 claims hold; C2 and C5 were judged in part; C7 is still
-    open.` If there is only one claim, it also says what the runs showed against its title."""
+    """Returns one sentence on all claims: `12 claims hold; C2 and C5 were judged in part; C7 is
+    still open.` If there is only one claim, it also says what the runs showed against its title."""
     standings = _registry.standings(rows)
     bounds = [row for row in rows if row.claim == BOUND]
-    clauses = [_kept(bounds)] if bounds else []
+    clauses = [_summarize_bounds(bounds)] if bounds else []
     for one, several in STANDINGS.items():
         if names := [each.id for each in standings if each.word == one and not each.own]:
             clauses.append(f"{listed(names)} {several if len(names) > 1 else one}")
@@ -287,8 +292,8 @@ def sum_up(rows: Sequence[Verdict]) -> str:
 
 
 def count_up(rows: Sequence[Verdict]) -> str:
-    """The answer of a validation: `Of 23 claims about gossip, 20 hold, none is refuted, and 3 were
-    not run.` A few claims, or a user's protocols, are named as in `sum_up`."""
+    """Returns the answer of a validation: `Of 23 claims about gossip, 20 hold, none is refuted, and
+    3 were not run.` A few claims, or a user's protocols, are named as in `sum_up`."""
     standings = _registry.standings(rows)
     if len(standings) <= NAMED or any(row.own or row.claim == BOUND for row in rows):
         return sum_up(rows)
@@ -313,17 +318,18 @@ def count_up(rows: Sequence[Verdict]) -> str:
 
 
 def on_hosts(rows: Sequence[Verdict]) -> list[Verdict]:
-    """The verdicts from runs on hosts."""
+    """Returns the verdicts from runs on hosts."""
     return [row for row in rows if row.evidence == "emulated" and row.verdict != NOT_RUN]
 
 
 def of_own(rows: Sequence[Verdict]) -> str:
-    """One sentence on a user's protocol, judged by one claim: `your mine does what C1 says`."""
+    """Returns one sentence on a user's protocol, judged by one claim:
+    `your mine does what C1 says`."""
     return _standing.subject(_registry.standing(rows))
 
 
-def _kept(bounds: Sequence[Verdict]) -> str:
-    """How many of the experiment's bounds hold: `2 of 3 bounds are kept, 1 is broken`."""
+def _summarize_bounds(bounds: Sequence[Verdict]) -> str:
+    """Says how many of the experiment's bounds hold: `2 of 3 bounds are kept, 1 is broken`."""
     words = {REFUTED: "broken", INCONCLUSIVE: "still open"}
     counts = {word: sum(row.verdict == each for row in bounds) for each, word in words.items()}
     kept = len(bounds) - sum(counts.values())
@@ -341,7 +347,7 @@ def _kept(bounds: Sequence[Verdict]) -> str:
 
 
 def listed(claims: Sequence[str], kind: str = "claims") -> str:
-    """`C1, C2 and C3`, or the number if there are many."""
+    """Joins names as `C1, C2 and C3`, or gives their number and `kind` if there are many."""
     if len(claims) > NAMED:
         return f"{len(claims)} {kind}"
     return " and ".join(filter(None, [", ".join(claims[:-1]), claims[-1]]))

@@ -72,7 +72,7 @@ def test_the_bound_covers_the_time_that_rates_add_in_the_simulator(tmp_path):
     added_ms = (simulated.deliveries["time_ns"].max() - hosts.deliveries["time_ns"].max()) / 1e6
     (entry,) = hosts.health["limits_left_out"]
     assert added_ms > 7 and entry["neglected_ms"] == pytest.approx(added_ms)
-    assert _backlog.by_host(hosts).empty
+    assert _backlog.compute_host_backlogs(hosts).empty
 
 
 @pytest.mark.parametrize(

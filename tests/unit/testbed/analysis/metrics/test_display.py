@@ -22,7 +22,9 @@ def test_all_arrival_times_are_shown_in_ms():
 
 def test_columns_stand_in_the_order_of_their_ranks():
     assert _registry.shown_in("rounds")[:3] == ("rounds_to_half", "rounds_to_all", "residue")
-    assert _display.ranks("rounds")["rounds"] > _display.ranks({"rounds": 1000})["rounds"]
+    assert (
+        _display.parse_ranks("rounds")["rounds"] > _display.parse_ranks({"rounds": 1000})["rounds"]
+    )
 
 
 def test_a_misspelt_place_is_refused():

@@ -79,7 +79,7 @@ def test_table_and_compare_have_the_scatter_of_draws(four_draws: RunTables) -> N
         estimate = figures.figure(name).mean(row).estimate
         assert (estimate.se, estimate.df) == pytest.approx((scipy.stats.sem(means), 3))
         group = differences.Group("all", four_draws)
-        assert differences._samples(group, [name])[0, name] == pytest.approx(means)
+        assert differences._collect_samples(group, [name])[0, name] == pytest.approx(means)
 
 
 def test_the_binomial_interval_counts_draws(four_draws: RunTables) -> None:

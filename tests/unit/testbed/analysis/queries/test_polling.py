@@ -30,7 +30,7 @@ def test_a_run_has_its_longest_wait_and_one_without_notes_has_ask_s() -> None:
         for run, wait_s in ((1, 0.0), (2, 0.0), (2, 0.6), (2, 0.4))
     ]
     tables = replace(polled(synthetic.program((8,), 3), 0.5), events=pd.DataFrame(noted))
-    waits = _polling.waits(tables)
+    waits = _polling.tabulate_waits(tables)
     assert waits["seconds_to_all"].tolist() == [0, 0.6, 0.5]
     assert waits["rounds_to_all"][2] == pytest.approx(0.6 / synthetic.ROUND_S)
 
@@ -45,7 +45,7 @@ def test_a_factor_needs_a_wait_that_is_small_beside_time_and_gap(time, wait, cha
     answer = _answer.make_answer(rows)
     assert answer.effects[0]["text"].endswith(change or "not comparable")
     assert ("of mine are late by up to ask_s = 0.5 s" in answer.headline) == bool(wait)
-    assert differences._terms("rounds_to_all", rows)["comparable"] == bool(change)
+    assert differences._assess_comparability("rounds_to_all", rows)["comparable"] == bool(change)
 
 
 def test_the_csv_file_keeps_the_warnings_on_its_figures(tmp_path: Path) -> None:

@@ -76,7 +76,7 @@ def test_a_doubted_load_may_only_refute(loads, key, of_leaky):
     rows = deepcopy(loads.summary)
     for row in rows:
         row["laws"][0][key].append("why")
-    gateway, leaky = list_words(_claimed_laws.judge(rows))
+    gateway, leaky = list_words(_claimed_laws.judge_laws(rows))
     assert (gateway, leaky[0]) == (("open", "why"), of_leaky)
 
 
@@ -84,7 +84,7 @@ def test_runs_that_share_their_draws_are_too_few(loads):
     rows = deepcopy(loads.summary[:5])
     rows[-1]["core_packets_per_round"]["draws"] = 2
     reason = "too few independent runs with 64 hosts"
-    assert list_words(_claimed_laws.judge(rows)) == [("open", reason)]
+    assert list_words(_claimed_laws.judge_laws(rows)) == [("open", reason)]
 
 
 def test_the_screen_begins_with_the_verdicts(folder):
@@ -121,7 +121,7 @@ def test_a_further_size_comes_with_more_runs_only_if_few_runs_scatter(folder):
     scattered, exact = (verdict.remedy for verdict in result.verdicts)
     assert "nodes=[256], repeats=20)" in scattered and "nodes=[256])" in exact
     rows = [{**row, "live": True} for row in result.summary]
-    assert _claimed_laws.judge(rows)[0].remedy.endswith("256 hosts, and each size 20 times")
+    assert _claimed_laws.judge_laws(rows)[0].remedy.endswith("256 hosts, and each size 20 times")
 
 
 @pytest.mark.parametrize(
@@ -168,9 +168,9 @@ def test_a_command_replaces_only_the_open_claim(folder):
 
 def test_the_time_to_half_is_no_remedy_if_a_run_died_early(folder):
     rows = deepcopy(simulate(fan_out=1, c=2, expect="rounds_to_all = O(N)").summary)
-    assert "rounds_to_half" in _claimed_laws.judge(rows)[0].remedy
+    assert "rounds_to_half" in _claimed_laws.judge_laws(rows)[0].remedy
     rows[-1]["rounds_to_half"] |= {"mean": None, "low": None, "high": None, "infinite": 1}
-    [verdict] = _claimed_laws.judge(rows)
+    [verdict] = _claimed_laws.judge_laws(rows)
     assert not verdict.remedy and "did not reach half" in verdict.reasons[0]
 
 
@@ -230,9 +230,9 @@ def test_a_time_without_rounds_needs_delays_and_one_length_of_round(folder):
     [(word, reason)] = list_words(simulate(**keywords).verdicts)
     assert word == "open" and "access_delay_ms" in reason
     rows = deepcopy(simulate(access_delay_ms=1, **keywords).summary)
-    assert list_words(_claimed_laws.judge(rows)) == [("holds",)]
+    assert list_words(_claimed_laws.judge_laws(rows)) == [("holds",)]
     rows[-1]["round_s"] = 9
-    assert "round_s=9" in _claimed_laws.judge(rows)[0].remedy
+    assert "round_s=9" in _claimed_laws.judge_laws(rows)[0].remedy
 
 
 def test_a_full_link_does_not_make_a_load_constant(folder):

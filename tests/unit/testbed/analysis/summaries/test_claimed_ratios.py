@@ -29,7 +29,7 @@ def judge(claim, *pairs, **of_own):
         for name, samples in zip(("mine", "push"), pair, strict=True)
         if samples is not None
     ]
-    [verdict] = _claimed_ratios.judge(rows)
+    [verdict] = _claimed_ratios.judge_comparisons(rows)
     return verdict
 
 
@@ -121,7 +121,7 @@ def test_runs_that_share_a_draw_are_one_sample():
     [bound] = _typed_bounds.parse("traffic <= push")
     rows = [make_row(bound, "mine", around(5)), make_row(bound, "push", around(10))]
     rows[0]["traffic"]["draws"] = 2
-    [verdict] = _claimed_ratios.judge(rows)
+    [verdict] = _claimed_ratios.judge_comparisons(rows)
     assert wording.word(verdict) == "open" and "concurrent=1" in verdict.remedy
 
 

@@ -75,10 +75,10 @@ def test_a_time_that_never_came_is_named_and_not_compared() -> None:
     ],
 )
 def test_a_verdict_follows_from_the_interval(first, second, word) -> None:
-    estimate = differences._difference(np.array(first, float), np.array(second, float))
+    estimate = differences._estimate_difference(np.array(first, float), np.array(second, float))
     (step,) = differences.estimates.holm([estimate.p_outside(0, 0)], 1)
     interval = estimate.interval(1 - step.alpha)
-    assert differences._word(interval, float(np.mean(first)), step.rejected) == word
+    assert differences._classify_difference(interval, float(np.mean(first)), step.rejected) == word
 
 
 def test_table_and_headline_have_the_same_units_and_each_interval_its_level(tmp_path: Path) -> None:
@@ -198,8 +198,8 @@ def test_the_interval_of_a_ratio_covers_it_and_agrees_with_that_of_the_differenc
     rng, trials, covered = np.random.default_rng(1), 1000, 0
     for _ in range(trials):
         one, other = rng.normal(4, 1, 8), rng.normal(5, 2, 8)
-        low, high = differences._difference(one, other).interval(0.95)
-        ratio = differences._ratio(one, other, (high - low) / 2)
+        low, high = differences._estimate_difference(one, other).interval(0.95)
+        ratio = differences._compute_ratio_fields(one, other, (high - low) / 2)
         assert (low > 0, high < 0) == (ratio["ratio_low"] > 1, ratio["ratio_high"] < 1)
         covered += ratio["ratio_low"] <= 5 / 4 <= ratio["ratio_high"]
     assert binom.ppf(0.001, trials, 0.95) <= covered <= binom.ppf(0.999, trials, 0.95)

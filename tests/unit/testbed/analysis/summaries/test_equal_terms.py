@@ -283,7 +283,7 @@ def test_similar_counts_do_not_hide_unequal_bytes(tmp_path: Path) -> None:
 
 @pytest.mark.short
 def test_a_rounding_error_is_no_difference() -> None:
-    assert differences._difference(np.full(4, 0.3), np.full(4, 0.1 + 0.2)).value == 0
+    assert differences._estimate_difference(np.full(4, 0.3), np.full(4, 0.1 + 0.2)).value == 0
 
 
 @pytest.mark.parametrize("name", ["push", "swim"])

@@ -102,7 +102,7 @@ def test_a_busier_router_or_ring_is_named_unless_the_branches_are_equal(
     (tree := tmp_path / "tree.csv").write_text("\n".join(links.split()))
     settings = {"topology": str(tree), "weights": weights, "nodes": nodes, "rounds": 60}
     rows = simulate(tmp_path, "core_load", protocol="push", **settings).summary
-    assert {*map(_loads.busier_router, rows)} == {rival}
+    assert {*map(_loads.get_busier_router, rows)} == {rival}
     assert ("in doubt" in "".join(_loads.notes(rows))) == bool(rival)
 
 
@@ -131,4 +131,4 @@ def test_a_router_that_forwards_nothing_is_not_the_busiest(tmp_path: Path) -> No
     (town := tmp_path / "town.csv").write_text("rtt_ms,town\ntown,2\n")
     settings = {"protocol": "push", "topology": str(town), "lan": "switched", "nodes": 6}
     rows = simulate(tmp_path, **settings, repeats=3).summary
-    assert _loads.busiest(rows) is None and not _loads.notes(rows)
+    assert _loads.choose_busiest_load(rows) is None and not _loads.notes(rows)

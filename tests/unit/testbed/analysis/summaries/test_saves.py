@@ -90,7 +90,10 @@ def test_a_users_label_gets_a_prefix_only_beside_that_of_a_save(simulated: RunTa
 def test_rows_that_differ_in_the_killed_host_have_its_name() -> None:
     faults = (Fault("kill", at_round=0, nodes=(node,)) for node in (6, 7))
     rows = [_settings.as_row(Conditions(nodes=8, faults=(f,), is_live=True)) for f in faults]
-    assert _settings.names(_settings.find_varied(rows)) == ["push (h7 killed)", "push (h8 killed)"]
+    assert _settings.name_rows(_settings.find_varied(rows)) == [
+        "push (h7 killed)",
+        "push (h8 killed)",
+    ]
 
 
 def test_the_source_of_a_fault_is_not_that_of_the_rumor(simulated: RunTables) -> None:
