@@ -167,7 +167,7 @@ losses = st.sampled_from([0.0, 0.4])
 
 @settings(max_examples=60, deadline=None)
 @given(name=st.sampled_from(registry.names()), chosen=conditions(), delay=delays, loss=losses)
-def test_an_agent_that_hears_what_its_twin_heard_does_the_same(
+def test_an_agent_acts_like_its_simulated_twin_on_the_same_input(
     name: str, chosen: dict[str, Any], delay: float, loss: float
 ) -> None:
     plugin = registry.load(name)

@@ -160,7 +160,7 @@ def test_a_partition_from_the_start_keeps_the_multicast_on_one_side() -> None:
     assert played.player.faulty == frozenset(range(4, 8))
 
 
-def test_what_waits_for_an_infected_fraction_happens_at_that_moment() -> None:
+def test_an_at_infected_fault_fires_when_the_fraction_is_reached() -> None:
     late = {"kind": "kill", "at_infected": 0.5, "nodes": [7], "source": "excluded"}
     played = Played([late], seed=3)
     deliveries = np.sort(played.records["time_ns"][played.records["event"] == Event.deliver])

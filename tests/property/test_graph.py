@@ -85,7 +85,7 @@ def test_a_path_climbs_and_then_descends_and_is_the_way_back_reversed(graph: Gra
 
 @FEW
 @given(graphs())
-def test_path_loss_is_what_no_link_and_no_receiver_lets_pass(graph: Graph) -> None:
+def test_path_loss_combines_link_losses_and_receiver_loss(graph: Graph) -> None:
     for b in range(0, graph.nodes, 3):
         link_loss = graph.links[0].up.loss_ratio if graph.links else 0.0
         crossed = len(graph.path(0, b)) - 1

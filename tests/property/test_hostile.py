@@ -16,7 +16,7 @@ from tests.fuzzing import TARGETS, Target, mutated
 
 @pytest.mark.long
 @pytest.mark.parametrize("name", TARGETS)
-def test_a_decoder_takes_what_it_was_made_for(name: str) -> None:
+def test_a_decoder_accepts_its_valid_samples(name: str) -> None:
     target = TARGETS[name]
     for sample in target.corpus:
         target.feed(sample)
@@ -51,7 +51,7 @@ def test_an_input_on_which_a_decoder_hangs_is_a_fault(monkeypatch: pytest.Monkey
 
 @pytest.mark.long
 @pytest.mark.parametrize("name", TARGETS)
-def test_a_decoder_answers_whatever_it_is_given(name: str) -> None:
+def test_a_decoder_survives_random_and_mutated_input(name: str) -> None:
     target, rng = TARGETS[name], Random(name)
     target.feed(b"")
     for _ in range(150):

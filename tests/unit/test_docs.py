@@ -105,7 +105,7 @@ def pages() -> dict[str, str]:
     return _manual.pages()
 
 
-def test_the_reference_is_what_the_code_says(pages: dict[str, str]) -> None:
+def test_the_generated_reference_is_up_to_date(pages: dict[str, str]) -> None:
     stale = [name for name in pages if (DOCS / "reference" / name).read_text() != pages[name]]
     assert not stale, "run `make docs`"
 

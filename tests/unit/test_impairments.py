@@ -52,7 +52,7 @@ def test_a_limit_is_laid_to_the_side_that_gave_out(
         ((0, 0, 100, 100), 2, [10, 20, 110, 120]),  # held up for longer than the queue lasts
     ],
 )
-def test_a_link_with_a_rate_sends_on_what_it_has_and_room_for(
+def test_a_rate_limited_link_releases_packets_by_its_rate_and_queue_size(
     sent_ns: tuple[int, ...], most: int | None, times_ns: list[float]
 ) -> None:
     assert let_go(sent_ns, 10, most) == times_ns

@@ -84,7 +84,7 @@ def test_any_number_of_workers_runs_all_tests_a_file_each(workers: int, networks
         assert sum(any(f"test_{file}.py" in test for test in tests) for tests in ran) == 1
 
 
-def test_whoever_replaces_a_crashed_worker_finishes_the_tests_on_networks() -> None:
+def test_the_replacement_of_a_crashed_worker_finishes_the_network_tests() -> None:
     crashed, replacement = Worker(0), Worker(NETWORKS + 7)
     schedule = start(NETWORK, crashed)
     schedule.remove_node(crashed)

@@ -61,7 +61,7 @@ def in_uml(command: list[str], folder: Path, timeout_s: int = TIMEOUT_S) -> str:
 
 
 @pytest.mark.timeout(TIMEOUT_S + 20)
-def test_the_netem_backend_gives_what_is_asked_for(tmp_path: Path) -> None:
+def test_the_netem_backend_passes_the_shaping_and_conformance_tests(tmp_path: Path) -> None:
     pytest_ = [sys.executable, "-m", "pytest", "-q", "--color=no", "-p", "no:cacheprovider"]
     files = ["tests/network/links/test_shaping.py", "tests/network/links/test_conformance.py"]
     # Some tests replace netem by another backend, which this kernel lacks.
@@ -96,7 +96,7 @@ def test_the_tc_of_scripts_acts_on_the_kernel_s_netem(tmp_path: Path) -> None:
 
 
 @pytest.mark.timeout(LOSS_TIMEOUT_S + 20)
-def test_a_loss_by_netem_is_within_0_002_of_what_was_asked_for(tmp_path: Path) -> None:
+def test_netem_loss_is_within_0_002_of_the_requested_ratio(tmp_path: Path) -> None:
     """With 51,573 to 468,839 datagrams a ratio: a familywise error of 1e-4. 0.2 and 0.5 take 2.1
     million more, and are left to the benchmark."""
     benchmark = [sys.executable, "benchmarks/impairments.py", "--backend", "netem", "--json"]

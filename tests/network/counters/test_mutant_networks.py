@@ -83,7 +83,9 @@ def test_the_books_balance_where_nothing_is_wrong(tmp_path: Path) -> None:
     ],
     ids=lambda value: getattr(value, "__name__", ""),
 )
-def test_the_books_name_what_is_wrong(wrong: Wrong, words: str, tmp_path: Path) -> None:
+def test_counters_report_the_defect_of_a_mutant_network(
+    wrong: Wrong, words: str, tmp_path: Path
+) -> None:
     assert words in run(wrong, tmp_path)
 
 

@@ -136,7 +136,7 @@ def test_the_books_balance_where_every_link_delays(tmp_path: Path) -> None:
     assert report.facts["datagrams"] > 20
 
 
-def test_what_a_router_refuses_is_explained_and_complained_of(tmp_path: Path) -> None:
+def test_datagrams_refused_by_a_router_are_reported_as_unplanned_loss(tmp_path: Path) -> None:
     with Session(two_subnets.build(hosts=4), ["push"], tmp_path) as session:
         spread(session, 0.3)
         session.wait_until_idle()
@@ -167,7 +167,7 @@ def refused(session: Session) -> int:
     return session._accounting.kernel_counts().routers["r1"].refused
 
 
-def test_what_is_lost_in_a_trial_does_not_count_and_what_was_lost_before_it_does(
+def test_losses_before_a_trial_count_and_losses_during_it_do_not(
     tmp_path: Path,
 ) -> None:
     with Session(two_subnets.build(hosts=4), ["push"], tmp_path) as session:
@@ -180,7 +180,7 @@ def test_what_is_lost_in_a_trial_does_not_count_and_what_was_lost_before_it_does
     assert complaint.startswith(f"s1 to r1: {before} datagrams were lost")
 
 
-def test_what_is_lost_where_a_fault_s_link_is_up_again_counts(tmp_path: Path) -> None:
+def test_losses_count_again_once_a_downed_link_is_back_up(tmp_path: Path) -> None:
     with Session(two_subnets.build(hosts=4), ["push"], tmp_path) as session:
         session.reckoning.unplugged.add("r1")
         refuse(session, 5)

@@ -93,7 +93,7 @@ def test_emulated_trials_at_once_have_networks_of_their_own(tmp_path: Path) -> N
     assert [health["unexplained"] for health in unexplained] == [[], [], []]
 
 
-def test_a_sweep_that_is_interrupted_keeps_what_is_whole(tmp_path: Path) -> None:
+def test_an_interrupted_sweep_keeps_finished_trials_and_no_partial_ones(tmp_path: Path) -> None:
     process = subprocess.Popen(
         command(tmp_path, "--workers", "2", "--repeats", "500"),
         cwd=ROOT,

@@ -19,7 +19,7 @@ from tests.network.faulty import FILE, busy, fault, heard, run, signalled, span,
 pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
 
-def test_restart_resume_link_up_and_heal_end_what_other_faults_began(tmp_path: Path) -> None:
+def test_restart_resume_link_up_and_heal_end_earlier_faults(tmp_path: Path) -> None:
     """Rounds of 0.4 s: all that begins at 0.4 s ends at 2 s, the partition at 2.8 s."""
     begin = [
         fault(kind="kill", at_round=1, nodes=[1]),
@@ -78,7 +78,7 @@ def test_faults_that_come_and_go_do_not_undo_those_that_last(tmp_path: Path) -> 
 
 
 @pytest.mark.quiet
-def test_who_is_hit_by_share_by_infection_and_by_place(tmp_path: Path) -> None:
+def test_faults_follow_the_infected_share_the_rate_per_round_and_the_subnet(tmp_path: Path) -> None:
     """The source once half have the multicast, and two of the other subnet, one after the other."""
     several = fault(kind="kill", at_infected=0.5, nodes="source") + fault(
         kind="pause", each_round=0.3, nodes=2, within="s2", source="any"

@@ -122,7 +122,7 @@ def test_a_flapping_link_carries_datagrams_in_its_turns_only(tmp_path: Path) -> 
 
 @pytest.mark.long
 @pytest.mark.parametrize("where", [{"nodes": [1]}, {"router": "r2"}], ids=["host", "router"])
-def test_what_waits_for_a_link_that_goes_down_is_accounted_for(
+def test_packets_queued_on_a_link_that_goes_down_are_accounted_for(
     tmp_path: Path, where: dict[str, object]
 ) -> None:
     """Each link holds its packets for 60 ms, so that some wait whenever this one goes down."""
@@ -160,7 +160,7 @@ def test_links_change_with_the_weather(tmp_path: Path) -> None:
 
 
 @pytest.mark.long
-def test_weather_delays_what_is_sent_from_then_on(tmp_path: Path) -> None:
+def test_a_weather_change_delays_only_later_datagrams(tmp_path: Path) -> None:
     (tmp_path / "day.csv").write_text("time_s,link,delay_ms\n0,h2>,50\n1.2,h2>,250\n")
     tables = run(tmp_path, fault(kind="weather", at_s=0, profile="day.csv"), linger=5)
     assert tables.health["unexplained"] == []
@@ -197,7 +197,7 @@ def test_a_partition_holds_until_it_is_healed(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("where", [{"router": "r0"}, {"nodes": "s2"}], ids=["router", "subnet"])
-def test_the_loss_of_a_fault_is_what_was_asked_for(tmp_path: Path, where: dict[str, str]) -> None:
+def test_a_loss_fault_achieves_its_loss_ratio(tmp_path: Path, where: dict[str, str]) -> None:
     lossy = fault(kind="loss", at_round=0, loss_ratio=0.5, **where)
     tables = run(tmp_path, lossy, "run.repeats=24", "run.concurrent=12", linger=10)
     assert tables.health["unexplained"] == []

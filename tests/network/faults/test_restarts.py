@@ -72,7 +72,7 @@ def events(folder: Path, order: Order, start_ns: int) -> pd.DataFrame:
 
 
 @pytest.mark.quiet
-def test_a_killed_source_comes_back_with_what_it_stored(tmp_path: Path) -> None:
+def test_a_killed_source_restarts_with_its_stored_state(tmp_path: Path) -> None:
     file = tmp_path / "keeper.py"
     file.write_text(KEEPER)
     common: dict[str, Any] = {"options": {}, "timing": "free", "round_s": 1.0, "payload_bytes": 8}

@@ -210,7 +210,7 @@ def test_another_users_process_of_that_name_is_no_lab(
     assert attach.labs() == []
 
 
-def test_who_may_not_enter_a_lab_is_told_who_may(
+def test_attaching_to_another_users_lab_names_the_user_to_run_as(
     start: Callable[[str], subprocess.Popen[str]], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     process = start("one")

@@ -24,7 +24,7 @@ def test_the_doctor_prints_one_document_and_its_exit_code_agrees(
     assert {"loss", "nft counters", "sch_netem", "IP multicast"} <= set(found)
 
 
-def test_what_is_there_needs_no_remedy_and_what_is_not_has_one() -> None:
+def test_exactly_the_failed_checks_have_a_remedy() -> None:
     for check in doctor.examine():
         assert bool(check.remedy) != check.ok, check
 

@@ -80,7 +80,7 @@ def test_a_run_inside_another_world(above: tuple[str, ...], tmp_path: Path) -> N
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="bwrap leaves /proc whole for a plain user")
-def test_a_container_that_covers_parts_of_proc_is_told_what_to_change(tmp_path: Path) -> None:
+def test_a_container_that_hides_parts_of_proc_gets_a_one_line_error(tmp_path: Path) -> None:
     """As Docker does by default: the kernel allows no other /proc below one with holes."""
     packages.need("bwrap", "bubblewrap")
     world = ["bwrap", "--unshare-all", "--ro-bind", "/", "/", "--dev", "/dev", "--proc", "/proc"]

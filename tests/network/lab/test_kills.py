@@ -13,14 +13,14 @@ from tests.network import kills
 pytestmark = [pytest.mark.network, pytest.mark.kills]
 
 
-def test_nothing_is_left_whoever_is_killed_when() -> None:
+def test_killing_any_process_in_any_phase_leaves_nothing_behind() -> None:
     found = kills.series(sum(map(len, kills.PHASES.values())), seed=1)
     assert [kill for kill in found if kill.left] == []
     assert {kill.role for kill in found} >= kills.PHASES.keys() - {"queue"}
     assert {kill.phase for kill in found} == set(kills.ORDER)
 
 
-def test_who_waits_for_the_command_is_missed_before_it_has_a_lab(
+def test_killing_a_parent_before_the_lab_exists_leaves_nothing_behind(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     early = ("start",)

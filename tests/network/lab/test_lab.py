@@ -90,7 +90,7 @@ def test_the_machine_keeps_its_settings_names_and_mounts(tmp_path: Path) -> None
     assert facts() == before
 
 
-def test_what_is_written_in_a_lab_belongs_to_the_caller(tmp_path: Path) -> None:
+def test_files_written_in_a_lab_belong_to_the_caller(tmp_path: Path) -> None:
     result = tmp_path / "result"
     lab.call(result.touch)
     assert (result.stat().st_uid, result.stat().st_gid) == (os.geteuid(), os.getegid())
@@ -199,7 +199,7 @@ def test_exit_handlers_of_the_payload_run_and_those_of_the_command_do_not(
     assert capfd.readouterr().out == "payload's\n"
 
 
-def test_a_call_raises_what_its_function_raised_and_says_where() -> None:
+def test_a_call_reraises_the_exception_with_its_origin() -> None:
     with pytest.raises(KeyError, match="H9") as caught:
         lab.call(lambda: os.environ["H9"])
     assert "test_lab.py" in caught.value.__notes__[0]

@@ -34,7 +34,7 @@ def named(tmp_path: Path) -> Path:
 
 
 @pytest.mark.parametrize("name", ["make", "sudo", "timeout", "sh"])
-def test_what_waits_for_a_command_is_watched(named: Path, name: str) -> None:
+def test_a_parent_that_waits_for_the_command_is_watched(named: Path, name: str) -> None:
     assert watched(str(named / name), "-c", WAIT, "0") == 1
 
 
@@ -64,7 +64,7 @@ def test_after_nohup_or_in_the_background_nothing_is_watched(named: Path) -> Non
     assert watched(sudo, "-c", '"$@" & wait', "0") == 0
 
 
-def test_what_was_itself_started_with_nohup_is_watched(named: Path) -> None:
+def test_a_parent_started_with_nohup_is_still_watched(named: Path) -> None:
     assert watched("nohup", str(named / "sudo"), "-c", WAIT, "0") == 1
 
 
@@ -105,7 +105,7 @@ print(above.stdout.read(), end="")
     ],
     ids=["of a shell", "after nohup", "of make", "of sudo", "a daemon"],
 )
-def test_who_was_killed_before_the_command_looked_has_left_it_an_orphan(
+def test_a_command_detects_that_its_parent_was_killed_before_the_watch_began(
     group: dict[str, object], mark: dict[str, str], prefix: str, found: str
 ) -> None:
     code = SESSION.replace("GROUP", repr(group)).replace("PREFIX", repr(prefix))
@@ -133,7 +133,7 @@ def test_a_command_that_starts_as_an_orphan_ends_at_once() -> None:
     assert done.stderr.count("\n") == 1 and "nohup" in done.stderr
 
 
-def test_what_was_held_is_watched_though_it_has_ended(named: Path) -> None:
+def test_a_parent_held_earlier_is_watched_even_after_it_exits(named: Path) -> None:
     """Between the start of a command and that of its lab."""
     code = """
 import os, select, signal

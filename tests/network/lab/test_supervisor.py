@@ -251,7 +251,7 @@ sys.exit(lab.run(lambda: time.sleep(60) or 0))
 
 
 @pytest.mark.parametrize("above", ["make", "sudo", "timeout", "sh"])
-def test_sigkill_of_what_waits_for_the_command_ends_the_lab(
+def test_sigkill_of_the_waiting_parent_ends_the_lab(
     start: Callable[..., Command], tmp_path: Path, above: str
 ) -> None:
     # A shell by that name: a process is known by the name it was started by.

@@ -18,7 +18,7 @@ DATAGRAMS = 100
 
 
 @pytest.mark.parametrize("seed", first_seeds(2, of=10))
-def test_each_router_and_host_counts_what_the_levels_before_it_let_pass(seed: int) -> None:
+def test_packet_counts_match_the_cumulative_loss_of_the_levels(seed: int) -> None:
     hierarchy = levels.generate(seed)
     with testbed.Network("hierarchy", **hierarchy.parameters) as net:
         net.staticArp()

@@ -76,7 +76,7 @@ def test_some_backend_works_on_this_kernel() -> None:
     assert [name for name in BACKENDS if not backend_choice.probed(BACKENDS[name])] != []
 
 
-def test_loss_of_each_host_is_what_was_asked_for(backend: str) -> None:
+def test_each_host_achieves_its_configured_loss_ratio(backend: str) -> None:
     graph = two_subnets(8, **{f"h{i}": loss(ratio) for i, ratio in enumerate(RATIOS, 1)})
     with Network(graph) as net:
         applied = shaping.apply(net, graph, backend)
@@ -103,7 +103,7 @@ def test_loss_of_one_loses_all_and_loss_of_zero_nothing(backend: str) -> None:
     assert applied.backend == backend
 
 
-def test_a_path_loses_what_the_graph_says_it_does(backend: str) -> None:
+def test_measured_path_loss_matches_the_graph(backend: str) -> None:
     graph = two_subnets(4, receive=loss(0.3), across=loss(0.4))
     assert graph.path_loss(0, 1) == pytest.approx(0.3)
     assert graph.path_loss(0, 2) == pytest.approx(1 - 0.6 * 0.6 * 0.7)
@@ -177,7 +177,9 @@ def test_each_direction_of_a_link_has_its_own_rate(backend: str) -> None:
 
 @pytest.mark.parametrize("backend", ["netem", "nfqueue"], indirect=True)
 @pytest.mark.parametrize(("way", "source"), [("p0", 1), ("p0 in", 0)])
-def test_what_waits_for_a_link_that_goes_down_is_known(backend: str, way: str, source: int) -> None:
+def test_packets_queued_on_a_link_that_goes_down_are_counted(
+    backend: str, way: str, source: int
+) -> None:
     late = Impairment(delay_ms=1000)
     graph = two_subnets(4, h1=late)
     hosts = (dataclasses.replace(graph.hosts[0], send=late), *graph.hosts[1:])
@@ -422,7 +424,7 @@ def test_a_queue_changed_behind_the_back_is_noticed(backend: str) -> None:
 
 
 @only("netem")
-def test_tc_lists_what_was_asked_for(backend: str) -> None:
+def test_tc_lists_the_configured_netem_qdisc(backend: str) -> None:
     graph = two_subnets(4, h3=loss(0.25))
     with Network(graph) as net:
         shaping.apply(net, graph, backend)
@@ -433,7 +435,7 @@ def test_tc_lists_what_was_asked_for(backend: str) -> None:
     assert "delay" not in listed[0]["options"]
 
 
-def test_what_no_backend_gives_is_refused_before_a_network_is_built(
+def test_an_unsupported_impairment_is_refused_before_a_network_is_built(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(backend_choice, "BACKENDS", (BACKENDS["nftables"],))

@@ -49,7 +49,7 @@ def after_setup(tmp_path_factory: pytest.TempPathFactory) -> dict[str, str]:
 
 
 @pytest.mark.parametrize("page", ["README.md", "docs/tutorial.md"])
-def test_what_is_typed_into_mininet_needs_only_make_setup(
+def test_documented_mininet_commands_need_only_make_setup(
     page: str, after_setup: dict[str, str]
 ) -> None:
     (step,) = [step for step in pages.steps(page) if re.search(" ping |^rumor", step.typed, re.M)]

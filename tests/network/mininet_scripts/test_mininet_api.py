@@ -252,7 +252,7 @@ def test_addresses_can_be_changed() -> None:
             node.intf().setIP("10.9.9.7")
 
 
-def test_ifconfig_takes_what_it_always_took() -> None:
+def test_ifconfig_accepts_the_arguments_of_stock_mininet() -> None:
     with single() as net:
         intf = net["h1"].intf()
         assert "10.0.0.1" in intf.ifconfig()
@@ -411,7 +411,9 @@ def loop() -> Network:
 
 
 @pytest.mark.parametrize("next_program", [loop, single, partial(single, link=TCLink)])
-def test_a_program_replaces_what_a_killed_one_left(next_program: Callable[[], Network]) -> None:
+def test_a_program_replaces_the_interfaces_left_by_a_killed_one(
+    next_program: Callable[[], Network],
+) -> None:
     killed = os.fork()
     if not killed:
         loop().start()

@@ -119,7 +119,7 @@ def test_loss_is_as_high_as_asked_for() -> None:
         assert abs(lost(net, 4000) - 1120) < 5 * 28
 
 
-def test_each_interface_loses_what_it_sends() -> None:
+def test_interface_loss_applies_to_outgoing_packets() -> None:
     with pair({"autoStaticArp": True}, params1={"loss": 100}) as net:
         assert not arrives(net, "h1", "h2")
         assert arrives(net, "h2", "h1")
@@ -220,7 +220,9 @@ def test_an_impossible_option_is_an_error(options: dict[str, Any], problem: str)
     net.stop()
 
 
-def test_what_the_kernel_refuses_is_an_error(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_tc_command_refused_by_the_kernel_raises_an_error(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     lacking = ["%s qdisc add dev %s root handle 5: nosuch"]
     with pair(cls=TCLink) as net:
         monkeypatch.setattr(TCIntf, "bwCmds", lambda *_, **__: (lacking, "root"))

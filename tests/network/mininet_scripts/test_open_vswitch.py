@@ -159,7 +159,9 @@ s1.vsctl("add-port s1 v1 -- set interface v1 type=vxlan options:remote_ip=127.0.
         assert said.count(words) == 1, said
 
 
-def test_on_bridges_a_line_says_what_has_no_effect(tmp_path: Path, monkeypatch) -> None:
+def test_ovs_commands_on_linux_bridges_are_reported_as_ineffective(
+    tmp_path: Path, monkeypatch
+) -> None:
     monkeypatch.setenv("TESTBED_OVS", "0" if shutil.which("ovs-vswitchd") else "")
     said = shell(tmp_path, "", DROP, "sh ovs-vsctl show\n")
     assert re.search(r"mine.py: dpctl, ovs-ofctl: no effect .*(openvswitch-switch|OVS=1)", said)

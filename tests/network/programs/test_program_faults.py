@@ -108,7 +108,7 @@ def serf(tmp_path: Path) -> Path:
 
 
 @pytest.mark.quiet
-def test_each_fault_does_to_serf_what_it_says(tmp_path, monkeypatch, serf) -> None:
+def test_each_fault_has_its_intended_effect_on_serf(tmp_path, monkeypatch, serf) -> None:
     monkeypatch.setenv("PATH", str(serf), prepend=":")
     monkeypatch.setattr("testbed.runner.emulation.networks.IDLE_S", 0.3)
     tables = played(tmp_path)

@@ -159,7 +159,7 @@ def test_a_node_for_maelstrom_that_prints_other_things_is_told_so(tmp_path: Path
 
 
 @pytest.mark.quiet
-def test_serf_finds_out_who_is_dead_and_who_is_back(tmp_path, monkeypatch, serf) -> None:
+def test_serf_detects_a_killed_node_and_its_return(tmp_path, monkeypatch, serf) -> None:
     monkeypatch.setenv("PATH", str(serf), prepend=":")
     kill = '[[faults]]\nkind = "kill"\nat_s = 0.5\nfor_s = 9.0\nnodes = 1\n'
     stream = {"kind": "stream", "messages": 11, "interval_s": 1.0, "repeats": 1}
@@ -170,7 +170,7 @@ def test_serf_finds_out_who_is_dead_and_who_is_back(tmp_path, monkeypatch, serf)
     assert row["false_convictions"] == 0 and row["memory_mb"] > 1
 
 
-def test_whoever_leaves_in_order_is_not_taken_for_dead(tmp_path, monkeypatch, serf) -> None:
+def test_a_node_that_leaves_gracefully_is_not_declared_dead(tmp_path, monkeypatch, serf) -> None:
     monkeypatch.setenv("PATH", str(serf), prepend=":")
     leave = '[[faults]]\nkind = "leave"\nat_s = 2.0\nfor_s = 5.0\nnodes = 1\n'
     stream = {"kind": "stream", "messages": 11, "interval_s": 1.0, "repeats": 1}

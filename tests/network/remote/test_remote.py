@@ -152,7 +152,7 @@ def test_a_protocols_data_travel_and_private_files_stay(sshd: Path, tmp_path: Pa
     assert "mine.py reads fan.txt, which is not sent" in machine.remote(*run)[2]
 
 
-def test_what_stands_in_the_way_is_said_in_a_line(sshd: Path, tmp_path: Path) -> None:
+def test_each_remote_failure_is_reported_in_one_line(sshd: Path, tmp_path: Path) -> None:
     machine = Machine(sshd, tmp_path)
 
     def says(*arguments: str) -> str:

@@ -43,7 +43,7 @@ def on_links(counters, graph):
     return found
 
 
-def test_every_link_of_a_fat_tree_carries_what_the_senders_traces_predict(tmp_path):
+def test_link_counts_of_a_fat_tree_match_the_senders_traces(tmp_path):
     graph = meshes.fat_tree(4)
     link = next(link for link in graph.links if not link.in_tree)
     options = {"fan_out": 2, "retention": "forever"}
@@ -95,7 +95,7 @@ def test_a_route_may_have_more_routers_than_the_usual_ttl_allows():
         assert bench.complaints() == []
 
 
-def test_the_table_of_links_has_what_the_traces_predict_on_a_detour(tmp_path):
+def test_the_table_of_links_matches_the_traces_after_rerouting(tmp_path):
     graph = fat_tree.build(hosts=16)
     down = faulty.fault(kind="link_down", at_s=0, link=graph.links[0].name, reroute_s=0)
     tables = faulty.run(tmp_path, down, "topology=fat_tree", "nodes=16", "round_s=0.2", linger=3)

@@ -226,7 +226,9 @@ def test_stock_mininet_uses_the_names_and_addresses_of_the_graph() -> None:
         ("two_subnets,hosts=2046", "subnet s1: 1023 hosts, 1022 and the router fit a bridge"),
     ],
 )
-def test_stock_mininet_stops_with_one_line_at_what_it_cannot_give(topo: str, message: str) -> None:
+def test_stock_mininet_refuses_unsupported_topologies_without_a_traceback(
+    topo: str, message: str
+) -> None:
     done = _mn(topo, "--link", "tc", "--test", "pingall")
     assert done.returncode == 2
     assert message in done.stderr

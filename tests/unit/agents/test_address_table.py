@@ -38,7 +38,7 @@ def test_a_thousand_nodes_of_two_groups_hold_two_tuples_of_ranges() -> None:
 
 
 @pytest.mark.parametrize("address", ["10.0.0", "10.0.0.256", "h1", "", "::1"])
-def test_what_is_no_ipv4_address_is_refused(address: str) -> None:
+def test_a_non_ipv4_address_is_refused(address: str) -> None:
     with pytest.raises(OptionError, match="IPv4"):
         AddressTable.make([address])
 

@@ -44,7 +44,7 @@ def test_text_becomes_the_type_of_the_default() -> None:
         ("mode", "fre"),
     ],
 )
-def test_what_is_outside_the_domain_is_refused_in_one_line(name: str, value: Any) -> None:
+def test_an_out_of_range_value_is_refused_in_one_line(name: str, value: Any) -> None:
     with pytest.raises(OptionError) as caught:
         make(Sample, {name: value})
     text = str(caught.value)

@@ -183,7 +183,7 @@ def test_each_default_is_in_its_domain_and_explained(plugin: Plugin) -> None:
         assert info.help, f"{info.name} has no help"
 
 
-def test_a_file_says_what_it_models(plugin: Plugin) -> None:
+def test_each_protocol_module_class_and_message_has_a_docstring(plugin: Plugin) -> None:
     module = inspect.getmodule(plugin.protocol)
     assert module is not None and module.__doc__ and len(module.__doc__.split()) > 20
     for thing in (plugin.protocol, *plugin.messages.values()):

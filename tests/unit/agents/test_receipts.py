@@ -72,7 +72,7 @@ def test_an_encoded_payload_still_needs_a_message_with_data() -> None:
     assert receipts.deliver(FIRST) == ""
 
 
-def test_texts_are_found_whatever_their_source() -> None:
+def test_fixed_parts_are_the_commands_without_placeholders() -> None:
     assert streams.fixed_parts("put a={node}; delete a", 64) == {b"put a=", b"delete a"}
 
 
@@ -206,7 +206,7 @@ def test_a_push_that_damages_its_payload_keeps_no_bound(
     assert status == 4 and "never sends" in row["reasons"][0]
 
 
-def test_a_tree_that_delivers_what_a_heartbeat_names_fails(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_tree_that_delivers_on_a_mere_heartbeat_fails(monkeypatch: pytest.MonkeyPatch) -> None:
     assert simulated("tree", messages=10, loss_ratio=0.2, repair="nak").failures == []
     tree = registry.load("tree").protocol
     right = tree.on_message

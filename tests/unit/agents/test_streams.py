@@ -102,7 +102,7 @@ def test_a_node_that_has_all_of_a_stream_reports_it_once(tmp_path: Path) -> None
     ]
 
 
-def test_a_node_that_starts_again_gets_what_it_stored_and_repeats_no_multicast(
+def test_a_restarted_node_gets_its_stored_state_and_repeats_no_multicast(
     tmp_path: Path,
 ) -> None:
     first = World(tmp_path / "a", sources=[2], messages=4, interval_s=1.0)
@@ -126,7 +126,7 @@ def test_a_node_that_starts_again_gets_what_it_stored_and_repeats_no_multicast(
     assert [(r.value, r.round) for r in world.events(Event.start)] == [(0, 0), (0, 1)]
 
 
-def test_what_an_earlier_life_delivered_counts_as_settled(tmp_path: Path) -> None:
+def test_deliveries_before_a_restart_count_towards_settling(tmp_path: Path) -> None:
     world = World(tmp_path / "a", sources=[1], messages=2, settle=True, again=1)
     world.before = {MessageId(1, 1)}
     world.until(0)
@@ -155,7 +155,7 @@ def test_multicasts_due_by_a_time() -> None:
     assert streams.due_by(10**12, 1.0, 5) == 5
 
 
-def test_the_name_of_a_multicast_is_found_in_what_begins_it() -> None:
+def test_the_id_of_a_multicast_is_taken_from_its_first_actions() -> None:
     other, mine = Word(1, 7), Word(2, 3)
     assert streams.named(2, [Send(1, other), Send(1, mine)]) == MessageId(2, 3)
     assert streams.named(2, [Send(1, mine), Deliver(MessageId(2, 4))]) == MessageId(2, 4)

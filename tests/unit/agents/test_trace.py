@@ -43,7 +43,7 @@ def test_a_node_that_does_not_apply_is_minus_one(path: Path) -> None:
     assert (record.peer, record.origin, record.parent) == (-1, -1, -1)
 
 
-def test_numpy_reads_what_the_reader_reads(path: Path) -> None:
+def test_numpy_and_the_trace_reader_read_the_same_records(path: Path) -> None:
     trace = Trace(path)
     for event in Event:
         trace.write(event, 7, 100 + event, value=event / 2, peer=event, bytes=event)

@@ -81,7 +81,7 @@ def test_another_version_is_said_before_anything_else_is_read() -> None:
         (bytes(MAX_DATAGRAM + 1), Reason.oversized),
     ],
 )
-def test_what_is_not_ours_says_why(data: bytes, reason: Reason) -> None:
+def test_decoding_a_foreign_datagram_returns_the_reason(data: bytes, reason: Reason) -> None:
     assert decode(data, RUNS) is reason
 
 

@@ -17,7 +17,7 @@ from testbed.errors import LabError, ShapingError, TestbedError, UsageError, sug
         ("push", [], "there are none"),
     ],
 )
-def test_near_says_what_could_have_been_meant(name: str, known: list[str], words: str) -> None:
+def test_similar_names_are_suggested(name: str, known: list[str], words: str) -> None:
     assert suggest_names(name, known) == words
 
 

@@ -103,7 +103,7 @@ def tolerance(printed: str) -> float:
 
 
 @pytest.mark.parametrize("folder", [claims, metrics, plots])
-def test_a_file_with_an_underscore_is_what_plug_ins_share(folder, tmp_path, monkeypatch):
+def test_a_file_with_a_leading_underscore_is_not_a_plug_in(folder, tmp_path, monkeypatch):
     (tmp_path / "_shared.py").touch()
     monkeypatch.setattr(folder, "__path__", [*folder.__path__, str(tmp_path)])
     assert "_shared" not in folder.names()

@@ -50,7 +50,7 @@ def test_a_mac_address_is_local_and_made_of_the_address() -> None:
     assert TWO.host(0).mac == mac_of(TWO.host(0).address) == "02:00:0a:00:00:01"
 
 
-def test_interfaces_are_named_after_what_they_lead_to() -> None:
+def test_interfaces_are_named_after_their_other_end() -> None:
     host, link = TWO.host(6), TWO.links[1]
     assert (host_device(host), router_port(host)) == ("h7-eth0", "p6")
     assert bridge_device(TWO.subnets[0]) == "br-s1"

@@ -56,7 +56,7 @@ def test_a_conversation_exchanges_all_differences(direction: str, compare: str) 
     ("compare", "alike", "one_new", "one_old"),
     [("checksum", 1, 7, 7), ("recent", 1, 1, 7), ("peel_back", 1, 1, 5), ("full", 6, 6, 6)],
 )
-def test_what_comes_first_decides_how_many_datagrams_it_takes(
+def test_datagram_count_depends_on_the_compare_mode(
     compare: str, alike: int, one_new: int, one_old: int
 ) -> None:
     def told(*more: Entry) -> int:

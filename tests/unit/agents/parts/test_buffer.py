@@ -94,7 +94,7 @@ def test_a_full_buffer_loses_the_last_by_the_eviction(eviction: str, lost: int) 
     assert notes(actions, AGE_AT_LOSS) == [6 if lost == 4 else 1]
 
 
-def test_what_was_evicted_is_neither_delivered_again_nor_taken_back() -> None:
+def test_an_evicted_message_is_neither_redelivered_nor_buffered_again() -> None:
     node = buffer(buffer_limit=2, eviction="oldest_first")
     node.hear(bundle(1, 2), 1.0)
     node.hear(bundle(3), 2.0)
@@ -194,7 +194,7 @@ def test_the_hop_of_a_delivery_stays_within_the_wire() -> None:
     assert buffer().hear(bundle(1, hop=MAX_HOP), 1.0) == [Deliver(MessageId(7, 1), MAX_HOP)]
 
 
-def test_a_round_ages_what_it_does_not_send() -> None:
+def test_unsent_messages_age_in_each_round_too() -> None:
     node = buffer(policy="oldest_first", packet_limit=1, retention="infect_and_die")
     hear(node, 1, 1.0)
     hear(node, 2, 2.0)
@@ -243,6 +243,6 @@ def test_a_payload_too_long_is_refused() -> None:
         ("eviction", "newest", r"\(default least_sent\)"),
     ],
 )
-def test_what_is_outside_its_domain_is_refused(option: str, value: object, says: str) -> None:
+def test_out_of_range_buffer_options_are_refused(option: str, value: object, says: str) -> None:
     with pytest.raises(OptionError, match=f"{option} = .*{says}"):
         make(BufferOptions, {option: value})

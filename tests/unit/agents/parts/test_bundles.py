@@ -31,7 +31,7 @@ def entry(number: int, size: int) -> Entry:
 
 
 @given(ENTRIES)
-def test_what_is_packed_comes_out_in_its_order_and_every_body_fits(entries: list[Entry]) -> None:
+def test_packing_keeps_the_order_and_the_body_size_limit(entries: list[Entry]) -> None:
     bodies = pack(entries)
     assert [each for body in bodies for each in unpack(body)] == entries
     assert all(0 < len(body) <= MAX_BODY for body in bodies)

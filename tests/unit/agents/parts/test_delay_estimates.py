@@ -30,7 +30,7 @@ def test_only_the_latest_stamp_is_echoed() -> None:
     assert theirs.echoes(3.0, 10) == [Echo(3, 2, 0)]
 
 
-def test_what_does_not_fit_is_echoed_in_turn() -> None:
+def test_echoes_rotate_through_the_peers_when_not_all_fit() -> None:
     theirs = DelayEstimates(1.0)
     for peer in range(5):
         theirs.heard(peer, peer, 0.0)

@@ -15,7 +15,7 @@ IDS = st.sets(st.builds(MessageId, st.integers(0, 3), st.integers(0, 12)))
 
 
 @given(IDS)
-def test_ranges_hold_what_is_kept_and_nothing_else(ids: set[MessageId]) -> None:
+def test_ranges_encode_exactly_the_stored_ids(ids: set[MessageId]) -> None:
     told = unpack(pack(spans(ids), Random(1), 10_000))
     held = [MessageId(o, n) for o, first, last in told for n in range(first, last + 1)]
     assert held == sorted(ids)
@@ -26,7 +26,7 @@ def test_neighbours_share_a_range() -> None:
     assert spans(ids) == [Span(0, 7, 7), Span(1, 3, 4), Span(1, 6, 6)]
 
 
-def test_what_does_not_fit_is_told_in_part() -> None:
+def test_an_oversized_digest_is_cut_to_a_subset_of_its_ranges() -> None:
     told = spans(MessageId(origin, 1) for origin in range(20))
     body = pack(told, Random(1), 50)
     assert len(body) == 48

@@ -23,7 +23,7 @@ def store(ids: list[MessageId], since: float = -inf) -> Store:
 
 
 @given(st.lists(IDS), st.lists(IDS))
-def test_what_is_missing_is_what_only_one_has(
+def test_missing_returns_the_stored_ids_absent_from_the_digest(
     mine: list[MessageId], others: list[MessageId]
 ) -> None:
     digest = store(others).digest(Random(1), 10_000)
@@ -57,7 +57,7 @@ def test_an_answer_is_the_oldest_first_and_no_longer_than_asked() -> None:
     assert store(ids).missing(b"", 1.0) == ids[:ANSWERS]
 
 
-def test_what_came_at_this_very_instant_is_not_told_yet() -> None:
+def test_a_message_is_not_offered_at_the_instant_it_arrives() -> None:
     made = store([MessageId(0, 1)], since=2.0)
     assert made.missing(b"", 2.0) == []
     assert made.missing(b"", 2.1) == [MessageId(0, 1)]

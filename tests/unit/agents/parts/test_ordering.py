@@ -10,7 +10,7 @@ def id(sequence: int, origin: int = 7) -> MessageId:
     return MessageId(origin, sequence)
 
 
-def test_what_comes_early_waits_for_its_turn() -> None:
+def test_an_early_message_waits_for_its_predecessors() -> None:
     fifo = Fifo()
     assert fifo.add(id(2)) == []
     assert fifo.add(id(1)) == [Deliver(id(1)), Deliver(id(2))]
@@ -31,7 +31,7 @@ def test_origins_do_not_wait_for_each_other() -> None:
     assert fifo.add(id(1, origin=2)) == [Deliver(id(1, origin=2))]
 
 
-def test_what_is_given_up_is_lost_and_the_rest_is_delivered_in_order() -> None:
+def test_giving_up_reports_gaps_as_lost_and_delivers_the_rest_in_order() -> None:
     fifo = Fifo()
     fifo.add(id(2))
     fifo.add(id(5))

@@ -27,7 +27,7 @@ def merged(entries: list[Entry]) -> Replica:
     return replica
 
 
-def test_replicas_agree_whatever_the_order_in_which_they_heard() -> None:
+def test_replicas_converge_in_any_merge_order() -> None:
     one, other = merged(ENTRIES), merged(Random(1).sample(ENTRIES, len(ENTRIES)))
     assert one.entries == other.entries
     assert (one.checksum, one.state) == (other.checksum, other.state) != (0, 0)

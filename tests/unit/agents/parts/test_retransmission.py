@@ -112,7 +112,7 @@ def test_an_answer_nobody_waits_for_is_none() -> None:
     assert made.answered(3, ID, 0.0) is None
 
 
-def test_what_is_waited_for_can_be_listed_and_dropped() -> None:
+def test_outstanding_acks_can_be_listed_and_dropped() -> None:
     made = outstanding()
     made.expect(TO, NEXT)
     made.expect(6, NEXT)

@@ -70,7 +70,7 @@ def test_a_subtree_is_addressed_by_its_subnets_and_the_whole_group_at_once() -> 
     assert smallest((SUBNETS[2], range(8, 16)), [1]) is None
 
 
-def test_the_worked_status_is_what_the_module_says() -> None:
+def test_a_status_packs_as_in_the_documented_example() -> None:
     assert pack(Status(3, frozenset({4, 6}))).hex() == "0000000350"
 
 
@@ -106,11 +106,11 @@ def test_gaps_are_lacked_at_once_and_the_end_when_it_had_time_to_arrive() -> Non
     assert dr.lacks(status, 2, before=5.0) == [1, 2]
 
 
-def test_what_a_designated_receiver_misses_itself_it_cannot_repair() -> None:
+def test_a_designated_receiver_cannot_repair_packets_that_it_lacks() -> None:
     assert session(2).lacks(Status(1, frozenset({3})), 64, 1.0) == [2]
 
 
-def test_what_was_just_repaired_is_not_asked_for_again() -> None:
+def test_a_request_is_ignored_just_after_its_repair() -> None:
     dr = session(1)
     dr.resent[1] = 1.0
     dr.ask(9, [1], since=0.9)

@@ -48,7 +48,7 @@ def test_ones_own_rumour_starts_at_hop_and_age_zero() -> None:
     assert (first.message.hop, first.message.body) == (0, AGE.pack(1) + b"mine")
 
 
-def test_what_is_no_longer_gossiped_is_still_known() -> None:
+def test_a_retired_rumor_is_still_recognized_as_a_duplicate() -> None:
     known = rumours(retention="infect_and_die")
     known.hear(copy())
     assert len(known.begin_round(1)) == 3

@@ -30,7 +30,7 @@ def test_a_lost_datagram_ends_a_session_and_the_next_one_begins_anew() -> None:
     assert taken.take(2, BODIES[0]) == RECORDS[:4]
 
 
-def test_what_is_no_session_is_refused() -> None:
+def test_oversized_records_and_damaged_bodies_are_refused() -> None:
     with pytest.raises(ValueError, match="choose at most"):
         sessions.pack(1, [Record(1, bytes(MAX_RECORD + 1))])
     for damaged in (b"abc", BODIES[0][:-1], BODIES[0] + b"x"):

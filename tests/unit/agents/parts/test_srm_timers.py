@@ -43,7 +43,7 @@ def window(duplicates: float, delay: float) -> AdaptiveWindow:
         (0.1, 1.5, 0.95, 3.9),  # very few
     ],
 )
-def test_the_window_moves_by_what_losses_have_cost(
+def test_the_window_adapts_to_duplicates_and_delay(
     duplicates: float, delay: float, start: float, width: float
 ) -> None:
     made = window(duplicates / 0.75, delay)  # the next sample is 0 duplicates, no delay
@@ -61,14 +61,16 @@ def test_a_duplicate_from_further_away_narrows_the_window() -> None:
 
 
 @pytest.mark.parametrize(("sent", "theirs"), [(False, 0.08), (True, 0.07)])
-def test_who_did_not_ask_or_is_no_closer_is_not_the_closest(sent: bool, theirs: float) -> None:
+def test_the_window_widens_at_a_node_that_is_not_the_closest_requester(
+    sent: bool, theirs: float
+) -> None:
     made = window(2.0, 0.5)
     made.duplicate(sent, 0.05, theirs)
     made.begin()
     assert made.width == 4.5
 
 
-def test_who_asks_first_is_the_closest_and_narrows_its_window() -> None:
+def test_the_first_requester_narrows_its_window() -> None:
     made = window(2.0, 0.5)
     made.sent()
     made.begin()
@@ -101,7 +103,7 @@ def test_the_first_sample_of_an_average_counts_whole() -> None:
     assert (made.duplicates, made.delay) == (1.0, 3.0)
 
 
-def test_what_nobody_has_asked_for_yet_moves_no_window() -> None:
+def test_the_window_is_unchanged_before_any_request() -> None:
     made = AdaptiveWindow(1.0, 4.0, 2.0, 64)
     for _ in range(5):
         made.begin()
@@ -117,7 +119,7 @@ def test_a_sample_weighs_a_quarter_and_delays_count_in_round_trips() -> None:
     assert (made.duplicates, made.delay) == (1.0, 0.75)
 
 
-def test_who_sends_asks_a_little_earlier_next_time() -> None:
+def test_sending_a_request_moves_the_window_earlier() -> None:
     made = window(0.5, 0.5)
     made.sent()
     assert made.start == pytest.approx(0.9)

@@ -61,7 +61,7 @@ def test_a_server_that_lacks_truncated_writes_gets_the_database() -> None:
     assert BASE in kinds
 
 
-def test_what_the_primary_may_not_do() -> None:
+def test_a_bad_primary_too_many_nodes_and_a_retiring_primary_are_refused() -> None:
     with pytest.raises(OptionError, match=r"primary=3: .*choose 0\.\.1"):
         Bayou.check(make(Bayou.Options, {"primary": 3, "founders": 2}), 4)
     with pytest.raises(OptionError, match=f"room for {MOST_NODES}; choose fewer"):

@@ -123,6 +123,6 @@ def test_the_most_recent_travel_fast_and_the_oldest_slowly() -> None:
     assert 1.3 * max(middle) < delay_s("oldest_first")
 
 
-def test_highest_priority_pays_with_what_all_levels_together_get() -> None:
+def test_highest_priority_lowers_the_overall_delivery_share() -> None:
     shares = {policy: share(policy=policy, packet_limit=4) for policy in POLICIES}
     assert 1.3 * shares.pop("highest_priority") < min(shares.values())

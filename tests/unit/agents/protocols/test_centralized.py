@@ -52,7 +52,7 @@ def test_receivers_are_in_random_order_or_in_that_of_the_list() -> None:
     assert sorted(order()) == order(order="list") != order()
 
 
-def test_who_does_not_acknowledge_hears_it_again_and_is_given_up() -> None:
+def test_a_silent_receiver_gets_a_retransmission_and_is_then_given_up() -> None:
     maker = node(nodes=3, max_tries=2)
     maker.multicast(b"payload", 0.0)
     maker.on_message(CentralizedAck(*FIRST), 0, 0.1)
@@ -70,7 +70,7 @@ def test_a_copy_is_acknowledged_every_time_and_delivered_once() -> None:
     assert hearer.on_message(data(1), 1, 0.1) == [ack]
 
 
-def test_what_the_origin_gave_up_is_lost() -> None:
+def test_messages_that_the_origin_gave_up_are_reported_lost() -> None:
     hearer = node(me=2)
     done = hearer.on_message(data(3, low=3), 1, 0.0)
     assert list(done)[:3] == [Lost(FIRST), Lost(MessageId(1, 2)), Deliver(MessageId(1, 3))]

@@ -49,14 +49,14 @@ def test_all_others_know_at_once_that_a_node_has_left(kind: type[Protocol]) -> N
 
 
 @every
-def test_who_misses_the_goodbye_hears_of_it_from_others(kind: type[Protocol]) -> None:
+def test_a_node_that_misses_a_goodbye_learns_it_from_others(kind: type[Protocol]) -> None:
     group = parted(kind, lossy=True)
     assert LEAVES_S + 0.01 < said(group, LEFT)[MISSES] < LEAVES_S + 10
     assert not said(group, FAILED) and not said(group, JOINED)
 
 
 @every
-def test_whoever_has_left_may_come_back(kind: type[Protocol]) -> None:
+def test_a_node_can_rejoin_after_leaving(kind: type[Protocol]) -> None:
     view, options = View(1, (range(2),)), make(kind.Options, {})
     before, after = (kind(view, options, derive(1, life)) for life in range(2))
     group = Group(kind, [2], delay=lambda a, b: 0.01)

@@ -93,7 +93,7 @@ def test_plumtree_floods_once_and_then_sends_each_node_one_copy() -> None:
 
 
 @pytest.mark.parametrize("kind", [PlumtreeData, GossipsubData])
-def test_whoever_misses_a_payload_hears_its_name_and_asks(kind: type[Message]) -> None:
+def test_a_node_that_misses_a_payload_recovers_it_in_later_rounds(kind: type[Message]) -> None:
     """Nothing sent in the first instant reaches node 5; the names come in later rounds."""
     made = group({PlumtreeData: Plumtree, GossipsubData: Gossipsub}[kind])
     made.until(2.5)

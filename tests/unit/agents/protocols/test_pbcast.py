@@ -66,7 +66,7 @@ def order(group: Group, me: NodeId) -> list[int]:
     return [id.sequence for _, other, id in group.delivered if other == me]
 
 
-def test_gossip_fills_what_the_multicast_left_out() -> None:
+def test_gossip_repairs_the_losses_of_the_multicast() -> None:
     rng = Random(2)
     group = Group(Pbcast, [8], delay=lambda a, b: 0.01, drop=lambda a, b, m: rng.random() < 0.3)
     group.rounds(0.5, 40)
@@ -78,7 +78,7 @@ def test_gossip_fills_what_the_multicast_left_out() -> None:
     assert group.of(PbcastRetransmit)
 
 
-def test_a_digest_names_what_is_kept_and_its_sender_is_asked_for_what_is_missing() -> None:
+def test_a_digest_lists_stored_messages_and_prompts_a_request_for_missing_ones() -> None:
     (send,) = source(3).on_round(2, 2.0)
     assert isinstance(send, Send) and digests.unpack(send.message.body) == [Span(0, 1, 3)]
     assert names(list(node().on_message(send.message, 0, 2.0))) == [3, 2, 1]
@@ -86,7 +86,7 @@ def test_a_digest_names_what_is_kept_and_its_sender_is_asked_for_what_is_missing
     assert names(list(oldest_first.on_message(send.message, 0, 2.0))) == [1, 2, 3]
 
 
-def test_origins_are_asked_for_in_turn_whatever_their_numbers() -> None:
+def test_requests_rotate_fairly_among_origins() -> None:
     spans = [Span(0, 1, 3), Span(1, 1, 1), Span(1, 3, 3), Span(2, 7, 8)]
     first = Counter[NodeId]()
     for seed in range(60):
@@ -133,7 +133,7 @@ def test_a_gap_that_is_too_old_is_lost_and_delivery_goes_on() -> None:
     assert list(gappy.on_message(PbcastRetransmit(0, 1), 1, 4.0)) == []
 
 
-def test_what_a_digest_names_is_a_gap_too() -> None:
+def test_a_gap_known_only_from_a_digest_is_eventually_reported_lost() -> None:
     gappy = node(buffer_rounds=2)
     list(gappy.on_message(digest(Span(0, 1, 1)), 0, 0.0))
     assert [list(gappy.on_round(k, k)) for k in (1, 2, 3)] == [[], [], [Lost(MessageId(0, 1))]]
@@ -164,7 +164,7 @@ def test_a_round_sends_no_more_than_its_bytes() -> None:
 
 
 @pytest.mark.parametrize(("cyclic", "answers"), [(True, [1, 0, 1]), (False, [1, 1, 1])])
-def test_what_was_sent_in_the_round_before_is_not_sent_again(
+def test_cyclic_retransmission_skips_messages_sent_in_the_previous_round(
     cyclic: bool, answers: list[int]
 ) -> None:
     made = source(cyclic=cyclic)
@@ -177,7 +177,7 @@ def test_what_was_sent_in_the_round_before_is_not_sent_again(
     assert sent(list(made.on_message(solicit(1, round_=3), 4, 3))) == [(4, 1)]
 
 
-def test_what_many_ask_for_is_multicast_once() -> None:
+def test_a_message_requested_by_many_peers_is_multicast_once() -> None:
     made = source(multicast_after=3)
     to = [sent(list(made.on_message(solicit(1), peer, 1.1))) for peer in range(1, 6)]
     assert to == [[(1, 1)], [(2, 1)], [("all", 1)], [], []]
@@ -228,6 +228,8 @@ def test_a_hostile_digest_costs_one_full_solicitation() -> None:
         ({"retransmission_limit": 39}, r"limit=39: .*choose 40 .*0 for any \(default 10000"),
     ],
 )
-def test_what_does_not_fit_the_group_is_refused(options: dict[str, Any], message: str) -> None:
+def test_options_that_do_not_fit_the_group_are_refused(
+    options: dict[str, Any], message: str
+) -> None:
     with pytest.raises(OptionError, match=message):
         node(**options)

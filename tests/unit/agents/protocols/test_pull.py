@@ -33,13 +33,13 @@ def test_every_node_asks_k_different_others_in_every_round() -> None:
         assert sorted(send.to for send in sends if isinstance(send, Send)) == [0, 2, 3, 4, 5, 6, 7]
 
 
-def test_a_request_tells_what_is_here() -> None:
+def test_a_request_carries_a_digest_of_the_stored_messages() -> None:
     (send,) = source().on_round(1, 0.5)
     assert isinstance(send, Send)
     assert send.message == PullRequest(1, UNNAMED, 0, 1, RANGE.pack(1, 1, 1))
 
 
-def test_an_answer_holds_what_the_request_lacks() -> None:
+def test_an_answer_carries_the_messages_missing_from_the_request() -> None:
     holder = source()
     holder.on_round(3, 0.5)
     assert holder.on_message(EMPTY, 2, 1.0) == [Send(2, PullAnswer(1, 1, 0, 3, b"payload"))]
@@ -59,7 +59,7 @@ def test_an_answer_is_delivered_once_and_handed_on_a_hop_further() -> None:
     assert isinstance(send, Send) and (send.message.hop, send.message.body) == (5, b"payload")
 
 
-def test_what_came_at_this_instant_is_not_told_yet() -> None:
+def test_a_message_is_not_forwarded_at_the_instant_it_arrives() -> None:
     asker = node(me=3)
     asker.on_message(PullAnswer(1, 1), 1, 1.0)
     assert asker.on_message(EMPTY, 2, 1.0) == []

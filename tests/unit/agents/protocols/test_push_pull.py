@@ -79,7 +79,7 @@ def test_further_fresh_multicasts_follow_as_items() -> None:
     assert item == PushPullItem(1, 2, 0, 1, HEAD.pack(0, 1) + b"second")
 
 
-def test_a_call_is_answered_with_what_it_lacks_and_brings_what_is_new() -> None:
+def test_a_callee_returns_missing_messages_and_delivers_new_ones() -> None:
     callee = node(me=3)
     callee.multicast(b"other", 0.0)
     call = PushPullCall(1, 1, 2, 4, HEAD.pack(12, 1) + HERE + b"payload")
@@ -89,7 +89,7 @@ def test_a_call_is_answered_with_what_it_lacks_and_brings_what_is_new() -> None:
     assert callee.store.items[ID].hop == 3
 
 
-def test_what_came_at_this_instant_is_not_told_yet() -> None:
+def test_a_message_is_not_forwarded_at_the_instant_it_arrives() -> None:
     callee = node(me=3)
     callee.on_message(PushPullItem(1, 1, body=HEAD.pack(0, 0)), 1, 1.0)
     assert callee.on_message(EMPTY, 2, 1.0) == []
@@ -136,7 +136,7 @@ def test_a_head_that_is_longer_than_its_body_brings_nothing(
     assert not maker.store.items
 
 
-def test_three_way_is_a_digest_then_what_it_lacks_and_a_request_then_the_rest() -> None:
+def test_a_three_way_exchange_gives_each_side_its_missing_messages() -> None:
     caller, callee = source(exchange="three_way"), node(me=3, exchange="three_way")
     callee.multicast(b"other", 0.0)
     (poll,) = sent(caller, 1)
@@ -148,12 +148,12 @@ def test_three_way_is_a_digest_then_what_it_lacks_and_a_request_then_the_rest() 
     assert rest == Send(3, PushPullItem(1, 1, 0, 1, HEAD.pack(0, 0) + b"payload"))
 
 
-def test_who_lacks_nothing_asks_for_nothing() -> None:
+def test_a_callee_that_lacks_nothing_sends_no_request() -> None:
     callee = node(me=3, exchange="three_way")
     assert callee.on_message(PushPullPoll(1, UNNAMED), 1, 1.0) == []
 
 
-def test_under_the_median_counter_both_tell_what_they_spread() -> None:
+def test_under_the_median_counter_both_sides_send_their_active_rumors() -> None:
     caller, callee = (source(termination="median_counter"), node(3, termination="median_counter"))
     callee.multicast(b"other", 0.0)
     (call,) = sent(caller, 1)
@@ -173,6 +173,8 @@ def test_under_the_median_counter_both_tell_what_they_spread() -> None:
         ({"counter_limit": 3}, r"^counter_limit=3: .*median_counter; set that"),
     ],
 )
-def test_what_the_exchange_has_no_use_for_is_refused(options: dict[str, Any], words: str) -> None:
+def test_options_that_do_not_apply_to_the_exchange_are_refused(
+    options: dict[str, Any], words: str
+) -> None:
     with pytest.raises(OptionError, match=words):
         PushPull.check(make(PushPull.Options, options), 8)

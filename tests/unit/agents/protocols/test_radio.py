@@ -45,7 +45,9 @@ def test_a_node_decides_once() -> None:
 
 
 @pytest.mark.parametrize(("further", "broadcasts"), [(0, 1), (1, 1), (2, 0)])
-def test_whoever_hears_too_few_copies_broadcasts_after_all(further: int, broadcasts: int) -> None:
+def test_a_node_that_hears_too_few_copies_broadcasts_after_all(
+    further: int, broadcasts: int
+) -> None:
     node = gossip(p=0.0, copies=2)
     (timer,) = [a for a in node.on_message(FIRST, 1, 0.0) if isinstance(a, SetTimer)]
     for other in range(further):

@@ -46,7 +46,7 @@ def test_a_dead_replica_stops_the_purging_until_it_returns() -> None:
     assert logs(replicas(Crash(4, 0.0, 5.0))) == [0] * 5
 
 
-def test_a_replica_never_dates_an_update_before_what_it_promised() -> None:
+def test_a_restarted_replica_stamps_updates_after_its_stored_clock() -> None:
     before, after = (
         Refdbms(View(1, (range(3),)), make(Refdbms.Options, {}), derive(1, 1, "targets"))
         for _ in range(2)

@@ -72,7 +72,7 @@ def test_a_subnet_that_lost_it_whole_gets_it_from_above_once() -> None:
 @pytest.mark.parametrize(
     ("missing", "to"), [((5,), {5}), ((5, 6), {5, 6}), ((5, 6, 7), {"subnet:1"})]
 )
-def test_more_than_two_who_miss_it_get_a_multicast(
+def test_a_repair_is_multicast_if_more_than_two_receivers_need_it(
     missing: tuple[int, ...], to: set[int | str]
 ) -> None:
     group = Group(Rmtp, [4, 4], drop=lost_at(*missing))
@@ -115,7 +115,7 @@ def test_a_lost_end_is_told_by_the_next_advertisement() -> None:
     assert all(order(group, me) == [1] for me in range(8))
 
 
-def test_who_comes_late_asks_for_everything_at_once() -> None:
+def test_a_late_joiner_requests_all_earlier_packets_at_once() -> None:
     group = Group(Rmtp, [4], drop=lambda a, b, message: b == 3 and group.now < 2.0)
     stream(group, messages=25)
     group.until(2.3)
@@ -144,7 +144,7 @@ def test_a_silent_designated_receiver_is_passed_over() -> None:
     assert {me for _, me, _ in group.of(RmtpRepair)} == {0}
 
 
-def test_who_returns_to_its_designated_receiver_no_longer_holds_the_source() -> None:
+def test_receivers_that_return_to_their_designated_receiver_do_not_stall_the_source() -> None:
     """Node 4 is mute to its own for five seconds, and they report to the source meanwhile."""
     group = Group(
         Rmtp,
@@ -181,7 +181,7 @@ def test_a_member_that_stops_to_acknowledge_holds_the_source_until_it_is_forgott
     assert order(group, 1) == list(range(1, 101))
 
 
-def test_delivery_is_in_order_and_complete_whatever_is_lost() -> None:
+def test_delivery_is_ordered_and_complete_under_heavy_loss() -> None:
     rng = Random(4)
     group = Group(Rmtp, [3, 1, 4], drop=lambda a, b, message: rng.random() < 0.3)
     stream(group, messages=30, interval=0.02)
@@ -193,7 +193,7 @@ def test_delivery_is_in_order_and_complete_whatever_is_lost() -> None:
             assert mine == list(range(1, messages + 1))
 
 
-def test_what_waits_for_the_window_is_missed_by_nobody() -> None:
+def test_packets_waiting_for_the_send_window_trigger_no_repair() -> None:
     group = Group(Rmtp, [4], window=2)
     for _ in range(10):
         group.multicast(0)
@@ -202,7 +202,7 @@ def test_what_waits_for_the_window_is_missed_by_nobody() -> None:
     assert not group.of(RmtpRepair)
 
 
-def test_what_is_beyond_the_window_is_left_to_the_repair() -> None:
+def test_a_packet_beyond_the_receive_window_is_not_cached() -> None:
     rmtp = node(5, window=4)
     done = list(rmtp.on_message(RmtpData(0, 9), 0, 0.0))
     assert Note("beyond_window", 8) in done

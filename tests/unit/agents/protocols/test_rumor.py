@@ -59,13 +59,15 @@ def feedback(needed: bool, counter: int = COLD) -> RumorFeedback:
         ("push_pull", ["RumorCall", "RumorUpdate"], ["RumorCall"]),
     ],
 )
-def test_who_calls_and_with_what(direction: str, hot: list[str], cold: list[str]) -> None:
+def test_the_direction_decides_the_calls_of_informed_and_uninformed_nodes(
+    direction: str, hot: list[str], cold: list[str]
+) -> None:
     assert kinds(source(direction=direction).on_round(1, 1.0)) == hot
     assert kinds(node(direction=direction).on_round(1, 1.0)) == cold
 
 
 @pytest.mark.parametrize(("direction", "told"), [("pull", 1), ("push_pull", 1)])
-def test_a_call_is_answered_with_what_is_hot(direction: str, told: int) -> None:
+def test_a_call_is_answered_only_with_hot_rumors(direction: str, told: int) -> None:
     assert kinds(source(direction=direction).on_message(CALL, 2, 1.0)) == ["RumorUpdate"] * told
     assert kinds(node(direction=direction).on_message(CALL, 2, 1.0)) == []
 
@@ -81,7 +83,7 @@ def test_an_update_is_delivered_once_and_answered_each_time() -> None:
     assert hearer.hot[ID].hop == 3
 
 
-def test_what_comes_twice_at_one_instant_is_needed_both_times_and_not_told_yet() -> None:
+def test_simultaneous_copies_both_count_as_needed_and_are_not_forwarded_at_once() -> None:
     hearer = node(me=3)
     hearer.on_message(RumorUpdate(1, 1), 1, 1.0)
     (send,) = messages(hearer.on_message(RumorUpdate(1, 1), 2, 1.0))

@@ -48,7 +48,7 @@ def node(me: NodeId = 3, nodes: int = 8, **options: Any) -> Srm:
     return Srm(View(me, (range(nodes),)), made, derive(1, me, "targets"))
 
 
-def test_what_is_lost_is_asked_for_and_repaired() -> None:
+def test_a_lost_message_is_requested_and_repaired() -> None:
     group = star(8)
     group.until(7.0)
     assert {(me, id) for _, me, id in group.delivered} == {
@@ -152,7 +152,7 @@ def test_without_backoff_the_wait_stays() -> None:
     assert gaps[:5] == pytest.approx([2] * 5, rel=1e-3)
 
 
-def test_what_never_comes_is_given_up_once() -> None:
+def test_an_unrecoverable_message_is_reported_lost_once() -> None:
     group = Group(Srm, [1, 1], drop=lambda a, b, m: m.sequence == 1, give_up_s=3)
     group.until(5.0)
     group.multicast(0)
@@ -219,7 +219,7 @@ def adapting() -> list[tuple[float, float]]:
     return windows
 
 
-def test_windows_adapt_to_duplicates_of_the_first_round_and_to_who_asks() -> None:
+def test_adaptive_windows_follow_duplicates_and_requests() -> None:
     assert adapting() == WINDOWS
 
 
@@ -232,7 +232,7 @@ def test_the_delay_of_the_first_request_is_noted_once() -> None:
     assert [a for a in [*heard, *sent] if isinstance(a, Note)] == [Note("request_delay", 3.0)]
 
 
-def test_repairs_are_duplicates_only_of_what_one_planned_to_repair() -> None:
+def test_repairs_count_as_duplicates_only_after_a_repair_was_scheduled() -> None:
     srm = node(timers="adaptive")
     list(srm.on_message(SrmData(0, 1), 0, 0.0))
     repair = SrmRepair(0, 1, 0, 0, REPAIR_HEAD.pack(2, 1_000_000))

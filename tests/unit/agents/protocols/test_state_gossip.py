@@ -54,7 +54,9 @@ def test_no_more_news_goes_out_in_a_round_than_a_link_carries() -> None:
     [(NAME, 3, b"up"), (VERSION, 2, b"up"), (VALUE, 2, b"\xf5p")],
     ids=["name", "version", "value"],
 )
-def test_what_a_server_says_after_a_bit_has_flipped(bit: int, key: int, value: bytes) -> None:
+def test_a_flipped_bit_is_gossiped_unless_a_checksum_catches_it(
+    bit: int, key: int, value: bytes
+) -> None:
     one = server(2)
     one.multicast(b"up", 0.0)
     one.flip(bit)

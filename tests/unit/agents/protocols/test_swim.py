@@ -35,7 +35,7 @@ def test_all_others_learn_of_a_death_after_a_suspicion() -> None:
     assert first > 1 + PATIENCE
 
 
-def test_without_suspicion_whoever_is_silent_is_dead_a_round_later() -> None:
+def test_without_suspicion_a_silent_node_is_declared_dead_a_round_later() -> None:
     group = played(lambda sender, to, message: 3 in (sender, to), suspicion=0)
     pinged = min(time for time, me, send in group.of(SwimPing) if send.to == 3 != me)
     first = min(time for time, me, note in group.notes if note.kind == FAILED and me != 3)

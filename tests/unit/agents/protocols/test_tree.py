@@ -105,7 +105,9 @@ def test_a_node_sends_to_k_others_at_most_and_all_is_done_in_depth_hops(nodes: i
 
 
 @pytest.mark.parametrize(("aggregate", "at_the_root"), [(True, 2), (False, 14)])
-def test_aggregated_or_not_decides_what_the_root_hears(aggregate: bool, at_the_root: int) -> None:
+def test_aggregation_decides_how_many_acks_reach_the_root(
+    aggregate: bool, at_the_root: int
+) -> None:
     made = world(Schedule(nodes=15), aggregate=aggregate)
     made.advance(30.0)
     acks = [
@@ -196,7 +198,7 @@ def test_a_request_that_helped_in_part_ends_the_doubling_of_the_waits() -> None:
     assert again == SetTimer("ask/0", 2.1 + 0.5)
 
 
-def test_what_is_lost_on_an_edge_goes_out_again_after_that_edge_s_time_out_at_any_height() -> None:
+def test_the_retransmission_timeout_depends_on_the_edge_and_not_on_the_height() -> None:
     """Before, the root of 128 waited 7 s for it: 1 s for each level of the whole subtree."""
     for nodes in (7, 128):
         root = node(0, nodes)
@@ -267,7 +269,7 @@ def test_a_lost_acknowledgement_is_made_up_for_by_the_next_word() -> None:
     assert CancelTimer("rto/1/0/1") in told
 
 
-def test_a_question_is_answered_by_what_is_so() -> None:
+def test_the_answer_to_a_query_reflects_the_state_of_the_node() -> None:
     inner, leaf = node(1), node(14)
     inner.on_message(data(), 0, 0.0)
     leaf.on_message(data(1, ancestors=(2, 0)), 6, 0.0)
@@ -314,7 +316,7 @@ def test_a_node_that_was_down_joins_where_it_was() -> None:
     assert request == Send(6, TreeAttach(0, 1))
 
 
-def test_a_new_child_gets_what_it_lacks() -> None:
+def test_a_new_child_receives_its_missing_messages() -> None:
     root = node(0)
     for _ in range(3):
         root.multicast(b"payload", 0.0)
@@ -345,7 +347,7 @@ def test_ones_own_multicast_goes_to_the_children_at_once() -> None:
         ({"rto_max_ms": 2.0}, r"^rto_max_ms=2: "),
     ],
 )
-def test_what_other_options_leave_without_a_meaning_is_refused(
+def test_options_made_meaningless_by_other_options_are_refused(
     options: dict[str, Any], words: str
 ) -> None:
     with pytest.raises(OptionError, match=words):

@@ -38,7 +38,7 @@ def test_an_error_without_words_ends_with_its_name() -> None:
     assert words(Broken().refuse, object()) == "NotImplementedError"
 
 
-def test_an_action_that_is_no_list_is_told_what_to_return() -> None:
+def test_returning_no_list_gives_a_hint_to_return_a_list_of_actions() -> None:
     def drive() -> None:
         for _ in cast("list[object]", 7):
             pass

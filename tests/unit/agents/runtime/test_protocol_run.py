@@ -71,7 +71,7 @@ def test_a_synchronous_round_has_no_duration_without_timers(tmp_path: Path) -> N
     assert world.protocol.calls[-1][-1] == 1.5
 
 
-def test_what_happens_at_the_start_is_done_before_it_with_its_time(world: World) -> None:
+def test_start_actions_run_early_but_are_recorded_at_the_start_time(world: World) -> None:
     world.protocol.answers["start"] = [Deliver(MessageId(2, 1))]
     world.run.open(AT - SECOND)
     assert world.protocol.calls == [("start", 0.0)]

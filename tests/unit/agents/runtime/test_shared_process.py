@@ -59,7 +59,7 @@ def test_the_timers_of_a_stopped_run_are_discarded_a_few_at_a_time(
     assert process._next_due_ns() == 0
 
 
-def test_the_loop_follows_each_change_of_what_it_waits_for(
+def test_the_loop_rearms_its_timer_when_the_next_deadline_changes(
     process: SharedProcess, world: World, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     world.protocol.answers["start"] = [SetTimer("a", 0.5)]

@@ -224,7 +224,9 @@ def test_runs_at_once_have_rounds_and_targets_of_their_own(bench: Bench) -> None
     bench.until(Event.stop, 4)
 
 
-def test_a_run_does_not_depend_on_what_else_runs(bench: Bench, tmp_path: Path) -> None:
+def test_a_run_chooses_the_same_peers_alone_or_beside_other_runs(
+    bench: Bench, tmp_path: Path
+) -> None:
     alone = Bench(tmp_path / "alone.trace")
     bench.start(runs=[{"run": 7}, {"run": 8, "seed": 2}], sources=[0])
     alone.start(sources=[0])
@@ -280,7 +282,7 @@ def test_reports_wait_for_a_harness_that_does_not_read(bench: Bench) -> None:
     assert runs == list(range(600))
 
 
-def test_the_exit_counts_what_was_read_and_what_was_too_late(bench: Bench) -> None:
+def test_the_exit_record_counts_read_and_unread_datagrams(bench: Bench) -> None:
     bench.peer.sendto(b"garbage", bench.address)
     bench.until(Event.drop)
     for _ in range(3):

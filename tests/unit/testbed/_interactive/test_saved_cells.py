@@ -96,7 +96,9 @@ def test_the_core_is_named_and_keeps_its_impairments() -> None:
         ([{}, {"core": "duplicate_ratio=0.1"}], "router_link_duplicate_ratio", [0, 0.1]),
     ],
 )
-def test_what_differs_has_one_name_and_value_at_all_sizes(settings, name, values) -> None:
+def test_a_varying_parameter_has_the_same_name_and_value_at_all_sizes(
+    settings, name, values
+) -> None:
     graphs = [build(nodes, **each) for nodes in (4, 8) for each in settings]
     cells, _ = saved_cells.told_apart([*map(of_graph, graphs)])
     assert [each.parameters for each in cells] == [{name: value} for value in values] * 2

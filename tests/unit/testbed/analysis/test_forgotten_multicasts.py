@@ -21,7 +21,9 @@ def means(row: dict, *metrics: str) -> list[float]:
     ("protocol", "victims", "missed"),
     [("centralized", 2, 2), ("pull", '"all"', 8), ("bayou", '"all"', 0)],
 )
-def test_restarted_hosts_have_only_what_they_stored(tmp_path, protocol, victims, missed) -> None:
+def test_restarted_hosts_forget_a_multicast_unless_they_stored_it(
+    tmp_path, protocol, victims, missed
+) -> None:
     (row,) = simulated(tmp_path, GRID.format(protocol, "") + OUTAGE.format(victims))
     assert means(row, "hosts_missed", "residue", "reach") == [missed, missed / 8, 1]
     assert means(row, "died_out", "censored") == [missed > 0, 0]

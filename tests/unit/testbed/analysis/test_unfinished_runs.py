@@ -202,7 +202,7 @@ def test_a_large_backlog_is_named(simulate: Simulate) -> None:
     ],
     ids=["stopped at the bound", "a stopped stream", "no receiver", "before the second fault"],
 )
-def test_a_bound_is_decided_only_by_what_the_runs_show(
+def test_unfinished_runs_decide_a_bound_only_if_their_outcome_is_certain(
     simulate: Simulate, faults: str, bound: str, settings: dict[str, Any], verdict: str
 ) -> None:
     result = simulate(f"{faults}\n[expect]\n{bound}, share = 0.5 }}", **settings)

@@ -299,7 +299,7 @@ def test_the_same_seed_gives_the_same_deliveries(tmp_path: Path) -> None:
     assert first.deliveries.equals(again.deliveries)
 
 
-def test_what_does_not_fit_raises_before_anything_is_written(tmp_path: Path) -> None:
+def test_invalid_arguments_raise_before_anything_is_written(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match="did you mean latency"):
         testbed.simulate("latncy", results=tmp_path)
     with pytest.raises(UsageError, match="nodes"):

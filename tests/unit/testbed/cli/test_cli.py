@@ -190,7 +190,9 @@ def test_exit_code_of_verdicts(verdicts: list[str], expected: int) -> None:
         ("not run", "supported", 4),
     ],
 )
-def test_exit_code_against_what_was_registered(verdict: str, expected: str, code: int) -> None:
+def test_the_exit_code_compares_the_verdict_with_the_registered_one(
+    verdict: str, expected: str, code: int
+) -> None:
     assert exit_code([Row(verdict, expected)], registered=True) == code
 
 
@@ -208,7 +210,7 @@ def test_an_error_for_the_user_has_no_traceback(
     assert capsys.readouterr().err.count("\n") == 1
 
 
-def test_what_is_kept_is_said_in_the_line_of_the_error(capsys: pytest.CaptureFixture[str]) -> None:
+def test_notes_of_an_interrupt_appear_in_the_error_line(capsys: pytest.CaptureFixture[str]) -> None:
     def fail() -> int:
         error = KeyboardInterrupt()
         error.add_note("2 of 3 cells are finished")

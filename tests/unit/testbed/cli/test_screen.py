@@ -43,7 +43,7 @@ def test_the_answer_is_printed_once_before_plots_and_claims_are_imported(tmp_pat
     assert not any(word in after for word in ("Push reached", "mininet", "paramiko"))
 
 
-def test_details_and_the_json_have_what_the_screen_leaves_out(tmp_path, monkeypatch, capfd):
+def test_details_and_json_include_the_notes_omitted_from_the_screen(tmp_path, monkeypatch, capfd):
     monkeypatch.chdir(tmp_path)
     (tmp_path / "mine.py").write_text(
         "from agents.protocols.push import Push\n\nclass Mine(Push):\n    pass\n"

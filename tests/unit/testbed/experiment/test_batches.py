@@ -59,7 +59,9 @@ def test_the_source_may_be_parted_from_all_others(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     "fault", ['kind = "kill"\nnodes = "source"', 'kind = "partition"\nsets = ["source+2"]']
 )
-def test_what_follows_the_source_needs_one_run_at_a_time(fault: str, tmp_path: Path) -> None:
+def test_a_fault_tied_to_a_single_multicast_needs_one_run_at_a_time(
+    fault: str, tmp_path: Path
+) -> None:
     with pytest.raises(UsageError, match=r"refers to a single multicast; set run.concurrent = 1"):
         cell(tmp_path, fault, concurrent=2)
 

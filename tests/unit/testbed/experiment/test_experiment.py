@@ -83,7 +83,7 @@ def test_cells_are_the_product_of_the_axes(mine: Path) -> None:
     assert {cell.options["fan_out"] for cell in cells if cell.protocol == "push"} == {1, 2}
 
 
-def test_what_one_protocol_says_beats_what_is_said_for_all(mine: Path) -> None:
+def test_a_protocols_own_options_override_the_shared_ones(mine: Path) -> None:
     cells = experiment.load(str(mine)).cells
     assert {cell.options["fan_out"] for cell in cells if cell.protocol != "push"} == {3}
 
@@ -464,7 +464,7 @@ def test_more_cells_than_anybody_wants_are_refused_before_one_is_made(tmp_path: 
         )
 
 
-def test_the_round_of_auto_is_the_same_for_all_who_plan_with_it() -> None:
+def test_the_planned_round_is_the_auto_constant_or_the_given_value() -> None:
     (auto,), (fixed,) = (
         experiment.load("latency", settings=["nodes=8", "protocol=push", f"round_s={each}"]).cells
         for each in ("auto", "0.2")
@@ -535,7 +535,7 @@ def own_push(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.usefixtures("own_push")
-def test_a_file_may_have_options_for_what_a_setting_chooses() -> None:
+def test_a_file_may_have_options_for_a_protocol_or_topology_chosen_by_a_setting() -> None:
     tables = "[protocol.biased]\nfan_out = 3\n[topology.star]\nsubnets = 2\n"
     Path("mine.toml").write_text(f"[grid]\nnodes = 8\n{tables}")
     (cell,) = experiment.load(

@@ -60,7 +60,7 @@ def test_multicasts_of_a_program_follow_each_other_unless_it_says_how_far_apart(
         ("flipped_bit", "program serf: leave out the fault of the kind flip"),
     ],
 )
-def test_what_only_protocols_can_do_is_refused(name: str, said: str) -> None:
+def test_an_experiment_that_needs_a_protocol_is_refused_for_a_program(name: str, said: str) -> None:
     with pytest.raises(UsageError, match=said):
         experiment.load(name, protocols=["serf"], settings=["nodes=8"])
 

@@ -125,7 +125,9 @@ def test_a_drive_may_know_no_fsync_but_must_not_fail_at_it(
         (errno.ENOMEM, "end programs that hold much memory"),
     ],
 )
-def test_the_remedy_fits_what_was_refused(tmp_path: Path, number: int, remedy: str) -> None:
+def test_the_remedy_of_a_write_error_fits_its_errno(
+    tmp_path: Path, number: int, remedy: str
+) -> None:
     words = rf"/x: {os.strerror(number)}; {remedy}$"
     with pytest.raises(ResultsError, match=words), atomic_files.catch_write_errors(tmp_path / "x"):
         raise refused(number)

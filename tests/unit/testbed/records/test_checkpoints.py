@@ -76,9 +76,7 @@ def test_a_table_without_rows_has_its_columns(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("cut", [1, 5, 60])
-def test_what_was_being_written_when_the_command_ended_is_replaced(
-    tmp_path: Path, cut: int
-) -> None:
+def test_a_torn_last_checkpoint_is_dropped_and_overwritten(tmp_path: Path, cut: int) -> None:
     """The last line is torn, and its rows are in the file of the table."""
     begun(tmp_path / "x").close()
     with (tmp_path / "x" / LINES).open("r+b") as file:

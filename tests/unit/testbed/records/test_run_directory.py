@@ -278,7 +278,7 @@ def test_a_results_folder_that_a_lab_covers_is_a_usage_error(folder: str) -> Non
     assert not lab_boundary.is_private_path(Path("/runs"))
 
 
-def test_who_has_the_lock_of_a_removed_directory_leaves_its_successor_alone(
+def test_cleanup_spares_a_directory_that_was_recreated_before_the_lock(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Another command removes what was abandoned, and a run begins, between open and lock."""
@@ -329,7 +329,7 @@ def test_runs_that_begin_and_clear_up_at_once_do_no_harm(tmp_path: Path) -> None
         (errno.ENOSPC, "/run/trace-1: No space left on device; make room"),
     ],
 )
-def test_what_is_short_while_a_run_is_made_is_not_laid_to_its_folder(
+def test_a_resource_shortage_during_a_run_is_not_blamed_on_the_results_folder(
     tmp_path: Path, number: int, words: str
 ) -> None:
     name = "/run/trace-1" if number == errno.ENOSPC else None
@@ -358,7 +358,7 @@ def inodes(*paths: Path) -> set[int]:
     return {path.lstat().st_ino for path in paths}
 
 
-def test_under_sudo_what_the_run_has_made_and_no_more_belongs_to_the_caller(
+def test_under_sudo_only_newly_created_files_are_given_to_the_caller(
     tmp_path: Path, given: dict[int, tuple[int, int]]
 ) -> None:
     folder = tmp_path / "new"

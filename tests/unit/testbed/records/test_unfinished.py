@@ -48,7 +48,7 @@ def interrupted(folder: Path, nodes: int = 16, **more: Any) -> Path:
     return path
 
 
-def test_an_interrupted_run_says_what_is_kept(tmp_path: Path) -> None:
+def test_an_interrupted_run_says_where_its_finished_runs_are_kept(tmp_path: Path) -> None:
     with pytest.raises(KeyboardInterrupt) as stop:
         simulation.run(loaded(), folder=tmp_path, progress=Stopped(16), seed=5)
     (path,) = tmp_path.glob("latency/unfinished-*-5")

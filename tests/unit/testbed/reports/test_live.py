@@ -39,7 +39,7 @@ def test_one_multicast_is_followed_until_all_hosts_have_it() -> None:
     assert watching.picture(live.PLAIN).plain.isascii()
 
 
-def test_the_load_is_what_crossed_since_the_last_look() -> None:
+def test_core_load_is_the_packet_rate_since_the_last_sample() -> None:
     clock = Clock()
     watching = live.LiveProgress(progress.bar(Console(file=io.StringIO())), clock)
     assert watching.wants_core() and not watching.wants_core()

@@ -37,7 +37,9 @@ def shown(verdicts: list[Verdict], capsys: pytest.CaptureFixture[str]) -> str:
     return " ".join(capsys.readouterr().out.split())
 
 
-def test_rows_of_one_part_name_what_tells_them_apart(capsys: pytest.CaptureFixture[str]) -> None:
+def test_rows_of_one_part_are_named_by_their_differing_conditions(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
     rows = [
         verdict(claim="C2", evidence="simulated", conditions={"fan_out": b}, reasons=("why",))
         for b in (1, 2)

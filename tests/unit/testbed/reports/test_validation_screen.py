@@ -117,7 +117,9 @@ def test_a_simulated_number_never_stands_under_hosts(screen) -> None:
         (INCONCLUSIVE, "is still open", "--set repeats=80"),
     ],
 )
-def test_a_claim_that_does_not_hold_says_why_and_what_to_do(screen, word, status, remedy) -> None:
+def test_a_claim_that_does_not_hold_shows_its_reason_and_remedy(
+    screen, word, status, remedy
+) -> None:
     row = verdict("C1", "form", verdict=word, reasons=["because"], needs={"repeats": 80})
     text = " ".join(screen([row]).split())
     assert f"C1 {status}: " in text and "1.98 [1.9, 2.1]; because" in text and remedy in text

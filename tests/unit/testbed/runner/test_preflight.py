@@ -66,7 +66,7 @@ def test_an_exception_is_told_at_once(tmp_path: Path) -> None:
         preflight_check(latency(tmp_path, "return sends", "return sent").cells)
 
 
-def test_what_a_protocol_prints_is_in_the_run_directory(
+def test_printed_output_of_a_protocol_goes_to_the_run_directory(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     loaded = latency(tmp_path, "return sends", "print('round', k)\n        return sends")

@@ -48,7 +48,7 @@ def test_a_bug_is_named_and_its_traceback_kept(capfd: pytest.CaptureFixture[str]
         (OSError(errno.ENOSPC, "", "x"), "x: No space left on device; make room"),
     ],
 )
-def test_what_the_machine_is_short_of_is_no_bug(
+def test_a_resource_shortage_is_reported_without_a_traceback(
     error: Exception, words: str, capfd: pytest.CaptureFixture[str]
 ) -> None:
     with pytest.raises(TestbedError, match=f"^C11: {words}"):

@@ -22,7 +22,7 @@ def machine(root: Path, limit: str | None = None, used: str = "0") -> Path:
     ("limit", "used", "free"),
     [(None, "0", 40960), ("max", "0", 40960), ("30000", "10000", 20000), ("10", "20", 0)],
 )
-def test_free_memory_is_what_the_kernel_and_the_control_group_allow(
+def test_free_memory_respects_the_kernel_and_the_control_group_limit(
     tmp_path: Path, limit: str | None, used: str, free: int
 ) -> None:
     assert free_bytes(machine(tmp_path, limit, used)) == free

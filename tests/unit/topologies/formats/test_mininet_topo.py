@@ -128,7 +128,7 @@ RING = "h1-s2 h2-s3 s1-s2:0.5 s2-s3 s3-s1"
         ("h1-s1 h2-s1 4001-s1", 3, "", 0, "names that do not fit (4001 is h4001)"),
     ],
 )
-def test_any_shape_keeps_its_loss_and_names_what_is_left_out(
+def test_any_shape_keeps_its_loss_and_reports_the_omitted_parts(
     links: str, hosts: int, cores: str, lost: float, left_out: str
 ) -> None:
     graph, _, remarks = convert(wired(links), "mine")

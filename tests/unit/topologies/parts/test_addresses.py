@@ -36,7 +36,7 @@ def test_a_tree_that_nesting_makes_too_large_is_packed_flat() -> None:
     assert all(prefix.subnet_of(SPACE) for prefix in prefixes.values())
 
 
-def test_a_plan_that_does_not_fit_says_what_is_wanted() -> None:
+def test_a_plan_that_does_not_fit_gives_the_needed_and_available_addresses() -> None:
     root = Block(parts=[Block("a", 16), Block("b", 1)])
     with pytest.raises(GraphError, match=r"hosts: 17 addresses wanted, 10\.0\.0\.0/28 has 16; ask"):
         plan(root, SPACE, "hosts")

@@ -50,7 +50,7 @@ def test_a_topology_has_the_new_parameters_only_if_they_are_given() -> None:
         ("star", {"access.delay_ms": "1,loss_ratio=1"}, r"access\.delay_ms = .*: give a number"),
     ],
 )
-def test_a_wrong_setting_is_refused_with_what_there_is(name, values, message) -> None:
+def test_a_wrong_setting_is_refused_with_the_valid_choices(name, values, message) -> None:
     with pytest.raises(GraphError, match=message):
         catalog.build(name, **values)
 

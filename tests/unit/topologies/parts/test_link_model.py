@@ -47,7 +47,7 @@ def test_bursts_have_their_mean_length_and_leave_the_ratio_alone() -> None:
     assert 4 * spread < 0.025
 
 
-def test_spells_lose_what_they_are_told_to() -> None:
+def test_burst_losses_have_the_configured_correlation() -> None:
     link = medium(loss_ratio=0.35, burst_packets=50, bad_loss_ratio=0.6, good_loss_ratio=0.1)
     remembers = 1 - sum(link.impairment.transition_probabilities)
     losses = lost(link)
@@ -116,7 +116,7 @@ def test_a_rate_spaces_frames_by_their_length() -> None:
     assert link.meet(100_000_000, 986)[0].release_ns == 108_000_000
 
 
-def test_what_finds_the_link_full_takes_no_time_on_it() -> None:
+def test_a_packet_dropped_by_a_full_queue_uses_no_link_time() -> None:
     link = medium(rate_mbit=1, queue_packets=2, duplicate_ratio=0.5)
     due: list[int] = []
     ends: list[int] = []

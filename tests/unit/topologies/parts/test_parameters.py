@@ -71,7 +71,7 @@ def test_the_domain_is_in_words() -> None:
     assert KNOWN["lan"].domain == "routed or switched"
 
 
-def test_every_parameter_says_what_it_is_for() -> None:
+def test_every_parameter_has_a_help_text() -> None:
     assert all(parameter.help for parameter in KNOWN.values())
 
 
@@ -100,7 +100,7 @@ def test_an_unknown_parameter_is_refused_with_the_near_ones() -> None:
         fill(two_subnets.build, {"hostz": 8})
 
 
-def test_a_build_checks_what_it_is_given_directly() -> None:
+def test_a_direct_call_of_build_validates_its_arguments() -> None:
     with pytest.raises(GraphError, match="hosts = 'many': give a whole number"):
         two_subnets.build(hosts="many")  # type: ignore[arg-type]
     with pytest.raises(GraphError, match="loss_ratio = nan: give a number from 0 to 1"):

@@ -185,7 +185,7 @@ def test_an_epidemic_dies_out_seldom_but_not_never(
     assert verdicts(found)[die_out.SELDOM] == expected
 
 
-def test_multicasts_that_share_who_is_dead_are_as_independent_as_others() -> None:
+def test_multicasts_that_share_their_dead_nodes_are_still_independent() -> None:
     """Given the dead, the law of T does not depend on who they are: one draw of the dead or many.
 
     The spread of batch means tells: were there a common part, it would exceed that of shuffled

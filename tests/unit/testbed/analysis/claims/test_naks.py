@@ -199,7 +199,7 @@ def test_groups_too_small_to_look_linear_refute_nothing() -> None:
     assert row.verdict == INCONCLUSIVE and "N-1 itself has the exponent 1.13" in row.reasons[0]
 
 
-def test_switched_off_one_by_one_each_does_what_the_claim_says() -> None:
+def test_disabling_each_mechanism_has_the_claimed_effect() -> None:
     rows = judged(
         "C16",
         run(srm),

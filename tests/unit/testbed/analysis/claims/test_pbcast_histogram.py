@@ -60,7 +60,7 @@ def judged(tables: RunTables) -> dict[str, Verdict]:
     return {row.part: row for row in claims.judge(["pbcast"], [tables])}
 
 
-def test_the_shipped_experiment_is_what_the_law_is_of() -> None:
+def test_runs_of_the_shipped_experiment_support_the_predicted_histogram() -> None:
     rows = judged(ran([law(1), law(3)]))
     assert {row.verdict for row in rows.values()} == {SUPPORTED}
     for row in rows.values():

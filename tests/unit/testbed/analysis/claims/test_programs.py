@@ -39,7 +39,7 @@ def test_a_program_takes_the_place_of_push() -> None:
     assert found["C1 form"] == SUPPORTED
 
 
-def test_what_nobody_saw_a_program_send_is_unknown_and_not_zero() -> None:
+def test_unobserved_traffic_of_a_program_is_nan_and_not_zero() -> None:
     row = metrics.per_run(synthetic.program((8,), 2, period_s=None)).iloc[0]
     assert math.isnan(row["traffic"]) and math.isnan(row["rounds_to_all"])
     assert row["seconds_to_all"] > 0 and row["residue"] == 0

@@ -64,7 +64,9 @@ JUDGED = {
 
 
 @pytest.mark.parametrize("asked", JUDGED, ids=lambda asked: asked[0])
-def test_a_claim_measures_what_its_experiment_shows(asked: tuple[str, ...], tmp_path: Path) -> None:
+def test_simulated_claims_measure_their_expected_values(
+    asked: tuple[str, ...], tmp_path: Path
+) -> None:
     assert judged(asked, tmp_path) == pytest.approx(JUDGED[asked], abs=0.2)
 
 

@@ -93,7 +93,7 @@ def test_a_load_that_is_not_two_b_at_every_size_is_refuted(chance: Callable[[int
         (lambda n: n / 4, "refuted", "grows like N"),
     ],
 )
-def test_the_growth_of_the_load_is_judged_whatever_its_constant(
+def test_load_growth_is_judged_independently_of_its_constant(
     load: Callable[[int], float], verdict: str, words: str
 ) -> None:
     chances = {"topology_aware": lambda n: load(n) / (2 * n)}

@@ -46,7 +46,7 @@ def judged(hosts: RunTables, simulated: RunTables, **columns: Any) -> list[Verdi
 
 
 @pytest.mark.long
-def test_what_is_alike_passes() -> None:
+def test_twins_with_the_same_distribution_are_not_refuted() -> None:
     rows = judged(spread(HOSTS, 1), spread(TWINS, 2))
     assert [row.part for row in rows] == ["push: time", "push: sends", "push: crossings"]
     for row in rows:

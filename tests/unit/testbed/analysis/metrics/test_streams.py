@@ -132,14 +132,14 @@ def test_metrics_of_one_multicast_and_of_streams_keep_apart(tables: RunTables) -
     assert of_one - {"rounds_to_half"} <= single.keys() and not of_streams & single.keys()
 
 
-def test_what_a_source_did_not_send_is_missed_by_nobody(tables: RunTables) -> None:
+def test_unsent_multicasts_do_not_count_in_the_delivery_ratio(tables: RunTables) -> None:
     events = tables.events
     silent = (events["event"] == "multicast") & (events["origin"] == 1)
     fewer = dataclasses.replace(tables, events=events[~silent])
     assert metrics.load("delivery_ratio").compute(fewer)[1] == pytest.approx(3 / 4)
 
 
-def test_the_median_member_says_what_a_slow_one_does_to_the_others() -> None:
+def test_member_throughput_is_not_lowered_by_one_slow_member() -> None:
     """Node 2 takes ten times as long; the two others deliver one a second."""
     tables = synthetic.stream(nodes=4, messages=3)
     pace = tables.deliveries["host"].map({0: 1, 1: 1, 2: 10, 3: 1}) * SECOND

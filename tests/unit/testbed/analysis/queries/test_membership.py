@@ -32,7 +32,7 @@ def test_a_death_that_one_node_never_notices_is_known_never() -> None:
     assert measured((3.0, 0, FAILED, 3), (3.0, 1, FAILED, 3))[0] == math.inf
 
 
-def test_whoever_is_there_again_is_no_longer_taken_for_dead() -> None:
+def test_suspecting_a_node_after_its_return_is_a_false_conviction() -> None:
     back = [(9.0 + host, host, JOINED, 3) for host in range(3)]
     late = (12.0, 1, FAILED, 3)
     said = [*((3.0, host, FAILED, 3) for host in range(3)), *back, late]
@@ -43,7 +43,7 @@ def test_a_conviction_before_the_death_or_of_another_is_false() -> None:
     assert measured((0.5, 0, FAILED, 3), (3.0, 0, FAILED, 1))[2] == 2
 
 
-def test_whoever_says_goodbye_is_gone_from_then_on_and_not_dead() -> None:
+def test_a_goodbye_is_measured_as_a_departure_and_not_as_a_failure() -> None:
     left = [(1.5 + host, host, LEFT, 3) for host in range(3)]
     back = [(9.0, host, JOINED, 3) for host in range(3)]
     said = [*left, *back, (4.0, 1, FAILED, 3)]
@@ -53,7 +53,7 @@ def test_whoever_says_goodbye_is_gone_from_then_on_and_not_dead() -> None:
     assert row["false_convictions"] == 1 and math.isnan(row["seconds_to_conviction"])
 
 
-def test_where_nobody_says_whom_it_knows_nothing_is_known() -> None:
+def test_membership_metrics_are_nan_without_membership_notes() -> None:
     assert measured() == [math.nan] * 3
 
 
@@ -150,7 +150,7 @@ def test_a_partition_is_noticed_when_each_side_takes_the_other_for_dead() -> Non
     assert row["seconds_to_return"] == pytest.approx((1.5 + 3.5) / 2)
 
 
-def test_whoever_notices_a_partition_late_or_never_is_counted() -> None:
+def test_partition_metrics_count_hosts_that_notice_late_or_never() -> None:
     said = [(3.0, host, FAILED, other) for host, other in BOTH_WAYS if host != 3]
     row = cut_off(*said, (2.0, 0, FAILED, 1), (9.0, 3, FAILED, 0))
     assert row["seconds_to_conviction"] == math.inf and row["noticed"] == 6 / 8

@@ -59,7 +59,7 @@ def test_a_copy_has_the_metrics_of_the_protocol(protocol: str, tmp_path: Path) -
     assert own.notna().any()[["status_per_message" if protocol == "rmtp" else "t_last"]].all()
 
 
-def test_a_stand_in_is_run_whatever_settings_say_of_protocols(tmp_path: Path) -> None:
+def test_a_stand_in_runs_even_if_a_setting_names_the_protocol(tmp_path: Path) -> None:
     mine = copied("push", tmp_path)
     loaded = experiment.load("latency", settings=["protocol=push"], stand_ins={"push": mine})
     assert {cell.protocol_source for cell in loaded.cells} == {mine}

@@ -9,7 +9,7 @@ from tests import synthetic
 
 
 @pytest.mark.parametrize(("name", "value"), [("status_", 7.0), ("source_status_", 3.0)])
-def test_what_comes_before_the_first_and_after_the_last_is_left_out(
+def test_per_message_metrics_omit_traffic_before_and_after_the_stream(
     name: str, value: float
 ) -> None:
     values = metrics.load(f"{name}per_message").compute(synthetic.reporting(nodes=8))

@@ -12,7 +12,7 @@ from tests import synthetic
 TWO = ((3, (2.0, 2.5, 3.5), 1), (1, (2.1,), 2))
 
 
-def test_a_row_a_loss_and_none_for_what_arrived() -> None:
+def test_the_table_has_a_row_only_for_each_lost_message() -> None:
     found = losses(synthetic.recovery([TWO]))
     assert found["sequence"].tolist() == [2, 3]
     assert found["missed"].tolist() == [3, 1]

@@ -203,7 +203,7 @@ def test_holm_agrees_with_statsmodels(p_values: list[float], more: int) -> None:
 
 
 @given(st.lists(st.floats(0, 1), min_size=1, max_size=8), st.integers(0, 4))
-def test_holm_rejects_what_is_at_or_below_its_level(p_values: list[float], more: int) -> None:
+def test_holm_rejects_p_values_at_or_below_their_level(p_values: list[float], more: int) -> None:
     for p, step in zip(p_values, estimates.holm(p_values, len(p_values) + more), strict=True):
         assert step.rejected == (p <= step.alpha)
 

@@ -42,7 +42,7 @@ def test_weights_sum_to_one() -> None:
     assert sum(f.weight for f in laws.values()) == pytest.approx(1)
 
 
-def test_a_fit_predicts_what_it_was_fitted_to() -> None:
+def test_a_fit_recovers_the_coefficients_of_exact_data() -> None:
     law = growth_fit.fit(SIZES, means(lambda n: 1 + 2 * math.log(n)))["log N"]
     assert law.coefficients == pytest.approx((1, 2))
     assert law.predict(np.array([1024.0]))[0] == pytest.approx(1 + 2 * math.log(1024))

@@ -32,7 +32,7 @@ def test_chosen_metrics_only_add_to_the_effects_and_the_headline() -> None:
     assert [each.alpha for each in own.tables[0].measures] == pytest.approx([0.0225, 0.025])
 
 
-def test_a_single_cell_says_what_limits_a_chosen_mean() -> None:
+def test_the_headline_says_that_a_chosen_mean_omits_missed_deliveries() -> None:
     cell = row("push", 9, residue=0.2, t_last=3, last_hop=2)
     cell["last_hop"] |= {"low": -1, "high": 5}
     headline = _answer.make_answer([cell | {"chosen_metrics": ["t_last", "last_hop"]}]).headline

@@ -23,7 +23,7 @@ LINKS = "r0-r1 loss_ratio={},delay_ms=5; r0-r2 loss_ratio={}"
         ("h1 delay_ms=1", "h1 delay_ms=1", None),
     ],
 )
-def test_the_name_and_the_axis_are_what_differs(other, name, axis):
+def test_the_varying_part_of_a_long_value_gives_the_name_and_the_axis(other, name, axis):
     texts = [LINKS.format(0.1, 0.1), other]
     cells = [Conditions(parameters={"links": text}) for text in texts]
     assert _long_values.list_settings(cells)[1]["links"] == name

@@ -90,7 +90,7 @@ def test_the_headline_names_the_missed_subnet_and_the_page_plays_such_a_run(tmp_
 
 @pytest.mark.long
 @pytest.mark.parametrize("nodes", [16, [12, 16]])
-def test_a_refutation_says_what_the_missed_hosts_have_in_common(tmp_path, nodes) -> None:
+def test_a_refutation_names_the_subnet_of_the_missed_hosts(tmp_path, nodes) -> None:
     (file := tmp_path / "one_way.py").write_text(ONE_WAY)
     quiet = {"seed": 1, "plots": False, "progress": False, "results": tmp_path}
     given = {"protocols": str(file), "nodes": nodes, "repeats": 12, "horizon_rounds": 16}

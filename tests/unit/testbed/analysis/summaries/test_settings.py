@@ -54,7 +54,7 @@ def test_the_round_and_horizon_that_a_program_got_are_in_no_name() -> None:
     assert varied == ["flood (horizon_rounds = 20)", "flood (horizon_rounds = 30)"]
 
 
-def test_what_comes_with_a_topology_is_in_no_name() -> None:
+def test_parameters_implied_by_the_topology_are_left_out_of_row_names() -> None:
     rows = as_rows(
         Conditions(topology="star", parameters={"subnets": 4}),
         Conditions(topology="ring", parameters={"subnets": 6}),
@@ -92,7 +92,9 @@ def test_the_fan_out_of_a_hierarchy_is_no_option() -> None:
         ),
     ],
 )
-def test_a_row_is_named_by_what_differs(key: str, values: list, words: list[str]) -> None:
+def test_a_row_is_named_by_the_settings_that_differ(
+    key: str, values: list, words: list[str]
+) -> None:
     settings = [{key: value} for value in values]
     assert names(*settings, parameters=settings) == [f"push ({each})" for each in words]
 

@@ -97,7 +97,7 @@ def test_a_setting_of_the_run_makes_a_variant_unless_it_goes_with_the_size() -> 
     assert names_of({}, {"run": {**RUN, "messages": 10}}) == ["", ""]
 
 
-def test_what_a_plot_shows_in_another_way_names_no_variant() -> None:
+def test_a_setting_that_the_plot_already_shows_is_left_out_of_variant_names() -> None:
     cells = [{"faults": [KILL]}, {"faults": [{**KILL, "at_s": 1.0}]}]
     assert names_of(*cells, beside=("kill at_s",)) == ["", ""]
     assert names_of({}, {"nodes": 16}) == ["8 hosts", "16 hosts"]

@@ -115,7 +115,7 @@ def build(
 @pytest.mark.parametrize(
     ("protocol", "nodes", "fan_out", "replacement", "loss_ratio", "legs", "crashed"), CASES
 )
-def test_each_step_is_what_trying_every_outcome_gives(
+def test_transition_probabilities_match_exhaustive_enumeration(
     protocol: str,
     nodes: int,
     fan_out: int,

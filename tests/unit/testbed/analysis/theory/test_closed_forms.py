@@ -127,7 +127,7 @@ def generations(offspring: np.ndarray, depth: int, cap: int) -> float:
     return float(sizes[0])
 
 
-def test_extinction_is_what_the_sizes_of_generations_give() -> None:
+def test_extinction_probability_matches_the_iterated_generation_sizes() -> None:
     # Families beyond the cap are dropped: each would die out with chance 0.0874^60.
     binomial = np.array([1, 4, 6, 4, 1]) / 16
     assert branching.infect_and_die_extinction(4, 0.5) == pytest.approx(
@@ -173,7 +173,7 @@ def test_feedback_residue_is_the_end_of_the_differential_equations() -> None:
 
 @pytest.mark.long
 @pytest.mark.parametrize(("receivers", "c2"), [(2, 1.5), (3, 2.0), (4, 3.0)])
-def test_requests_are_what_a_grid_of_all_timers_gives(receivers: int, c2: float) -> None:
+def test_expected_requests_match_a_grid_over_all_timers(receivers: int, c2: float) -> None:
     steps = {2: 400, 3: 80, 4: 30}[receivers]
     total = 0
     for timers in product(range(steps), repeat=receivers):

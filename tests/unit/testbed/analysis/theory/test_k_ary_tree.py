@@ -36,6 +36,6 @@ def test_a_tree_that_is_filled_level_by_level_agrees(nodes: int, arity: int) -> 
 @pytest.mark.parametrize(
     ("nodes", "arity", "failed"), [(0, 2, 0), (3, 1, 0), (3, 2, 3), (3, 2, -1)]
 )
-def test_what_is_no_tree_is_refused(nodes: int, arity: int, failed: int) -> None:
+def test_invalid_tree_parameters_are_refused(nodes: int, arity: int, failed: int) -> None:
     with pytest.raises(ValueError):
         k_ary_tree.cut_off(nodes, arity, failed)

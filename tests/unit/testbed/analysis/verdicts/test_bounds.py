@@ -136,7 +136,7 @@ def test_the_answer_names_the_cheapest_cell_that_keeps_a_bound_on_most_hosts(tmp
 
 @pytest.mark.long
 @pytest.mark.parametrize("place", ["core", "between_groups"])
-def test_a_mean_cost_that_was_cut_short_decides_only_what_it_can(tmp_path, place) -> None:
+def test_a_truncated_mean_cost_decides_only_bounds_that_it_already_exceeds(tmp_path, place) -> None:
     """Each of 6 hosts sends to all 5 others in 8 rounds, but the runs end after 4 rounds."""
     (tmp_path / "sites.csv").write_text("rtt_ms,a,b,c\na,2,4,4\nb,4,2,4\nc,4,4,2\n")
     topology = "two_subnets" if place == "core" else tmp_path / "sites.csv"

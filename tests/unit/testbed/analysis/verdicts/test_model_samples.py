@@ -15,7 +15,7 @@ def test_the_same_conditions_are_drawn_once() -> None:
     assert len(engines.drawn) == 1
 
 
-def test_a_sample_does_not_depend_on_what_was_drawn_before() -> None:
+def test_a_sample_does_not_depend_on_earlier_samples() -> None:
     first, second = ModelSampler(3), ModelSampler(3)
     second.rounds(5, nodes=16)
     assert np.array_equal(first.rounds(5, nodes=8).infected, second.rounds(5, nodes=8).infected)
@@ -33,7 +33,7 @@ def test_the_largest_group_is_drawn_node_by_node_only_if_its_nodes_are_kept() ->
     assert [row["engine"] for row in engines.drawn] == ["counts", "rounds, each node"]
 
 
-def test_what_was_drawn_can_be_written_down_and_drawn_again() -> None:
+def test_each_draw_is_logged_as_json_with_its_engine_conditions_and_seed() -> None:
     engines = ModelSampler(9, factor=2)
     engines.star(3, group=8, c2=2.0)
     engines.rumor(3, nodes=8)

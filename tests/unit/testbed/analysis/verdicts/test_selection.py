@@ -67,7 +67,7 @@ def test_runs_on_another_network_are_another_arm_and_match_no_more(tables: RunTa
     ]
 
 
-def test_arms_of_several_protocols_say_what_their_conditions_do_not_share(
+def test_arms_of_several_protocols_are_named_by_their_differing_conditions(
     tables: RunTables,
 ) -> None:
     (push,) = dissemination([tables], "push")
@@ -134,7 +134,7 @@ def test_an_arm_matches_one_that_lacks_its_options_not_one_that_differs(tables: 
     assert not few.matches(many)
 
 
-def test_what_tells_conditions_apart_is_worded() -> None:
+def test_only_the_conditions_that_differ_are_described() -> None:
     one = {"fan_out": 2, "timing": "free", "options": {"k": 2, "c": 1.0}}
     other = {"fan_out": 1, "timing": "sync", "options": {"k": 3, "c": 1.0}}
     assert distinguishing_conditions(one, [one, other]) == "fan_out = 2, free, k = 2"

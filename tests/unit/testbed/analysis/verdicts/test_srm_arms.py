@@ -14,7 +14,7 @@ from tests import synthetic
 TWO = ((3, (2.0, 2.5, 3.5), 1), (1, (2.1,), 2))
 
 
-def test_a_claim_sees_what_every_receiver_lost() -> None:
+def test_an_arm_has_only_the_losses_shared_by_all_receivers() -> None:
     (arm,) = lost_by_all([synthetic.recovery([TWO, TWO])])
     assert arm.values("requests", 4).tolist() == [3, 3]
     assert arm.conditions["topology"] == "two_subnets"

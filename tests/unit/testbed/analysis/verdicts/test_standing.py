@@ -197,7 +197,7 @@ def test_an_open_part_is_not_given_as_the_cause_of_a_refutation() -> None:
         ({"reasons": ["log N does not fit"]}, "“time: form” is undecided; log N does not fit"),
     ],
 )
-def test_an_open_claim_says_what_is_missing_and_not_what_it_claims(fields, missing: str) -> None:
+def test_an_open_claim_is_described_by_its_missing_evidence(fields, missing: str) -> None:
     guess = "the time grows like log N"
     rows = [row("C12", "time: form", verdict=INCONCLUSIVE, shown=guess, **fields)]
     assert wording.count_up(rows) == f"C12 is still open: {missing}."

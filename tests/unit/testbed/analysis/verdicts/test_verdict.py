@@ -87,7 +87,7 @@ def test_checks_are_no_part_of_the_family() -> None:
     assert [v.verdict for v in decide(claims, {"C1": 1})] == ["supported", "supported"]
 
 
-def test_the_family_is_what_is_registered_not_what_was_run() -> None:
+def test_the_family_size_counts_registered_claims_even_if_not_run() -> None:
     assert decide([finding(p_support=0.02)], {"C1": 1})[0].verdict == "supported"
     assert decide([finding(p_support=0.02)], {"C1": 1, "C2": 2})[0].verdict == "inconclusive"
 
@@ -100,7 +100,7 @@ def test_claims_of_another_family_leave_the_level_alone() -> None:
     assert [v.verdict for v in held] == ["supported", "inconclusive"]
 
 
-def test_what_was_skipped_has_no_verdict_but_a_reason() -> None:
+def test_a_skipped_finding_is_not_run_and_gives_its_reason() -> None:
     found = one(skipped="no protocol", measured=None, p_support=1.0)
     assert (found.verdict, found.reasons) == ("not run", ("not run: no protocol",))
 
@@ -109,9 +109,7 @@ def test_what_was_skipped_has_no_verdict_but_a_reason() -> None:
     ("evidence", "word"),
     [("arithmetic", "supported"), ("computed", "verified (model)"), ("emulated", "supported")],
 )
-def test_what_follows_from_a_model_is_verified_and_arithmetic_supported(
-    evidence: str, word: str
-) -> None:
+def test_model_evidence_is_verified_and_arithmetic_is_supported(evidence: str, word: str) -> None:
     assert one(evidence=evidence).verdict == word
 
 

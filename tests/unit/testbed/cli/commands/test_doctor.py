@@ -40,7 +40,7 @@ def test_the_document_has_a_check_by_its_former_name_too() -> None:
     assert found[0]["ok"] and found[1]["ok"]
 
 
-def test_what_is_missing_is_shown_with_its_remedy(capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_failed_check_is_shown_with_its_remedy(capsys: pytest.CaptureFixture[str]) -> None:
     doctor.show([check(False, needed=True)])
     shown = capsys.readouterr().out
     assert "nft: missing; install it" in shown
@@ -87,7 +87,7 @@ def test_a_command_that_is_missing_or_fails_is_worded(command, found, tmp_path, 
         (KeyError("x"), "KeyError: 'x'", "mend it"),
     ],
 )
-def test_what_a_trial_raises_is_found_with_its_own_remedy_or_the_usual_one(
+def test_a_trial_error_is_reported_with_its_own_or_the_default_remedy(
     error: Exception, found: str | None, remedy: str
 ) -> None:
     def trial() -> None:

@@ -25,7 +25,7 @@ print(complaints)
 """
 
 
-def test_wireshark_can_read_what_a_plain_user_captures(tmp_path: Path) -> None:
+def test_tcpdump_can_read_a_capture_made_without_root(tmp_path: Path) -> None:
     file = tmp_path / "core.pcap"
     world = ["unshare", "--map-root-user", "--net", "sh", "-c", 'ip link set lo up; "$@"', "sh"]
     if subprocess.run([*world, "true"], capture_output=True, check=False).returncode:

@@ -69,7 +69,9 @@ def ended(fault: Fault) -> list[str]:
         (Fault("clock_step", at_s=0.0, nodes=(1,), seconds=1.0), False),
     ],
 )
-def test_what_weather_holds_back_is_gone_before_the_next_runs(fault: Fault, waits: bool) -> None:
+def test_packets_delayed_by_weather_are_drained_before_the_next_runs(
+    fault: Fault, waits: bool
+) -> None:
     said = ended(fault)
     assert ("wait_until_idle" in said) == waits
     if waits:

@@ -56,7 +56,7 @@ def test_an_agent_that_goes_on_in_time_or_that_a_fault_has_stopped_is_left_alone
     assert watch.poll(fleet(process), 50.0) == []
 
 
-def test_an_agent_that_owes_an_answer_for_long_is_ended_in_whatever_state(process: Any) -> None:
+def test_an_agent_that_does_not_answer_for_60_s_is_ended(process: Any) -> None:
     watch = HangDetector(lambda node: 0)
     watch.ask([3], [7, 8], 100.0)
     watch.answered(3, 7, 110.0)

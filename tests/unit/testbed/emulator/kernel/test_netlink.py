@@ -43,7 +43,7 @@ def test_an_attribute_without_length_ends_the_list() -> None:
     assert attributes(bytes(16)) == {}
 
 
-def test_an_address_says_what_the_kernel_expects() -> None:
+def test_an_address_request_has_the_kernels_byte_layout() -> None:
     request = rtnetlink.address(7, ipaddress.IPv4Address("10.1.2.3"), 24, "x0")
     assert request.body == bytes.fromhex(
         "02 18 00 00 07000000"  # AF_INET, /24, no flags, global, interface 7
@@ -66,7 +66,7 @@ def test_a_default_route_names_no_destination() -> None:
     assert request.what == "add the route 0.0.0.0/0 via 10.0.0.6 dev x0"
 
 
-def test_an_error_names_what_where_why_and_the_remedy() -> None:
+def test_an_error_names_the_action_the_node_the_cause_and_the_remedy() -> None:
     error = NetlinkError("make the bridge br0", "r1", errno.EEXIST, "Already there")
     assert str(error) == (
         "r1: cannot make the bridge br0: EEXIST File exists (Already there);"

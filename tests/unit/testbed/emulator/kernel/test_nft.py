@@ -37,6 +37,6 @@ def test_a_listing_is_read_without_its_version_line() -> None:
 
 
 @pytest.mark.parametrize("text", ["", "table ip t {}", "[]", "{}", '{"nftables": [1]}', "null"])
-def test_what_is_not_a_listing_is_an_error(text: str) -> None:
+def test_a_malformed_listing_is_an_error(text: str) -> None:
     with pytest.raises(nft.NftError, match="not the JSON expected"):
         nft.parse_listing(text)

@@ -24,7 +24,7 @@ def flipped(one: bytes, other: bytes) -> list[int]:
     ]
 
 
-def test_damage_is_one_bit_of_what_udp_carries_and_may_be_any() -> None:
+def test_damage_flips_exactly_one_bit_anywhere_in_the_udp_payload() -> None:
     random = Random(1)
     bits = [flipped(UDP, damaged(UDP, random)) for _ in range(5000)]
     assert {len(each) for each in bits} == {1}
@@ -76,5 +76,5 @@ def test_fragments_hold_the_packet_and_fit(
     assert body == whole[length:]
 
 
-def test_a_fragment_is_known_by_its_offset_or_by_what_follows_it() -> None:
+def test_a_fragment_is_recognized_by_its_offset_or_more_fragments_flag() -> None:
     assert [is_fragment(packet(8, place)) for place in (0, 0x4000, 0x2000, 3)] == [0, 0, 1, 1]

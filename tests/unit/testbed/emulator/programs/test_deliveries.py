@@ -58,7 +58,7 @@ def test_a_delivery_counts_although_the_id_of_the_system_gets_known_later(told: 
     assert told.events(Event.deliver) == [(0, 30), (2, 30), (1, 50)]
 
 
-def test_what_a_program_answers_and_prints_is_no_duplicate(told: Told) -> None:
+def test_a_delivery_that_is_both_polled_and_printed_is_no_duplicate(told: Told) -> None:
     id = told.multicast.id
     told.runs.deliver(1, id, 20, asked=True)
     for at_ns in (30, 40, 50):
@@ -79,7 +79,7 @@ def test_a_source_cannot_hide_its_wait(told: Told, delivered_ns: int, sent_ns: i
     assert told.events(Event.multicast) == [(0, sent_ns)]
 
 
-def test_a_source_has_what_others_got_from_it(told: Told) -> None:
+def test_a_source_delivers_when_it_accepts_the_multicast_and_not_at_the_echo(told: Told) -> None:
     told.runs.accept(told.multicast, 20)
     told.runs.deliver(1, told.multicast.id, 50)
     told.runs.deliver(0, told.multicast.id, 90)  # an echo

@@ -16,7 +16,7 @@ def state_after(*changes: Change) -> NodeState:
     return state
 
 
-def test_a_killed_node_can_start_again_whatever_happened_before() -> None:
+def test_a_killed_node_can_restart_after_any_history() -> None:
     for history in product(Change, repeat=5):
         assert state_after(*history, Change.KILL, Change.EXIT, Change.SPAWN).may_start, history
 

@@ -57,7 +57,7 @@ def test_the_last_line_needs_no_newline() -> None:
         ("nothing", []),
     ],
 )
-def test_a_line_means_what_json_or_a_pattern_says(line: str, said: list[ProgramEvent]) -> None:
+def test_a_line_is_parsed_as_json_or_by_a_pattern(line: str, said: list[ProgramEvent]) -> None:
     assert list(OutputParser({"delivered": r"got (?P<id>\S+)"}).understand(line)) == said
 
 

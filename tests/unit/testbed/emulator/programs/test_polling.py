@@ -57,7 +57,7 @@ def test_a_program_that_does_not_listen_yet_has_no_answer(port: int) -> None:
     assert asked(f"http://127.0.0.1:{closed}/members") == ""
 
 
-def test_only_what_the_answer_before_lacked_is_news() -> None:
+def test_only_events_absent_from_the_previous_answer_are_new() -> None:
     one, two = ProgramEvent("joined", "h1"), ProgramEvent("joined", "h2")
     answers = Answers()
     assert answers.none

@@ -36,7 +36,7 @@ def test_a_perfect_graph_has_no_port_to_shape() -> None:
     assert list(ports(graph_of(PERFECT))) == []
 
 
-def test_only_what_is_not_the_default_is_asked_for() -> None:
+def test_nondefault_fields_omits_default_values() -> None:
     assert nondefault_fields(Impairment(loss_ratio=0.5, rate_mbit=10)) == {
         "loss_ratio": 0.5,
         "rate_mbit": 10,

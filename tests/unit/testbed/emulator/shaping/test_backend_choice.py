@@ -46,7 +46,9 @@ def test_a_backend_that_gives_less_is_passed_over(monkeypatch: pytest.MonkeyPatc
     assert backend_choice.choose(graph_of(Impairment(loss_ratio=0.1, delay_ms=5))) is rich
 
 
-def test_what_many_ports_may_become_is_asked_once(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_impairment_shared_by_many_ports_is_checked_once(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     backend, asked = Fake("first"), []
     monkeypatch.setattr(backend, "refusal", asked.append)
     later = tuple(Impairment(loss_ratio=each / 10) for each in range(1, 10))

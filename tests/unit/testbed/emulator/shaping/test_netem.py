@@ -122,7 +122,7 @@ def test_the_table_of_a_distribution_has_its_mean_and_spread() -> None:
     assert table == sorted(table) and 3.9 < table[-1] < 4
 
 
-def test_the_request_is_what_the_kernel_answers_with() -> None:
+def test_the_request_has_the_same_bytes_as_the_kernels_reply() -> None:
     request = replaced(3, "va", Impairment(loss_ratio=0.3))
     # Both begin with the device, the parent, and the kind; the options hold the same six numbers.
     assert request.body[4:8] == NETEM[4:8]
@@ -143,7 +143,7 @@ def test_ratios_that_would_become_0_or_1_are_refused(ratio: float, refused: bool
     assert (Netem().refusal(Impairment(loss_ratio=ratio)) is not None) is refused
 
 
-def test_the_bound_of_what_a_link_loses_has_what_came_until_it_was_down(
+def test_the_loss_bound_includes_packets_that_arrive_while_a_link_goes_down(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     qdisc = held = parse(NETEM)

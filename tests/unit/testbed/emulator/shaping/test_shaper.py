@@ -33,7 +33,7 @@ def test_each_port_is_shaped_in_its_router() -> None:
     assert applied.backend == "fake"
 
 
-def test_what_was_dropped_before_it_was_forgiven_is_no_complaint() -> None:
+def test_discarded_losses_cause_no_complaint() -> None:
     backend = Fake("fake")
     applied = shaping(backend)
     fresh = applied._backend

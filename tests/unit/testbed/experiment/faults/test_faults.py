@@ -124,7 +124,7 @@ def test_a_slip_is_named_with_its_remedy_in_one_line(table: Any, remedy: str) ->
         ('kind = "kill"\nat_infected = 0.5\nnodes = 1', "concurrent = 2", "run.concurrent = 1"),
     ],
 )
-def test_what_does_not_fit_the_network_is_found_before_it_is_built(
+def test_a_fault_that_does_not_fit_the_network_is_refused_on_loading(
     tmp_path: Path, fault: str, run: str, remedy: str
 ) -> None:
     path = tmp_path / "mine.toml"

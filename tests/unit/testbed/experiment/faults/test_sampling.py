@@ -182,7 +182,7 @@ def test_random_times_are_uniform_between_their_rounds() -> None:
         ({"kind": "weather", "profile": str(RECORDED / "weather" / "day.csv")}, (0,)),
     ],
 )
-def test_what_is_of_no_single_node_begins_at_one_random_time(
+def test_a_fault_that_is_not_per_node_begins_at_one_random_time(
     fault: dict[str, Any], nodes: tuple[int, ...]
 ) -> None:
     first = [drawn({**fault, "between_rounds": [2, 4]}, seed=s).steps for s in range(100)]
@@ -204,7 +204,7 @@ def test_churn_may_wait_for_an_infected_fraction_or_begin_at_random_times() -> N
     assert later[0].at_s > 2.0 and {step.nodes for step in later} == {(n,) for n in range(8)}
 
 
-def test_a_share_in_each_round_falls_whoever_is_drawn() -> None:
+def test_each_round_kills_a_fixed_share_at_the_same_times_for_any_seed() -> None:
     crash = {"kind": "kill", "nodes": "all", "each_round": 0.2, "source": "any"}
     first, second = (drawn(crash, seed=seed).steps for seed in (1, 2))
     assert [step.at_s for step in first] == [step.at_s for step in second]
@@ -243,7 +243,7 @@ def test_correct_are_those_that_are_up_and_on_the_source_s_side() -> None:
     assert state.correct(0) == set(range(8))
 
 
-def test_a_router_s_link_parts_what_is_below_it_and_heal_leaves_it_down() -> None:
+def test_a_router_link_down_isolates_its_hosts_even_after_heal() -> None:
     timeline = drawn({"kind": "link_down", "at_s": 0, "router": "r2"}, {"kind": "heal", "at_s": 1})
     state = State(8, timeline)
     for step in timeline.steps:

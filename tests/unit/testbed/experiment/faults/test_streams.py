@@ -50,7 +50,7 @@ def test_a_member_that_sleeps_holds_nobody_up_and_gets_all_when_it_wakes(tmp_pat
     assert (tables.deliveries[asleep].groupby("run")["host"].nunique() == 7).all()
 
 
-def test_what_a_dead_sender_did_not_send_is_missed_by_nobody(tmp_path: Path) -> None:
+def test_multicasts_that_a_dead_sender_never_sent_do_not_count_as_missed(tmp_path: Path) -> None:
     tables = run(tmp_path, 'kind = "kill"\nnodes = "source"\nat_s = 1.2')
     runs = per_run(tables)
     sent = tables.events[tables.events["event"] == "multicast"].groupby("run").size()
@@ -60,7 +60,7 @@ def test_what_a_dead_sender_did_not_send_is_missed_by_nobody(tmp_path: Path) -> 
     assert (runs["stop_ns"] == round((5 * 0.5 + 20 * 0.5) * 1e9)).all()  # the horizon
 
 
-def test_a_run_does_not_wait_for_those_who_will_not_come_back(tmp_path: Path) -> None:
+def test_a_run_does_not_wait_for_permanently_dead_nodes(tmp_path: Path) -> None:
     tables = run(tmp_path, 'kind = "kill"\nnodes = 2\nat_s = 0.6')
     runs = per_run(tables)
     assert list(runs["delivery_ratio"]) == [1.0] * 3

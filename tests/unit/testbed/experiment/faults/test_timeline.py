@@ -64,7 +64,7 @@ FLAP = {"kind": "flap", "at_s": 0, "nodes": [1], "share": 0.5, "period_s": 0.5}
         (FLAP, {"kind": "link_down", "at_s": 3, "nodes": [1]}, "down"),
     ],
 )
-def test_turns_do_not_end_what_another_fault_holds(
+def test_a_periodic_fault_does_not_lift_the_effect_of_another_fault(
     turning: dict[str, Any], lasting: dict[str, Any], effect: str
 ) -> None:
     course = Course(turning, lasting)
@@ -98,7 +98,7 @@ def test_a_router_s_link_is_down_until_the_last_fault_lets_go_or_link_up_lifts_a
     ("begin", "end", "effect"),
     [("kill", "restart", "dead"), ("pause", "resume", "paused"), ("link_down", "link_up", "down")],
 )
-def test_a_kind_that_ends_an_effect_lifts_it_whoever_holds_it(
+def test_an_ending_fault_lifts_the_effect_of_all_earlier_faults(
     begin: str, end: str, effect: str
 ) -> None:
     held = [
@@ -120,7 +120,7 @@ def test_link_up_without_a_place_is_for_routers_too() -> None:
     assert course.until(2).down == set() and course.state.severed == set()
 
 
-def test_what_starts_in_the_place_of_a_stopped_agent_runs() -> None:
+def test_an_agent_killed_while_paused_restarts_unpaused() -> None:
     course = Course(
         {"kind": "pause", "at_s": 1, "for_s": 9, "nodes": [1]},
         {"kind": "kill", "at_s": 2, "for_s": 1, "nodes": [1]},
@@ -130,7 +130,7 @@ def test_what_starts_in_the_place_of_a_stopped_agent_runs() -> None:
 
 
 @pytest.mark.parametrize("turning", [SLOW, FLAP])
-def test_a_node_of_turns_is_correct_whoever_s_turn_it_is(turning: dict[str, Any]) -> None:
+def test_a_node_under_a_periodic_fault_always_counts_as_correct(turning: dict[str, Any]) -> None:
     course = Course(turning)
     turns = set()
     for at in range(200):
@@ -161,7 +161,7 @@ def test_steps_that_wait_for_a_fraction_begin_with_it_in_the_order_of_the_file()
     assert playback.next_s == float("inf")
 
 
-def test_who_is_correct_is_the_same_followed_step_by_step_or_asked_at_once() -> None:
+def test_correct_nodes_are_the_same_computed_incrementally_or_afresh() -> None:
     tables: list[dict[str, Any]] = [
         CHURN | {"at_s": 0, "nodes": "all"},
         {"kind": "slow", "at_s": 2, "for_s": 6, "nodes": [1, 2], "share": 0.5, "period_s": 0.5},

@@ -120,7 +120,7 @@ def test_a_missing_file_and_another_kind_of_file_are_refused(tmp_path: Path) -> 
         load("x", trace(tmp_path, CSV, "day.txt"))
 
 
-def test_rows_change_what_they_name_and_leave_the_rest(tmp_path: Path) -> None:
+def test_a_row_changes_only_the_links_and_fields_that_it_names(tmp_path: Path) -> None:
     weather = Weather(GRAPH, load("x", trace(tmp_path, CSV)))
     core = ["r0>r1", "r0>r2", "r1>r0", "r2>r0"]
     first = weather.take(0)
@@ -136,7 +136,7 @@ def test_rows_change_what_they_name_and_leave_the_rest(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("name", ["day.csv", "day.toml"])
-def test_none_lifts_what_a_row_before_has_limited(tmp_path: Path, name: str) -> None:
+def test_none_lifts_a_limit_of_an_earlier_row(tmp_path: Path, name: str) -> None:
     csv = "time_s,link,rate_mbit,queue_packets,loss_ratio,burst_packets\n"
     csv += "0,core,1,10,0.2,4\n1,core,none,none,,none\n"
     limits = "rate_mbit = 1\nqueue_packets = 10\nloss_ratio = 0.2\nburst_packets = 4"
@@ -150,7 +150,7 @@ def test_none_lifts_what_a_row_before_has_limited(tmp_path: Path, name: str) -> 
     assert set(weather.take(1).values()) == {Impairment(loss_ratio=0.2)}
 
 
-def test_what_ports_may_become_is_known_beforehand(tmp_path: Path) -> None:
+def test_future_impairments_of_each_port_are_known_in_advance(tmp_path: Path) -> None:
     later = needs(GRAPH, [load("x", trace(tmp_path, CSV))])
     assert set(later) == {"r0>r1", "r0>r2", "r1>r0", "r2>r0", "h1>", "h2>"}
     assert [each.delay_ms for each in later["r1>r0"]] == [20, 80]

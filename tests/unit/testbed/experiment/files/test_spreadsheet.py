@@ -61,7 +61,7 @@ def test_rows_keep_their_numbers_behind_empty_ones() -> None:
         ("time_s;link;delay_ms\n0;core;1.250\n1;core;0,5\n", r"row 2 has '0,5', row 1 has '1.250'"),
     ],
 )
-def test_what_could_be_misread_is_refused(text: str, message: str) -> None:
+def test_an_ambiguous_spreadsheet_is_refused(text: str, message: str) -> None:
     with pytest.raises(ValueError, match=message):
         spreadsheet.parse(text, NEEDED)
 

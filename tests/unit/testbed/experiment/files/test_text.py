@@ -29,7 +29,7 @@ def test_utf_16_of_either_byte_order_is_read() -> None:
         ("a = 1".encode("utf-16-le"), "UTF-16 without a byte-order mark; save it as UTF-8"),
     ],
 )
-def test_what_cannot_be_told_is_refused_with_the_remedy(data: bytes, message: str) -> None:
+def test_undecodable_bytes_are_refused_with_a_remedy(data: bytes, message: str) -> None:
     with pytest.raises(ValueError, match=message):
         text.decode(data)
 

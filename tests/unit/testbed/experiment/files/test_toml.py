@@ -40,7 +40,7 @@ def test_lines_end_as_on_any_system() -> None:
         ("a = 1\n```\n", "line 2 is the mark of a code block, remove it"),
     ],
 )
-def test_what_was_pasted_with_a_text_is_named(text: str, cause: str) -> None:
+def test_the_error_names_stray_characters_from_pasting(text: str, cause: str) -> None:
     with pytest.raises(ValueError, match=rf"; {cause}$"):
         toml.loads(text)
 

@@ -66,7 +66,7 @@ def test_edited_data_reach_the_module_and_its_importers():
 @pytest.mark.parametrize(
     "statement", ["SIDES = 4", "TABLE['sides'] = 4", "Own.sides = 4", "ARRAY[0] = 4", "NEW = 4"]
 )
-def test_edited_data_do_not_undo_what_a_script_has_set_in_an_importer(statement):
+def test_edited_data_warn_if_a_script_has_changed_an_importing_module(statement):
     Path("shapes.py").write_text(
         "import knobs, numpy\nSIDES, TABLE, ARRAY = 3, dict(), numpy.ones(2)\nclass Own: sides = 3"
     )

@@ -36,7 +36,7 @@ def test_nothing_and_everything_are_held_exactly() -> None:
     assert len(complaints({0.0: (1, 10**6), 1.0: (10**6 - 1, 10**6)})) == 2
 
 
-def test_a_complaint_says_what_was_asked_and_achieved() -> None:
+def test_a_complaint_gives_the_requested_and_the_achieved_loss() -> None:
     (said,) = complaints({0.3: (5000, 10_000)})
     assert said.startswith("loss 0.3 asked, 0.5 achieved, n = 10,000")
 

@@ -107,7 +107,7 @@ def test_drops_of_devices_explain_as_many_as_there_were() -> None:
     ]
 
 
-def test_what_a_router_refused_explains_as_many_as_there_were() -> None:
+def test_router_refusals_explain_only_as_many_losses_as_were_counted() -> None:
     ways = {("s1", "up"): 100}
     sent = replace(H1, sent=110)
     agents = {**AGENTS, 0: AgentCounts(110, 5)}
@@ -118,7 +118,7 @@ def test_what_a_router_refused_explains_as_many_as_there_were() -> None:
     ]
 
 
-def test_what_is_lost_unasked_is_explained_and_complained_of() -> None:
+def test_unplanned_losses_balance_but_are_reported() -> None:
     """6 are missing at h2, whose devices dropped 7 packets, and 5 at r1, which refused as many."""
     got = terms(
         h1=replace(H1, sent=110),
@@ -140,7 +140,7 @@ def test_what_is_lost_unasked_is_explained_and_complained_of() -> None:
     assert unplanned_losses(GRAPH, got, {}, {"h2", "r1", "r0"}) == []
 
 
-def test_what_devices_drop_beside_datagrams_is_nobody_s_loss() -> None:
+def test_device_drops_without_missing_datagrams_are_no_unplanned_loss() -> None:
     """A bridge's IGMP report, say: where no datagram is missing, none was lost."""
     got = terms(h2=replace(H2, dropped_down=4), r1=replace(R1, refused=2))
     assert unplanned_losses(GRAPH, got, {}) == []
@@ -161,7 +161,7 @@ def test_a_killed_agent_may_leave_datagrams_unread_and_events_unrecorded() -> No
     assert found(terms(), {**AGENTS, 0: AgentCounts(104, 5, kills=1)}) == []
 
 
-def test_what_no_socket_held_is_not_explained_by_a_kill() -> None:
+def test_a_kill_explains_no_more_losses_than_its_socket_could_hold() -> None:
     vanished = replace(terms(h2=replace(H2, read=50)), room=5)
     agents = {**AGENTS, 1: AgentCounts(0, 50)}
     # The network's balance takes one event of each kill for unrecorded.
@@ -176,7 +176,7 @@ def test_what_no_socket_held_is_not_explained_by_a_kill() -> None:
     assert found(vanished, killed) == [("h2, arriving", 16)]
 
 
-def test_losses_of_an_unknown_kind_are_bounded_by_what_else_was_sent() -> None:
+def test_losses_of_an_unknown_kind_are_bounded_by_the_other_traffic() -> None:
     # Of 25 packets lost at most 5 were something else, so at least 20 were datagrams.
     unknown = replace(H2, lost=Loss(None, 25), offered_other=5)
     assert found(terms(h2=unknown), AGENTS) == []
@@ -248,14 +248,16 @@ def test_a_bound_explains_no_more_than_itself_and_nothing_backwards(
     ("missing", "spared", "lost"),
     [(0, "", 0), (-1, "", 0), (2, "", 0), (3, "", 1), (9, "", 7), (9, "h1", 3), (6, "h1", 0)],
 )
-def test_what_is_asked_for_explains_first(missing: int, spared: str, lost: int) -> None:
+def test_planned_losses_explain_missing_datagrams_before_unplanned_ones(
+    missing: int, spared: str, lost: int
+) -> None:
     """2 at most by a fault, 4 by the devices of h1, 3 by r1."""
     unasked = {(DROPPED, "h1"): 4, (REFUSED, "r1"): 3}
     balance = Balance("x", {"came": 10}, {"went": 10 - missing}, {"maybe": 2}, unasked=unasked)
     assert balance.lost({spared}) == lost
 
 
-def test_what_a_link_s_queue_lost_uncounted_may_be_missing_and_nothing_may_come_of_it() -> None:
+def test_an_emptied_queue_explains_missing_datagrams_but_no_extra_ones() -> None:
     """`emptied` is a bound of what vanished; 10 more than were sent are from elsewhere."""
     lost = replace(H2.lost, emptied=12)
     fewer = replace(H2, read=56, lost=lost)

@@ -23,7 +23,7 @@ def runs(*numbers: int) -> pd.DataFrame:
     return pd.DataFrame({"run": list(numbers), "start_ns": START, "round_s": 0.2, "reasons": ""})
 
 
-def test_what_fell_due_while_the_node_was_held_up_is_excused() -> None:
+def test_lateness_is_excused_while_a_fault_holds_up_the_node() -> None:
     late = events((1, 3, "tick", 900, 400), (1, 3, "receive", 900, 300), (1, 3, "tick", 905, 1))
     window = Window(3, START + 450 * MS, START + 902 * MS)
     assert without_expected_lateness(late, runs(1), {1: [window]}, {})["time_ns"].tolist() == [

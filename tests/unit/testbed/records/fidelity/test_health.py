@@ -102,7 +102,7 @@ def test_an_unexplained_datagram_makes_the_whole_not_ok() -> None:
     assert summary["reasons"] == ["r1: 3 datagrams vanished"]
 
 
-def test_what_voids_all_runs_of_a_network_is_said_once() -> None:
+def test_a_reason_that_voids_all_runs_of_a_network_is_listed_once() -> None:
     table = pd.concat([runs(1), runs(2).assign(cell=1)]).assign(**ON_TIME, voided=True)
     table["reasons"] = ["r1: 3 datagrams vanished", f"{LATE}; r1: 3 datagrams vanished"]
     summary = health.summarize(table, ["star of 16: r1: 3 datagrams vanished"], {})
@@ -221,7 +221,7 @@ def test_late_rounds_and_receipts_are_lateness() -> None:
     assert health.void_only_for_lateness(health.summarize(judged, [], {}), judged)
 
 
-def test_what_started_before_a_busy_moment_is_disturbed_however_long_it_took() -> None:
+def test_runs_that_started_within_ten_rounds_before_a_late_timer_are_disturbed() -> None:
     """A timer is late 3.0 s after the first start: 10 rounds of 0.2 s look back to 1.0 s."""
     starts_s = {1: 0.0, 2: 0.9, 3: 1.1, 4: 2.9, 5: 3.1}
     frame = runs(*starts_s, round_s=0.2).assign(start_ns=[s * 1e9 for s in starts_s.values()])
@@ -231,7 +231,7 @@ def test_what_started_before_a_busy_moment_is_disturbed_however_long_it_took() -
     assert health.disturbed(frame, pd.concat(ticks)) == set()
 
 
-def test_a_reason_names_its_cell_by_what_differs() -> None:
+def test_a_reason_names_its_cell_by_the_options_that_differ() -> None:
     cells = [runs(cell).assign(cell=cell, options=f'{{"p": {cell}, "k": 2}}') for cell in (1, 2)]
     table = pd.concat(cells).assign(**ON_TIME, voided=True, reasons="late")
     reasons = health.summarize(table, [], {})["reasons"]

@@ -16,7 +16,7 @@ from testbed.reports.docs import claims as claims_page
 from testbed.reports.docs import lecture
 
 
-def test_the_page_is_what_the_claim_files_register() -> None:
+def test_the_generated_claims_page_is_up_to_date() -> None:
     page = claims_page.PAGE.read_text(encoding="utf-8")
     assert page == claims_page.registered(), "run `make docs`"
 

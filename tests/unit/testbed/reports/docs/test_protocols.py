@@ -11,7 +11,7 @@ from agents.options import describe
 from testbed.reports.docs import protocols as protocols_page
 
 
-def test_the_page_is_what_the_protocols_say() -> None:
+def test_the_generated_protocols_page_is_up_to_date() -> None:
     written = protocols_page.PAGE.read_text(encoding="utf-8")
     assert written == protocols_page.page(), "run `make docs`"
 

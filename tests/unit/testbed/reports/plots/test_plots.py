@@ -155,7 +155,9 @@ def figure_of(name: str, tables: list[RunTables]) -> Figure:
         ("reliability", ["12 runs", "95% interval", "prediction", "3 at N = 16", "loss 50%"]),
     ],
 )
-def test_a_plot_says_what_it_shows(name: str, said: list[str], tables: list[RunTables]) -> None:
+def test_a_plot_has_its_expected_labels_and_conditions(
+    name: str, said: list[str], tables: list[RunTables]
+) -> None:
     words = words_of(figure_of(name, tables))
     assert [text for text in said if text not in words] == []
     assert "unsynchronized rounds" in words and re.search("fan-out (b = )?2", words)
@@ -305,7 +307,7 @@ def test_runs_that_never_reached_everyone_are_drawn_and_counted(tables: list[Run
     assert plots.load("infection_curve").draw([broken]) is not None
 
 
-def test_who_a_dead_node_cuts_off_lies_beside_the_prediction(
+def test_hosts_cut_off_by_a_dead_node_match_the_prediction(
     simulated: dict[str, list[RunTables]],
 ) -> None:
     numbers = plots.load("interior_node_dies").table(simulated["interior_node_dies"])
@@ -345,7 +347,7 @@ def test_answers_at_the_source_are_those_of_the_theory(
     assert central["t_last_ms"].diff().dropna().to_list() == pytest.approx(steps, rel=0.3)
 
 
-def test_the_sleeper_is_whom_the_timeline_names_and_who_hears_nothing_counts_as_zero(
+def test_the_sleeper_comes_from_the_timeline_and_a_host_without_deliveries_counts_as_zero(
     simulated: dict[str, list[RunTables]],
 ) -> None:
     (one,) = simulated["perturbed_member"]
@@ -410,7 +412,7 @@ def test_deliveries_of_pbcast_lie_beside_the_exact_distribution(
         assert text in words
 
 
-def test_the_load_of_a_buffer_is_the_rate_over_what_packets_carry(
+def test_buffer_load_is_the_multicast_rate_over_the_packet_capacity(
     simulated: dict[str, list[RunTables]],
 ) -> None:
     """40 multicasts a second in rounds of 0.25 s are 10 a round, for 2 packets of 10 or of 3."""

@@ -77,7 +77,7 @@ def test_the_comparison_has_a_line_for_each_way_to_mend_a_tree() -> None:
     assert {cell.options["repair"] for cell in trees} == {"ack", "nak"}
 
 
-def test_the_comparison_says_what_is_not_alike_of_the_protocols_it_shows(shown: RunTables) -> None:
+def test_the_comparison_notes_differences_only_of_the_protocols_shown(shown: RunTables) -> None:
     words = " ".join(map(words_of, figures_of([shown]).values()))
     assert "SRM's session messages share 64 kbit/s" in words
     assert "paced" not in words and "RMTP" not in words and "In order" not in words

@@ -29,7 +29,7 @@ def cell(*settings):
     return found
 
 
-def test_a_machine_that_is_on_time_is_asked_for_more_up_to_what_the_experiment_allows():
+def test_a_punctual_machine_gets_more_load_up_to_the_experiments_limit():
     pace = LoadController()
     asked = []
     for _ in range(4):

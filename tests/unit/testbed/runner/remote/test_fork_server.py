@@ -77,7 +77,7 @@ def closed():
         fork_server._idle.pop().close()
 
 
-def test_one_starter_serves_job_after_job_whatever_becomes_of_them(tmp_path):
+def test_one_fork_server_outlives_killed_and_failed_jobs(tmp_path):
     first = parent(tmp_path)
     assert said(tmp_path, "os.kill(os.getpid(), signal.SIGKILL)") == (-signal.SIGKILL, "")
     status, log = said(tmp_path, "1 / 0")

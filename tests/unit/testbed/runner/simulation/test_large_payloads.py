@@ -52,7 +52,7 @@ def test_large_messages_are_compared_in_milliseconds_and_bytes(tmp_path: Path) -
         ("concurrent=2", "share the rates on hosts, but not in the simulator"),
     ],
 )
-def test_what_would_surprise_is_said_before_the_run(setting: str, words: str) -> None:
+def test_surprising_settings_give_a_notice_before_the_run(setting: str, words: str) -> None:
     with pytest.warns(Notice, match=words):
         experiment.load("wide_area", settings=["nodes=100", setting])
 

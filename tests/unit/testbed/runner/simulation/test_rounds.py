@@ -95,7 +95,7 @@ def test_the_same_seed_gives_the_same_runs(tmp_path: Path) -> None:
         ("round", (), ["unknown engine 'round'", "did you mean rounds"]),
     ],
 )
-def test_what_is_not_modelled_is_refused(
+def test_settings_that_the_engine_does_not_model_are_refused(
     engine: str, settings: tuple[str, ...], words: list[str], tmp_path: Path
 ) -> None:
     loaded = experiment.load(

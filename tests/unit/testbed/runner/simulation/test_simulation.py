@@ -194,7 +194,7 @@ class Talker(Protocol):
 '''
 
 
-def test_what_is_sent_while_a_protocol_warms_up_counts_for_no_multicast(tmp_path: Path) -> None:
+def test_warm_up_traffic_counts_for_no_multicast(tmp_path: Path) -> None:
     file = tmp_path / "talker.py"
     file.write_text(TALKER.format(warm_up=2.0))
     stream = ("kind=stream", "messages=2", "interval_s=1.0", "horizon_rounds=4", "loss_ratio=0.0")

@@ -79,7 +79,7 @@ def test_the_order_is_shuffled_and_the_answers_do_not_depend_on_it(tmp_path: Pat
     assert without_places(one) == without_places(two)
 
 
-def test_what_is_whole_is_not_done_again(tmp_path: Path) -> None:
+def test_a_resumed_sweep_skips_its_finished_trials(tmp_path: Path) -> None:
     first = swept(tmp_path)
     gone = first.folder / first.rows[2]["run_dir"]
     run_directory.discard(gone)

@@ -56,7 +56,9 @@ def interrupted(tmp_path: Path, ran: list[str], monkeypatch: pytest.MonkeyPatch)
     return tmp_path
 
 
-def test_what_is_whole_is_not_run_again(interrupted: Path, ran: list[str]) -> None:
+def test_a_resumed_validation_skips_its_finished_experiments(
+    interrupted: Path, ran: list[str]
+) -> None:
     outcome = judged(interrupted, resume=True)
     assert ran == ["latency", "core_load"]
     assert outcome.seed == 5
@@ -196,7 +198,7 @@ def whole(folder: Path) -> Path:
     return folder
 
 
-def test_wherever_a_validation_is_killed_it_redoes_what_was_under_way_and_no_more(
+def test_a_validation_killed_at_any_point_repeats_only_the_unfinished_step(
     tmp_path: Path, ran: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Killed after each operation on a file, and gone on with from what is there then."""
@@ -276,7 +278,7 @@ def test_the_ledger_is_lines_of_json(interrupted: Path) -> None:
     assert line["experiment"] == "latency"
 
 
-def test_a_resumed_validation_says_what_an_earlier_version_ran_twice(
+def test_a_resumed_validation_notes_experiments_that_an_earlier_version_ran_twice(
     tmp_path: Path, ran: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with monkeypatch.context() as patch:

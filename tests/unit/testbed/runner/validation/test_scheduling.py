@@ -66,7 +66,7 @@ def judged(folder: Path, **more: Any) -> Outcome:
     return validate(["C1", "C11"], folder=folder, variant="quick", seed=5, **given)
 
 
-def test_two_processors_find_what_one_finds(
+def test_one_and_two_processors_give_the_same_verdicts(
     tmp_path: Path, hosts: Hosts, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     both = multiprocessing.Barrier(2, timeout=PATIENCE_S)

@@ -49,7 +49,7 @@ def judged(folder: Path, seed: int = 3) -> Outcome:
     )
 
 
-def test_a_validation_by_the_engines_lists_what_was_drawn(tmp_path: Path) -> None:
+def test_the_manifest_lists_the_engines_that_were_sampled(tmp_path: Path) -> None:
     outcome = judged(tmp_path)
     manifest = json.loads((outcome.run_dir / "manifest.json").read_text())
     assert {row["engine"] for row in manifest["engines"]} == {"counts", "srm_star"}
@@ -66,7 +66,7 @@ def test_the_same_seed_gives_the_same_numbers(tmp_path: Path) -> None:
 
 @pytest.mark.long
 @pytest.mark.usefixtures("no_plots")
-def test_claims_judged_in_processes_of_their_own_find_what_they_find_in_one(
+def test_claims_get_the_same_verdicts_in_separate_processes_as_in_one(
     tmp_path: Path,
 ) -> None:
     first_look = dict.fromkeys(claims.families().values(), spending(_plans.TWICE, 0.05, EARLY)[0])
@@ -83,7 +83,7 @@ def test_claims_judged_in_processes_of_their_own_find_what_they_find_in_one(
     assert together and together == {key: apart[key] for key in together}
 
 
-def test_what_only_a_longer_validation_runs_is_no_failure_of_a_short_one() -> None:
+def test_parts_left_to_a_longer_validation_are_marked_not_run() -> None:
     (row,) = claims.judge(["C11"], [], left_out=["core_load"])
     assert row.verdict == NOT_RUN
     assert "take longer" in row.reasons[0]
@@ -108,7 +108,7 @@ def test_a_claim_sees_the_runs_of_its_own_experiments_alone() -> None:
         assert {row.runs for row in rows if row.verdict != NOT_RUN} == {5 * 40}
 
 
-def test_progress_is_told_what_was_expected(tmp_path: Path) -> None:
+def test_progress_completes_exactly_the_expected_work(tmp_path: Path) -> None:
     counted = Counted()
     validate(["C4", "C16"], folder=tmp_path, progress=counted, variant="quick", seed=1)
     assert counted.done == counted.expected > 0
@@ -116,7 +116,7 @@ def test_progress_is_told_what_was_expected(tmp_path: Path) -> None:
 
 @pytest.mark.long
 @pytest.mark.usefixtures("no_plots")
-def test_without_hosts_simulations_judge_what_they_can(tmp_path: Path) -> None:
+def test_without_hosts_claims_are_verified_by_simulation_only(tmp_path: Path) -> None:
     outcome = validate(
         ["C1"],
         folder=tmp_path,
@@ -191,7 +191,9 @@ def test_a_claim_finds_the_same_without_the_other_protocols(
 
 @pytest.mark.long
 @pytest.mark.usefixtures("no_plots")
-def test_what_chance_left_open_runs_a_second_time(tmp_path: Path, ran: list[str]) -> None:
+def test_an_experiment_left_open_by_chance_runs_again_with_new_seeds(
+    tmp_path: Path, ran: list[str]
+) -> None:
     """Too few rounds for a load within 3% of the formula."""
     settings = ("nodes=16,24,32,48,64", "rounds=4", "clock=real")
     outcome = validate(

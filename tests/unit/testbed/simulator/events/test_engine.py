@@ -153,7 +153,7 @@ def test_a_message_takes_the_delay_of_its_path() -> None:
     ]
 
 
-def test_what_arrives_after_the_end_is_not_heard() -> None:
+def test_a_message_is_not_received_before_the_simulation_reaches_its_arrival() -> None:
     simulation = simulate({(0, "round"): [Send(3, Word(0, 1))]}, 1.01, network(delay_ms=20.0))
     assert events(simulation, Event.receive) == []
     simulation.advance(2 * SECOND)
@@ -204,7 +204,7 @@ def test_nothing_is_heard_while_the_radio_is_off() -> None:
         (Send(0, Word(1, -1)), "keep within the field"),
     ],
 )
-def test_what_cannot_be_done_ends_the_run_at_that_node_only(action: Action, words: str) -> None:
+def test_an_invalid_action_ends_the_run_at_that_node_only(action: Action, words: str) -> None:
     simulation = simulate({(1, "round"): [action]}, 2.5)
     assert len(simulation.failures) == 1
     assert simulation.failures[0].startswith("the agent of h2 failed: ")

@@ -53,11 +53,11 @@ def test_a_router_loses_a_multicast_for_all_behind_an_output_and_each_output_by_
         assert nodes == {1, 2} | behind
 
 
-def test_the_own_subnet_hears_a_multicast_whatever_its_router_loses() -> None:
+def test_a_multicast_reaches_its_own_subnet_despite_router_loss() -> None:
     assert heard(at_router("r1", 1.0), Send("all", Word(0, 1))) == [{1, 2}] * ROUNDS
 
 
-def test_a_router_loses_what_one_of_its_hosts_sends_to_another() -> None:
+def test_router_loss_applies_to_unicasts_between_its_own_hosts() -> None:
     assert heard(at_router("r1", 1.0), Send(1, Word(0, 1))) == [set()] * ROUNDS
     assert heard(at_router("r2", 1.0), Send(1, Word(0, 1))) == [{1}] * ROUNDS
 

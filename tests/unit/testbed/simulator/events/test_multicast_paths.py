@@ -77,7 +77,7 @@ def test_a_switched_subnet_hears_it_without_a_router() -> None:
     assert reached == [(1, 0)] and not paths.crossings
 
 
-def test_what_a_link_loses_is_lost_for_all_behind_it() -> None:
+def test_a_multicast_lost_on_a_link_is_lost_for_all_hosts_behind_it() -> None:
     network = Network(two_subnets.build(hosts=8, link_loss_ratio=0.3))
     tree = Paths(network, 1).tree(0, ALL)
     far = [sum(node >= 4 for node, _ in tree.carry(0, KIND, 100, None)) for _ in range(SENT)]

@@ -97,14 +97,14 @@ def test_a_crashed_node_hears_and_does_nothing() -> None:
     assert records(simulation, Event.drop) == []
 
 
-def test_what_was_under_way_when_its_sender_crashed_arrives() -> None:
+def test_a_message_in_flight_arrives_after_its_sender_crashes() -> None:
     simulation = make(chatter({(0, "round"): [Send(1, Word(0, 1))]}), lan(delay_ms=500))
     simulation.at(1_200_000_000, lambda: simulation.crash(0))
     simulation.advance(4 * SECOND)
     assert [call[1] for call in calls(simulation, 1) if call[0] == "message"] == [1.5]
 
 
-def test_a_restarted_node_begins_anew_with_what_it_stored() -> None:
+def test_a_restarted_node_starts_with_its_stored_state() -> None:
     answers: dict[tuple[NodeId, str], list[Action]] = {
         (1, "multicast"): [Store("a", b"1"), Store("b", b"2"), Store("a", b"3")],
         (1, "start"): [SetTimer("t", 2.75)],
@@ -148,7 +148,7 @@ def test_a_paused_node_makes_up_for_its_wake_ups_before_its_messages() -> None:
     assert late == [("round", 3.5), ("t", 3.5), ("round", 3.5), *[("message", 3.5)] * 2]
 
 
-def test_what_is_sent_to_a_node_that_crashes_while_it_is_paused_is_gone() -> None:
+def test_messages_queued_for_a_paused_node_are_lost_when_it_crashes() -> None:
     simulation = make(chatter({(0, "round"): [Send(1, Word(0, 1))]}))
     simulation.pause(1)
     simulation.advance(3 * SECOND // 2)
@@ -158,7 +158,7 @@ def test_what_is_sent_to_a_node_that_crashes_while_it_is_paused_is_gone() -> Non
     assert calls(simulation, 1) == [("start", 1.5)]
 
 
-def test_a_stepped_clock_is_what_the_protocol_sees_and_asks_by() -> None:
+def test_a_clock_step_shifts_the_protocols_time_and_timers() -> None:
     def script(me: NodeId, call: str, now: float) -> Actions:
         return [SetTimer("t", now + 0.25)] if call == "round" else ()
 
@@ -190,7 +190,7 @@ def test_a_clock_that_is_stepped_stays_so_for_the_next_life() -> None:
     assert [each[:2] for each in calls(simulation, 1)] == [("start", 8.5), ("round", 9.0)]
 
 
-def test_what_is_done_at_a_time_comes_before_all_else_of_that_instant() -> None:
+def test_a_scheduled_callback_runs_before_other_events_of_its_instant() -> None:
     simulation = make(silent)
     order: list[Any] = []
     simulation.at(SECOND, lambda: order.append((simulation.now_ns, len(calls(simulation, 0)))))
@@ -242,7 +242,7 @@ def test_a_node_that_is_not_coming_back_is_not_waited_for() -> None:
 
 
 @pytest.mark.parametrize("what", ["crash", "pause"])
-def test_what_cannot_befall_a_node_says_so(what: str) -> None:
+def test_a_fault_that_does_not_fit_the_state_of_a_node_is_refused(what: str) -> None:
     simulation = make(silent)
     with pytest.raises(TestbedError, match="node 1 is up"):
         simulation.restart(1)

@@ -8,7 +8,7 @@ from testbed.simulator.events.trace_recorder import DELIVER, NOTHING, EventField
 from tests.scripted import Word
 
 
-def test_a_record_holds_what_happened_and_what_it_was_about() -> None:
+def test_a_record_holds_the_event_and_the_fields_of_its_message() -> None:
     recorder = Recorder(run=9)
     word = Word(3, 4, hop=5, round=6, body=b"1234")
     recorder.flat.extend((10, 1, int(Event.send), 2, 0, word))

@@ -43,7 +43,7 @@ def test_a_dead_receiver_hears_nothing() -> None:
     assert set(carry(lan(Impairment(loss_ratio=1.0)), 0, 1, times=100)) == {LOST}
 
 
-def test_what_is_lost_on_its_way_up_does_not_cross_the_core() -> None:
+def test_a_packet_lost_on_the_uplink_does_not_cross_the_core() -> None:
     network = Network(two_subnets.build(hosts=4, link_loss_ratio=0.5))
     paths = Paths(network, 1)
     path = paths[1]
@@ -146,7 +146,7 @@ def test_copies_meet_the_later_links_each_by_itself() -> None:
     assert paths.crossings["r1", "r2"].packets == {0x90: 2 * SENT}
 
 
-def test_what_is_corrupted_crosses_the_core_and_does_not_arrive() -> None:
+def test_a_corrupted_packet_crosses_the_core_but_does_not_arrive() -> None:
     network = Network(two_subnets.build(hosts=2, core_up="corrupt_ratio=0.25"))
     paths = Paths(network, 1)
     path = paths[1]

@@ -41,6 +41,6 @@ def test_the_same_arguments_give_the_same_requests() -> None:
     assert (one.sent == other.sent).all()
 
 
-def test_what_is_out_of_domain_is_refused() -> None:
+def test_a_group_of_one_is_refused() -> None:
     with pytest.raises(ValueError, match="group = 1"):
         sample(1, group=1, c2=2.0)

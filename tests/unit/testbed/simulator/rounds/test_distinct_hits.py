@@ -9,9 +9,7 @@ from testbed.simulator.rounds.distinct_hits import distinct_hits, missed
 
 
 @pytest.mark.parametrize(("others", "marked", "fan_out"), [(5, 2, 3), (4, 4, 2), (4, 0, 2)])
-def test_hits_are_what_every_choice_of_targets_gives(
-    others: int, marked: int, fan_out: int
-) -> None:
+def test_distinct_hits_match_exhaustive_enumeration(others: int, marked: int, fan_out: int) -> None:
     success = 0.7
     expected = np.zeros(fan_out + 1)
     choices = list(combinations(range(others), fan_out))

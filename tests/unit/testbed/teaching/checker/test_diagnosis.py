@@ -109,7 +109,7 @@ def test_a_strange_message_that_names_the_next_multicast_of_a_node_is_no_fault(
 # The command
 
 
-def test_check_finds_a_host_that_nobody_chooses_without_being_told_what_to_look_for(
+def test_check_finds_a_host_that_is_never_chosen_without_an_assignment(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     task(tmp_path, "push", wrong("targets"))
@@ -130,7 +130,7 @@ def test_check_compares_a_file_with_the_assignment_that_it_names(
 
 
 @pytest.mark.long
-def test_check_shows_what_a_protocol_prints_and_runs_no_code_that_opens_files(
+def test_check_shows_printed_output_and_runs_no_code_that_opens_files(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     file = tmp_path / "mine.py"

@@ -52,7 +52,7 @@ def test_a_kept_promise_is_not(text: str) -> None:
     assert violations(history(SENT + text), fifo=True, reliable=True) == []
 
 
-def test_order_and_delivery_are_asked_of_those_who_promise_them() -> None:
+def test_order_and_reliability_are_checked_only_if_promised() -> None:
     late = history(SENT + "1:deliver:3 1:deliver:1")
     assert violations(late, fifo=False, reliable=False) == []
     assert "after number 3" in violations(late, fifo=True, reliable=False)[0]

@@ -84,13 +84,13 @@ def test_a_run_is_that_of_the_command_with_the_same_seed(protocol: str, tmp_path
         ("implementations", {"loss": 0}, 0, 0),
     ],
 )
-def test_what_the_reader_guesses_is_as_the_lecture_says(
+def test_answers_to_the_readers_guesses_lie_in_the_lectures_ranges(
     chapter: str, values: dict[str, float], least: float, most: float
 ) -> None:
     assert least <= asked(chapter, **values)["value"] <= most
 
 
-def test_every_chapter_has_what_the_page_shows() -> None:
+def test_every_chapter_has_a_guess_a_text_a_finding_and_steps() -> None:
     for chapter in chapters.CHAPTERS:
         assert chapter.guess and chapter.text and chapter.found and chapter.steps, chapter.name
 

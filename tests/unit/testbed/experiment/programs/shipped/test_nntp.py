@@ -105,7 +105,9 @@ def test_an_article_gets_to_every_server_once(tmp_path: Path, capsys: Any, blind
         ("POST", "440"),
     ],
 )
-def test_what_a_command_is_answered(tmp_path: Path, line: str | bytes, answer: str) -> None:
+def test_each_command_gets_its_reply_and_the_connection_stays_open(
+    tmp_path: Path, line: str | bytes, answer: str
+) -> None:
     async def test(server: nntp.Server, port: int) -> None:
         caller = await call(port)
         assert (await caller.ask(line)).startswith(answer)
