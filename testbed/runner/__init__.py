@@ -6,12 +6,16 @@ store them by `_saving`. Then `_finish` judges and plots them, and adds the `_no
 `validation/` runs the experiments that claims need, `sweep/` runs one experiment at many points,
 and `remote/` sends experiments to other machines.
 
-`tasks` is what the command and the Python functions call.
-`preflight` tries users' protocols before a long run. `background` does a task on a second
-processor and `_process_pool` many tasks on all, each in a forked process. The workers of
-`_work_queue` take task after task, and report while they work.
-`fast_imports` loads the large libraries, and `_plugin_exit` makes an error of `sys.exit`.
+`tasks` is what the command and the Python functions call. `_seeded_loading` chooses the seed and
+loads the experiment. Before the runs, `_claim_checks` checks that they can decide the user's
+claims, and `preflight` tries users' protocols. `_message_types` numbers messages for the tables.
 
-`_stored_result` compares a repeat or an extension with the manifest. It also chooses between a
-user's original files and a working copy, which `_stored_files` provides.
+`background` runs one task on a second processor, and `_process_pool` runs many tasks, each in a
+forked process. The workers of `_work_queue` take task after task, and report while they work.
+`fast_imports` loads the large libraries. `_plugin_exit` turns a plug-in's `sys.exit` into an error,
+and `_lost_interrupts` keeps Ctrl-C from being lost in a finalizer.
+
+`_repetition` stores what reproduces a result, and `_extension` plans the runs of `--extend`.
+`_stored_result` compares a repeat or an extension with the manifest, and `_network_changes` words
+the differences of their networks. `_stored_files` finds the user's files or makes a working copy.
 """
