@@ -28,9 +28,13 @@ class Place(Enum):
 
 
 class Caveat(str):
+    """A sentence with its subjects and its place. It compares and hashes as its text. Any string
+    operation returns a plain `str`, which loses both."""
+
     about: tuple[str, ...]
     """Metrics, kinds of measure or other subjects. The first that a table has gets the footnote."""
     otherwise: Place
+    """Where the sentence goes if the table has none of these subjects."""
 
     def __new__(cls, text: str, *about: str, otherwise: Place = Place.DETAILS) -> Self:
         caveat = super().__new__(cls, text)
