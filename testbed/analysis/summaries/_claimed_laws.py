@@ -114,9 +114,7 @@ def _judge_series(
     means = {row["nodes"]: replace(figure, factor=1.0).mean(row).estimate for row in rows}
     growth, obstacle = Growth(means), next(_find_obstacles(cells), None)
     decision = _laws.Decision(_laws.OPEN) if obstacle else _laws.judge(means, law)
-    slowest = _laws.find_slowest(means) if decision.word == _laws.REFUTED else ""
     doubts = _obstacles.list_doubts(cells)
-    ends = [figure.mean(row).value for row in (rows[0], rows[-1])]
     has_misses = traits(metric).kind == "time" and any(figures.hosts("missed", r) for r in rows)
     finding = Finding(
         claim=BOUND,
@@ -131,26 +129,51 @@ def _judge_series(
         p_refute=decision.p if decision.word == _laws.REFUTED else 1.0,
         blocks=(obstacle.reason,) if obstacle else (),
         doubts=tuple(doubts),
-        refutation=f"{slowest} holds" if slowest and not doubts else "no law is shown to hold",
+        refutation=_describe_refutation(means, decision, doubts),
         notes=("missed hosts are left out",) if has_misses and not obstacle else (),
         runs=sum(row["runs"] for row in rows),
         voided=sum(row["voided"] for row in rows),
         evidence=entries[0]["evidence"],
         clock=entries[0]["clock"],
-        shown=" to ".join(map(_format_mean, ends)) if math.isfinite(sum(ends)) else "",
+        shown=_format_end_means(figure, rows),
         curves=() if obstacle else _make_law_curves(means, law, metric, name),
         details=tuple(_obstacles.describe_cell(cell, name) for cell in cells),
     )
     [verdict] = decide([finding], {})
     if verdict.verdict != INCONCLUSIVE:
         return verdict
-    if obstacle:
-        reasons, change = [obstacle.reason], obstacle.change
-    elif doubts:
-        reasons, change = [*finding.doubts], _obstacles.join_remedies(cells)
-    else:
-        reasons, change = [decision.reason], _choose_more_runs_or_size(rows, means, law, decision)
+    reasons, change = _explain_open_law(cells, means, decision, obstacle, doubts)
     return replace(verdict, reasons=tuple(reasons), remedy=advise(change, rows) if change else "")
+
+
+def _describe_refutation(
+    means: _laws.Means, decision: _laws.Decision, doubts: Sequence[str]
+) -> str:
+    """Names the slowest law that holds in place of a refuted one, or says that none is shown to."""
+    slowest = _laws.find_slowest(means) if decision.word == _laws.REFUTED else ""
+    return f"{slowest} holds" if slowest and not doubts else "no law is shown to hold"
+
+
+def _format_end_means(figure: figures.Figure, rows: Sequence[Row]) -> str:
+    """Formats the means of the first and the last row; "" unless both are finite."""
+    ends = [figure.mean(row).value for row in (rows[0], rows[-1])]
+    return " to ".join(map(_format_mean, ends)) if math.isfinite(sum(ends)) else ""
+
+
+def _explain_open_law(
+    cells: Sequence[Evidence],
+    means: _laws.Means,
+    decision: _laws.Decision,
+    obstacle: Obstacle | None,
+    doubts: Sequence[str],
+) -> tuple[Sequence[str], Change | None]:
+    """Returns the reasons why a law is undecided, and the change that may decide it."""
+    if obstacle:
+        return [obstacle.reason], obstacle.change
+    if doubts:
+        return doubts, _obstacles.join_remedies(cells)
+    rows, law = [cell.row for cell in cells], cells[0].entry["law"]
+    return [decision.reason], _choose_more_runs_or_size(rows, means, law, decision)
 
 
 def _format_mean(value: float) -> str:

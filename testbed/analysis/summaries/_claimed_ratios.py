@@ -220,12 +220,10 @@ def _judge_protocol(pairs: Sequence[_Pair], among: int, kind: str) -> tuple[Verd
     first, bound = pairs[0].cells[0], Bound(**cells[0].entry["claim"])
     [(_, factor)] = list_limits(bound)
     test = _ratios.join_tests([pair.test for pair in pairs], among)
-    held = [pair for pair in pairs if _ratios.join_tests([pair.test], among).p_support <= ALPHA]
-    refuting = [pair for pair in pairs if _ratios.join_tests([pair.test], among).p_refute <= ALPHA]
-    failing = refuting or [pair for pair in pairs if pair not in held]
+    held, refuting, failing = _split_pairs(pairs, among)
     obstacle = next((pair.obstacle for pair in failing if pair.obstacle), None)
     sign = 1 if bound.most is not None else -1
-    worst = max(failing or pairs, key=lambda pair: sign * pair.ratio.value if pair.ratio else 0)
+    worst = _find_worst_pair(failing or pairs, sign)
     name = " ".join(filter(None, [first.row["protocol"], kind]))
     sizes = sorted({pair.cells[0].row["nodes"] for pair in pairs})
     finding = Finding(
@@ -260,13 +258,33 @@ def _judge_protocol(pairs: Sequence[_Pair], among: int, kind: str) -> tuple[Verd
     if failing and not (refuting or change):
         reasons.insert(0, "that is at the limit, so claim a looser factor")
     if failing or len(pairs) == 1:
-        value, *ends = _format_ratios([worst.ratio.value, low, high], factor)
-        shown = f"×{value} [{', '.join(ends)}] {worst.where}".strip()
-        shown = shown if math.isfinite(low) else f"the baseline has 0 {worst.where}".strip()
+        shown = _describe_ratio(worst.ratio.value, Interval(low, high), factor, worst.where)
     else:
         shown = _describe_range(pairs, factor, sizes)
     verdict = replace(verdict, low=low, high=high, level=level, shown=shown, more_runs=0)
     return replace(verdict, reasons=tuple(reasons), refutation=shown if refuting else ""), change
+
+
+def _split_pairs(
+    pairs: Sequence[_Pair], among: int
+) -> tuple[list[_Pair], list[_Pair], list[_Pair]]:
+    """Returns the pairs that support the claim, those that refute it, and the failing ones. These
+    are the refuting pairs, or without any, all that do not support it."""
+    held = [pair for pair in pairs if _ratios.join_tests([pair.test], among).p_support <= ALPHA]
+    refuting = [pair for pair in pairs if _ratios.join_tests([pair.test], among).p_refute <= ALPHA]
+    return held, refuting, refuting or [pair for pair in pairs if pair not in held]
+
+
+def _find_worst_pair(pairs: Sequence[_Pair], sign: int) -> _Pair:
+    """Returns the pair with the highest ratio, or with the lowest if `sign` is -1. A pair without a
+    ratio counts as 0."""
+    return max(pairs, key=lambda pair: sign * pair.ratio.value if pair.ratio else 0)
+
+
+def _describe_ratio(ratio: float, interval: Interval, limit: float, where: str) -> str:
+    value, *ends = _format_ratios([ratio, *interval], limit)
+    text = f"×{value} [{', '.join(ends)}]" if math.isfinite(interval.low) else "the baseline has 0"
+    return f"{text} {where}".strip()
 
 
 def _choose_more_runs(pairs: Sequence[_Pair], factor: float) -> Change | None:
