@@ -68,9 +68,6 @@ def rows(tables: RunTables) -> list[Row]:
 def _compute_rows(tables: RunTables) -> list[Row]:
     per_run = metrics.per_run(tables)
     per_batch = metrics.per_batch(tables)
-    metrics_by_level: dict[str, list[str]] = {"run": [], "batch": []}
-    for name in metrics.names():
-        metrics_by_level[metrics.load(name).OF].append(name)
     summaries = []
     manifest_cells = {
         cell["index"]: cell for cell in tables.manifest.get("experiment", {}).get("cells", ())
@@ -85,34 +82,9 @@ def _compute_rows(tables: RunTables) -> list[Row]:
     for cell, runs in per_run.groupby("cell"):
         valid_runs = runs[~runs["voided"].astype(bool)]
         batches = per_batch[(per_batch["cell"] == cell) & ~per_batch["voided"].astype(bool)]
-        parameters = {
-            name: _to_json_value(runs[name].iloc[0]) for name in (*CELL, "subnets", "round_s")
-        }
-        row: dict[str, Any] = {
-            "cell": int(str(cell)),
-            **parameters,
-            "options": json.loads(parameters["options"]),
-            "parameters": dict(manifest_cells.get(cell, {}).get("parameters", {})),
-            "runs": len(runs),
-            "voided": int(runs["voided"].sum()),
-        }
-        if isinstance(row["fan_out"], float):
-            # The column has floats if another protocol lacks the option.
-            row["fan_out"] = (
-                manifest_cells.get(cell, {}).get("options", row).get("fan_out", row["fan_out"])
-            )
-        if loss := path_loss(manifest_cells.get(row["cell"], {})):
-            row["path_loss"] = loss
+        row = _start_row(int(str(cell)), runs, manifest_cells.get(cell, {}))
         conditions = cell_conditions.of(tables)[row["cell"]]
-        row["clock"] = conditions.run.clock
-        row["settings"] = conditions.effective_settings
-        if conditions.has_default_warm_up:
-            row["has_default_warm_up"] = True
-        row["given_round_s"] = conditions.run.round_s
-        row["has_period"] = bool(conditions.rounds_s)
-        row["fault_kinds"] = [*dict.fromkeys(fault.kind for fault in conditions.faults)]
-        row["fault_settings"] = conditions.fault_settings
-        row["other_losses"] = conditions.other_losses
+        _add_conditions(row, conditions)
         for kind, labels in busiest_labels.items():
             if row["cell"] in labels:
                 row[f"busiest_{kind}"] = labels[row["cell"]]
@@ -120,59 +92,16 @@ def _compute_rows(tables: RunTables) -> list[Row]:
             row |= _describe_routers(
                 tables, manifest_cells.get(row["cell"], {}), busiest_routers[row["cell"]]
             )
-        samples = {}
-        for table, level in (
-            (_blank_runs_without_multicast(valid_runs), "run"),
-            (batches, "batch"),
-        ):
-            metric_names = [name for name in metrics_by_level[level] if name in table]
-            # The batches of older results do not name their runs, so each stands alone.
-            unnamed = -1 - np.arange(len(table))
-            run_numbers = np.asarray(table.get("run" if level == "run" else "first_run", unnamed))
-            for name, column in zip(
-                metric_names, table[metric_names].to_numpy(float).T, strict=True
-            ):
-                if len(values := column[~np.isnan(column)]):
-                    draws = _fault_draws.count_shared(tables, run_numbers[~np.isnan(column)])
-                    if level == "batch" and not draws:
-                        values = _independent_runs.samples(tables, table.index, column)
-                    counts = {"n": len(values), "infinite": int(np.isinf(values).sum())}
-                    if draws:
-                        merged = _independent_runs.merge_draws(tables, run_numbers, column)
-                        row[name] = describe(merged) | counts | {"draws": draws}
-                    else:
-                        row[name] = describe(values) | counts
-                    samples[name] = values
-        if "core_crossings_per_round" in row and _core_counts.confirms_crossings(
-            tables, valid_runs, batches
-        ):
-            row["crossings_are_core_load"] = True
-        row |= _widen_load_interval(tables, row)
-        if conditions.run.kind == "saturated" and len(batches):
-            lengths = _independent_runs.measure_run_lengths(tables, batches)
-            row["measured_rounds"] = [min(lengths), max(lengths)]
-            if timer := _independent_runs.find_biasing_timer(tables, row["cell"], batches):
-                row["slow_timer"] = timer
-        if omissions := _independent_runs.omissions(tables, row["cell"], batches):
-            row["interval_omits"] = omissions
+        samples = _add_metrics(row, tables, _blank_runs_without_multicast(valid_runs), "run")
+        samples |= _add_metrics(row, tables, batches, "batch")
+        _add_load_fields(row, tables, valid_runs, batches, conditions)
         if chosen := tables.manifest.get("metrics"):
             row["chosen_metrics"] = [*chosen]
-        mean_waits = waits.loc[valid_runs["run"]].mean()
-        if late := {name: float(x) for name, x in mean_waits.items() if x > 0 and name in row}:
-            row["late_by_polling"] = late
-            row["ask_s"] = program_runs.programs(tables)[row["protocol"]]["ask_s"]
+        _add_polling_delays(row, tables, waits.loc[valid_runs["run"]])
         row["about_load"] = _added_load.is_asked(tables)
         row["load_not_measurable"] = _added_load.reason(tables, row["cell"])
         row["only_detects"] = bool(streams.is_detection_only(tables)[runs["run"]].any())
-        false_conviction_rate = row.get("false_conviction_rate")
-        if false_conviction_rate and row["only_detects"] and row["false_convictions"]["sd"] == 0:
-            # All runs have the same count, so the rates differ only by the runs' lengths. An
-            # interval from these differences would be misleadingly narrow.
-            false_conviction_rate |= {
-                "sd": 0.0,
-                "low": false_conviction_rate["mean"],
-                "high": false_conviction_rate["mean"],
-            }
+        _remove_false_rate_scatter(row)
         for name, values in samples.items():
             row[name] = _intervals.fit_interval(name, row, values, LEVEL)
         row["live"] = "script" in tables.manifest
@@ -184,14 +113,121 @@ def _compute_rows(tables: RunTables) -> list[Row]:
         for entry in _law_evidence.list_laws(tables, row["cell"], forwards_at_once=at_once(row)):
             row.setdefault("laws" if entry["law"] else "comparisons", []).append(entry)
         row["missed_pattern"] = missed_patterns.get(row["cell"])
-        if in_ms(row) and "receive_p99_s" in tables.runs:
-            receive_lag_s = tables.runs["receive_p99_s"][
-                tables.runs["run"].isin(valid_runs["run"])
-            ].mean()
-            if receive_lag_s > 0:
-                row["receive_p99_s"] = float(receive_lag_s)
+        _add_receive_lag(row, tables, valid_runs)
         summaries.append(cast(Row, row))
     return summaries
+
+
+def _start_row(index: int, runs: pd.DataFrame, cell: Mapping[str, Any]) -> dict[str, Any]:
+    """Returns a new row with a cell's parameters and counts of runs. `cell` is its entry in the
+    manifest, or empty."""
+    parameters = {
+        name: _to_json_value(runs[name].iloc[0]) for name in (*CELL, "subnets", "round_s")
+    }
+    row: dict[str, Any] = {
+        "cell": index,
+        **parameters,
+        "options": json.loads(parameters["options"]),
+        "parameters": dict(cell.get("parameters", {})),
+        "runs": len(runs),
+        "voided": int(runs["voided"].sum()),
+    }
+    if isinstance(row["fan_out"], float):
+        # The column has floats if another protocol lacks the option.
+        row["fan_out"] = cell.get("options", row).get("fan_out", row["fan_out"])
+    if loss := path_loss(cell):
+        row["path_loss"] = loss
+    return row
+
+
+def _add_conditions(row: dict[str, Any], conditions: Conditions) -> None:
+    row["clock"] = conditions.run.clock
+    row["settings"] = conditions.effective_settings
+    if conditions.has_default_warm_up:
+        row["has_default_warm_up"] = True
+    row["given_round_s"] = conditions.run.round_s
+    row["has_period"] = bool(conditions.rounds_s)
+    row["fault_kinds"] = [*dict.fromkeys(fault.kind for fault in conditions.faults)]
+    row["fault_settings"] = conditions.fault_settings
+    row["other_losses"] = conditions.other_losses
+
+
+def _add_metrics(
+    row: dict[str, Any], tables: RunTables, table: pd.DataFrame, level: str
+) -> dict[str, estimates.Floats]:
+    """Adds an entry for each metric of this `level`, "run" or "batch", that has values in `table`.
+    Returns the samples of these metrics."""
+    metric_names = [n for n in metrics.names() if level == metrics.load(n).OF and n in table]
+    # The batches of older results do not name their runs, so each stands alone.
+    unnamed = -1 - np.arange(len(table))
+    run_numbers = np.asarray(table.get("run" if level == "run" else "first_run", unnamed))
+    samples = {}
+    for name, column in zip(metric_names, table[metric_names].to_numpy(float).T, strict=True):
+        if len(values := column[~np.isnan(column)]):
+            draws = _fault_draws.count_shared(tables, run_numbers[~np.isnan(column)])
+            if level == "batch" and not draws:
+                values = _independent_runs.samples(tables, table.index, column)
+            counts = {"n": len(values), "infinite": int(np.isinf(values).sum())}
+            if draws:
+                merged = _independent_runs.merge_draws(tables, run_numbers, column)
+                row[name] = describe(merged) | counts | {"draws": draws}
+            else:
+                row[name] = describe(values) | counts
+            samples[name] = values
+    return samples
+
+
+def _add_load_fields(
+    row: dict[str, Any],
+    tables: RunTables,
+    valid_runs: pd.DataFrame,
+    batches: pd.DataFrame,
+    conditions: Conditions,
+) -> None:
+    """Adds the fields that say how the load was measured, and what the intervals leave out."""
+    if "core_crossings_per_round" in row and _core_counts.confirms_crossings(
+        tables, valid_runs, batches
+    ):
+        row["crossings_are_core_load"] = True
+    row |= _widen_load_interval(tables, row)
+    if conditions.run.kind == "saturated" and len(batches):
+        lengths = _independent_runs.measure_run_lengths(tables, batches)
+        row["measured_rounds"] = [min(lengths), max(lengths)]
+        if timer := _independent_runs.find_biasing_timer(tables, row["cell"], batches):
+            row["slow_timer"] = timer
+    if omissions := _independent_runs.omissions(tables, row["cell"], batches):
+        row["interval_omits"] = omissions
+
+
+def _add_polling_delays(row: dict[str, Any], tables: RunTables, waits: pd.DataFrame) -> None:
+    """Adds the mean `waits` of the metrics that polling has made late, and the polling period."""
+    mean_waits = waits.mean()
+    if late := {name: float(x) for name, x in mean_waits.items() if x > 0 and name in row}:
+        row["late_by_polling"] = late
+        row["ask_s"] = program_runs.programs(tables)[row["protocol"]]["ask_s"]
+
+
+def _remove_false_rate_scatter(row: dict[str, Any]) -> None:
+    """Shrinks a detector's interval of `false_conviction_rate` to its mean, if all runs have the
+    same count."""
+    false_conviction_rate = row.get("false_conviction_rate")
+    if false_conviction_rate and row["only_detects"] and row["false_convictions"]["sd"] == 0:
+        # All runs have the same count, so the rates differ only by the runs' lengths. An
+        # interval from these differences would be misleadingly narrow.
+        false_conviction_rate |= {
+            "sd": 0.0,
+            "low": false_conviction_rate["mean"],
+            "high": false_conviction_rate["mean"],
+        }
+
+
+def _add_receive_lag(row: dict[str, Any], tables: RunTables, valid_runs: pd.DataFrame) -> None:
+    if in_ms(row) and "receive_p99_s" in tables.runs:
+        receive_lag_s = tables.runs["receive_p99_s"][
+            tables.runs["run"].isin(valid_runs["run"])
+        ].mean()
+        if receive_lag_s > 0:
+            row["receive_p99_s"] = float(receive_lag_s)
 
 
 def _judge_bounds_by_cell(tables: RunTables) -> dict[int, list[dict[str, Any]]]:
