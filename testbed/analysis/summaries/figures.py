@@ -259,20 +259,25 @@ def of(rows: Sequence[Row]) -> Figures:
     """Returns the topic, time and cost that describe the rows. Rows without a result are
     ignored."""
     rows = [row for row in rows if has_result(row)]
-
-    def find_shared_figure(metrics: Sequence[str]) -> Figure | None:
-        return next((figure(name) for name in metrics if all(name in row for row in rows)), None)
-
     if is_saturated(rows):
         return Figures(_choose_load_topic(rows), None, None)
     topics = (MEMBERS, FLIPS, REPLICAS, STREAM, SINGLE)
-    topic = next((each for each in topics if rows and find_shared_figure([each.metric])), None)
+    topic = next((each for each in topics if rows and _find_shared([each.metric], rows)), None)
     if topic is None:
         return Figures(None, None, None)
+    return Figures(topic, _choose_time(topic, rows), _choose_cost(topic, rows))
+
+
+def _find_shared(metrics: Sequence[str], rows: Sequence[Row]) -> Figure | None:
+    """Returns the figure of the first metric that all rows have."""
+    return next((figure(name) for name in metrics if all(name in row for row in rows)), None)
+
+
+def _choose_time(topic: Topic, rows: Sequence[Row]) -> Figure | None:
     by_rounds = _equal_terms.rounds_distort("seconds_to_all", rows)
     by_seconds = has_programs(rows) and not by_rounds
     times = [name for name in topic.times if by_seconds and name.startswith("seconds")]
-    time, cost = find_shared_figure([*times, *topic.times]), find_shared_figure(topic.costs)
+    time = _find_shared([*times, *topic.times], rows)
     # If all rounds are "auto", their lengths only follow the load of the machine.
     given = {row["nodes"] for row in rows if row.get("given_round_s")}
     periods = {
@@ -280,20 +285,25 @@ def of(rows: Sequence[Row]) -> Figures:
     }
     rounds_differ = len(periods) > len(dict(periods)) and not by_rounds
     if time and rounds_differ and time.metric == "rounds_to_agreement":
-        time = None
+        return None
     if time and time.metric in _IN_MS and (rounds_differ or all(map(in_ms, rows))):
-        time = time if by_rounds else find_shared_figure([_IN_MS[time.metric], time.metric])
+        return time if by_rounds else _find_shared([_IN_MS[time.metric], time.metric], rows)
+    return time
+
+
+def _choose_cost(topic: Topic, rows: Sequence[Row]) -> Figure | None:
+    cost = _find_shared(topic.costs, rows)
     counted = cost and cost.metric in ("traffic", "core_packets_per_multicast")
     # A count would weigh all messages alike. Beside a time in ms, the table has bytes anyway.
     large = counted and any(map(has_large_messages, rows))
     if large or (topic is SINGLE and all(map(in_ms, rows))):
-        cost = find_shared_figure(["sent_bytes"]) or cost
+        cost = _find_shared(["sent_bytes"], rows) or cost
     if cost and cost.metric == "sent_bytes":
         cost = _bytes(rows)
     ends = {UNTIL_LAST if r.get("ends_at_last_delivery") else r.get("cost_until") for r in rows}
     if cost and cost.metric == "traffic" and ends == {"", UNTIL_LAST}:
-        cost = find_shared_figure([_TO_LAST]) or cost
-    return Figures(topic, time, cost)
+        cost = _find_shared([_TO_LAST], rows) or cost
+    return cost
 
 
 def _bytes(rows: Sequence[Row]) -> Figure:

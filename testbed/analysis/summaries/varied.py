@@ -41,27 +41,43 @@ def of(rows: Sequence[Row], swept: Sequence[str] = ()) -> Varied | None:
     named = [pair for pair in zip(labels(rows, swept), rows, strict=True) if has_result(pair[1])]
     if not named:
         return None
+    named = _hold_size_and_loss(named)
+    kept = [row for _, row in named]
+    differ = [key for key in _HELD if len({_row.get_field(row, key) for row in kept}) > 1]
+    loss = _settings.describe_shared_loss(kept, rows)
+    if series := _find_numeric_series(kept, swept, loss):
+        return series
+    if len({name for name, _ in named}) < len(kept) or (differ and len(kept) > 2):
+        return None
+    values = [" ".join(words(key, row) for key in differ) for row in kept]
+    return Varied(kept, [name for name, _ in named], values, loss=loss)
+
+
+def _hold_size_and_loss(named: list[tuple[str, Row]]) -> list[tuple[str, Row]]:
+    """Keeps the rows at the largest shared size if names or losses differ, and at the middle shared
+    loss if names differ."""
     several = len({name for name, _ in named}) > 1
     if several or len({row["loss_ratio"] for _, row in named}) > 1:
         sizes = _find_shared_values(named, "nodes", by="" if several else "loss_ratio")
         named = [pair for pair in named if not sizes or pair[1]["nodes"] == sizes[-1]]
     if several and (losses := _find_shared_values(named, "loss_ratio")):
         named = [pair for pair in named if pair[1]["loss_ratio"] == losses[len(losses) // 2]]
-    kept = [row for _, row in named]
-    differ = [key for key in _HELD if len({_row.get_field(row, key) for row in kept}) > 1]
-    loss = _settings.describe_shared_loss(kept, rows)
-    settings = _settings.find_varied(kept, swept)
+    return named
+
+
+def _find_numeric_series(rows: Sequence[Row], swept: Sequence[str], loss: str) -> Varied | None:
+    """Returns the rows sorted by the one numeric setting that tells them apart; None if there is no
+    such setting."""
+    settings = _settings.find_varied(rows, swept)
     keys = [key for key in _settings.differing(settings) if key not in _settings.paired(settings)]
-    if len(keys) == 1 and all(type(each.get(keys[0])) in (int, float) for each in settings):
-        (key,) = keys
-        pairs = sorted(zip(settings, kept, strict=True), key=lambda pair: pair[0][key])
-        if len({each[key] for each in settings}) == len(kept):
-            values = [words(key, _row.merge(row, each)) for each, row in pairs]
-            return Varied([row for _, row in pairs], names(kept[:1]) * len(kept), values, key, loss)
-    if len({name for name, _ in named}) < len(kept) or (differ and len(kept) > 2):
+    if len(keys) != 1 or not all(type(each.get(keys[0])) in (int, float) for each in settings):
         return None
-    values = [" ".join(words(key, row) for key in differ) for row in kept]
-    return Varied(kept, [name for name, _ in named], values, loss=loss)
+    (key,) = keys
+    pairs = sorted(zip(settings, rows, strict=True), key=lambda pair: pair[0][key])
+    if len({each[key] for each in settings}) != len(rows):
+        return None
+    values = [words(key, _row.merge(row, each)) for each, row in pairs]
+    return Varied([row for _, row in pairs], names(rows[:1]) * len(rows), values, key, loss)
 
 
 def labels(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[str]:
