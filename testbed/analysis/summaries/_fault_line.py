@@ -142,14 +142,21 @@ def _describe_fault(variants: Sequence[_Variant]) -> str:
         for name in DOMAINS
         if getattr(first, name) is not None
     }
+    text = first.record.words.format_map(_fill_blanks(variants, values) | values)
+    if first.reroute_s is not None:
+        text += f", with new routes after {values['reroute_s']} s"
+    return text
+
+
+def _fill_blanks(variants: Sequence[_Variant], values: dict[str, str]) -> dict[str, str]:
+    """Returns the words for the blanks in a fault's sentence. `values` has its formatted
+    numbers."""
+    first = variants[0].fault
     hosts, is_single = _name_targets(variants)
     if first.each_round is not None:
         remaining = "the remaining hosts" if first.nodes == "all" else f"the rest of {hosts}"
         hosts, is_single = f"{values['each_round']} of {remaining}", False
-    length = f"{values['for_s']} s" if first.for_s else ""
-    if first.for_rounds:
-        is_one = all(each.fault.for_rounds == 1 for each in variants)
-        length = f"{values['for_rounds']} {'round' if is_one else 'rounds'}"
+    length = _describe_duration(variants, values)
     at, since = _describe_start(variants, values.get("at_infected", ""))
     router = _join_alternatives(each.fault.router or "" for each in variants)
     link = _join_alternatives(each.fault.link or "" for each in variants)
@@ -158,7 +165,7 @@ def _describe_fault(variants: Sequence[_Variant]) -> str:
         links, is_single = f"the link {link or f'above {router}'}", True
     s = "s" if is_single else ""
     each_time = " each time" if len(variants[0].times) > 1 else ""
-    blanks = {
+    return {
         "hosts": hosts,
         "links": links,
         "packets": f"packets at {router}" if router else f"packets to {hosts}",
@@ -171,10 +178,15 @@ def _describe_fault(variants: Sequence[_Variant]) -> str:
         "period_s": f"{SLOW_PERIOD_S:g}",
         "changes": _describe_weather(variants),
     }
-    text = first.record.words.format_map(blanks | values)
-    if first.reroute_s is not None:
-        text += f", with new routes after {values['reroute_s']} s"
-    return text
+
+
+def _describe_duration(variants: Sequence[_Variant], values: dict[str, str]) -> str:
+    """Returns how long a fault lasts, as in "3 rounds"; "" if it has no duration."""
+    first = variants[0].fault
+    if first.for_rounds:
+        is_one = all(each.fault.for_rounds == 1 for each in variants)
+        return f"{values['for_rounds']} {'round' if is_one else 'rounds'}"
+    return f"{values['for_s']} s" if first.for_s else ""
 
 
 def _describe_start(variants: Sequence[_Variant], infected: str) -> tuple[str, str]:

@@ -118,10 +118,7 @@ def _find_differences(
 ) -> dict[str, list[Any]]:
     """Returns the settings that make variants, with the value of each cell."""
     conditions = [cell.conditions for cell in cells]
-    parameters = {name for each in conditions for name in each.parameters}
-    if len({each.topology for each in conditions}) == 1:  # then these alone may tell cells apart
-        parameters -= {"branches"}
-    parameters -= {*_optional_parameters.find_levels([each.parameters for each in conditions])}
+    parameters = _list_plain_parameters(conditions)
     differing = {}
     for setting, values in cell_conditions.differences(
         conditions, (*_NEVER_NAMED, *beside)
@@ -135,14 +132,32 @@ def _find_differences(
         elif setting.removeprefix("topology.") not in parameters or len({*values} - {None}) > 1:
             # If a topology lacks a parameter, the topologies' names differ already.
             differing[setting] = values
+    differing = _merge_live_fault_fields(differing, conditions)
+    by_cell = [{name: differing[name][at] for name in differing} for at in range(len(cells))]
+    by_cell = _long_values.without_digests(by_cell, [each.parameters for each in conditions])
+    return {name: [own[name] for own in by_cell] for name in differing}
+
+
+def _list_plain_parameters(conditions: Sequence[Conditions]) -> set[str]:
+    """Returns the topology parameters that make no variant merely because some cells lack them."""
+    parameters = {name for each in conditions for name in each.parameters}
+    if len({each.topology for each in conditions}) == 1:  # then these alone may tell cells apart
+        parameters -= {"branches"}
+    parameters -= {*_optional_parameters.find_levels([each.parameters for each in conditions])}
+    return parameters
+
+
+def _merge_live_fault_fields(
+    differing: dict[str, list[Any]], conditions: Sequence[Conditions]
+) -> dict[str, list[Any]]:
+    """Returns the settings with one text `faults` in place of the differing fields of faults, if
+    scripts made all cells. A weather's profile stays."""
     fault_fields = {name for each in conditions for name in each.fault_settings} & differing.keys()
     if fault_fields and all(each.is_live for each in conditions):
         named_fields = {name for name in fault_fields if not name.endswith(" profile")}
         differing = {name: differing[name] for name in differing if name not in named_fields}
         differing["faults"] = [*map(_fault_line.name_live_faults, conditions)]
-    by_cell = [{name: differing[name][at] for name in differing} for at in range(len(cells))]
-    by_cell = _long_values.without_digests(by_cell, [each.parameters for each in conditions])
-    return {name: [own[name] for own in by_cell] for name in differing}
+    return differing
 
 
 def _are_consistent_by_size(setting: str, one: Mapping[Any, Any], other: Mapping[Any, Any]) -> bool:
