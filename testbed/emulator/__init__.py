@@ -3,9 +3,9 @@
 `lab/` makes private namespaces for a command, and `network/` builds routers, hosts and links in
 them. `shaping/` adds loss and delay, and `counters/` counts packets at the routers. `hosts/` runs
 an agent on every host and injects faults, and `programs/` does the same for other programs.
-`live/` has `testbed.Network`, which users control themselves, `shell/` is Mininet's command line,
-and `topology_files` reads users' topologies. `kernel/` has the system calls below all of them, and
-`abilities` finds out which of them work on this machine.
+`shell/` runs scripts that were written for Mininet and reads their networks, and `topology_files`
+reads users' topologies. `kernel/` has the system calls below all of them, and `abilities`
+finds out which of them work on this machine.
 """
 
 from typing import TYPE_CHECKING

@@ -47,7 +47,7 @@ class _Generator:
     def __init__(self, module: Any, get_state: Callable[[], object], seed: int) -> None:
         self._get_state, self._state, self._has_drawn = get_state, get_state(), False
         self.has_own_seed = False
-        set_seed, seeds = self.ignoring(module.seed), random.Random(seed)
+        set_seed, seeds = self.ignore_draws(module.seed), random.Random(seed)
 
         def reseed(*args: Any, **params: Any) -> None:
             _note_clock_seed(*args, *params.values())
@@ -62,23 +62,24 @@ class _Generator:
     def has_drawn(self) -> bool:
         return self._has_drawn or self._get_state() != self._state
 
-    def ignoring(self, function: Callable[..., Any]) -> Callable[..., Any]:
+    def ignore_draws(self, function: Callable[..., Any]) -> Callable[..., Any]:
         """Wraps a function whose changes of the state do not count as draws."""
 
-        def call(*args: Any, **params: Any) -> Any:
+        def call_uncounted(*args: Any, **params: Any) -> Any:
             self._has_drawn = self.has_drawn()
             result = function(*args, **params)
             self._state = self._get_state()
             return result
 
-        return call
+        return call_uncounted
 
 
 _generators: list[_Generator] = []
 
 
 def seed_generators() -> None:
-    """Call it after the last fork, because a fork seeds `random` anew."""
+    """Seeds `random` and NumPy in this process, and starts to watch them for draws. Call it after
+    the last fork, because a fork seeds `random` anew."""
     seed = derive_seed(_PROCESS_SEED, _hooks.reading) if _hooks.seed is None else _hooks.seed
     generator = _Generator(random, random.getstate, derive_seed(seed, "topology", "random"))
     random.seed()
@@ -94,7 +95,7 @@ def seed_generators() -> None:
             module.seed()
         module.bit_generator.randbits = draw_seed  # the entropy of `default_rng()` and its like
 
-    _after_import("numpy.random", seed_numpy)  # to import it for every file would take 0.1 s
+    _call_after_import("numpy.random", seed_numpy)  # to import it for every file would take 0.1 s
 
 
 def _seed_instances(draw_seed: Callable[[int], int]) -> None:
@@ -108,8 +109,8 @@ def _seed_instances(draw_seed: Callable[[int], int]) -> None:
 
 
 def _draw_missing_seed(seeds: random.Random, bits: int) -> int:
-    """The seed of a generator that is made without one. Libraries such as `tempfile` get the
-    system's randomness: their generators make no network random."""
+    """Returns the seed for a generator that is made without one. Libraries such as `tempfile` get
+    the system's randomness: their generators make no network random."""
     for frame, _ in traceback.walk_stack(sys._getframe()):
         module = str(frame.f_globals.get("__name__"))
         if module in (__name__, "random"):
@@ -131,21 +132,22 @@ def _note_clock_seed(*values: object) -> None:
 
 
 def _ignore_draws_of_links(generator: _Generator) -> None:
-    """Links draw MACs and seeds. Only an impaired link draws a seed, which would shift the script's
-    later draws from cell to cell. The network of a script with its own seed rests on that shift."""
+    """Keeps the random draws of links from counting as the script's own. Links draw MACs and seeds.
+    Only an impaired link draws a seed, which would shift the script's later draws from cell to
+    cell. The network of a script with its own seed rests on that shift."""
     from testbed.emulator.network import Network  # it loads Mininet
     from testbed.emulator.network.impaired_links import Cable
 
-    draw_shared_seed = generator.ignoring(Cable.draw_seed)
+    draw_shared_seed = generator.ignore_draws(Cable.draw_seed)
 
     def draw_seed() -> int:
         return draw_shared_seed() if generator.has_own_seed else secrets.randbits(32)
 
-    Network.randMac = staticmethod(generator.ignoring(Network.randMac))
+    Network.randMac = staticmethod(generator.ignore_draws(Network.randMac))
     Cable.draw_seed = staticmethod(draw_seed)  # type: ignore[method-assign]
 
 
-def _after_import(name: str, callback: Callable[[Any], object]) -> None:
+def _call_after_import(name: str, callback: Callable[[Any], object]) -> None:
     def find_spec(wanted: str, folders: Any = None, _target: Any = None) -> Any:
         spec: Any = PathFinder.find_spec(name, folders) if wanted == name else None
         if spec:

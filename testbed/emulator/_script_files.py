@@ -46,28 +46,30 @@ _PYTHON_2 = re.compile(
 """What Python 3 says about a program for Python 2."""
 
 
-def _reading(method: Any) -> Any:
-    def noted(argv: _Argv, *args: Any) -> Any:
+def _track_reads(method: Any) -> Any:
+    """Wraps a method of `list`, so that a call marks the arguments as read."""
+
+    def call_and_mark_read(argv: _Argv, *args: Any) -> Any:
         argv.is_read |= (method, args) != (list.__getitem__, (0,))  # argv[0] is no argument
         return method(argv, *args)
 
-    return noted
+    return call_and_mark_read
 
 
 class _Argv(list[str]):
     """A `sys.argv` that notes its use. The source cannot tell: a main program may not run."""
 
     is_read = False
-    __getitem__ = _reading(list.__getitem__)
-    __iter__ = _reading(list.__iter__)
-    __len__ = _reading(list.__len__)
-    __contains__ = _reading(list.__contains__)
-    copy = _reading(list.copy)
-    pop = _reading(list.pop)
+    __getitem__ = _track_reads(list.__getitem__)
+    __iter__ = _track_reads(list.__iter__)
+    __len__ = _track_reads(list.__len__)
+    __contains__ = _track_reads(list.__contains__)
+    copy = _track_reads(list.copy)
+    pop = _track_reads(list.pop)
 
 
 def has_read_arguments() -> bool:
-    """Whether the file that `execute` runs has looked at its arguments so far."""
+    """Returns whether the file that `execute` runs has looked at its arguments so far."""
     return not isinstance(sys.argv, _Argv) or sys.argv.is_read
 
 
@@ -84,7 +86,7 @@ def execute(path: Path, module: ModuleType, arguments: Sequence[str] = ()) -> di
 
 
 def is_build(found: Any) -> bool:
-    """Whether this is the `build` of a topology."""
+    """Returns whether an object is callable and has the parameters of a topology's `build`."""
     return callable(found) and {*catalog.COMMON} <= inspect.signature(found).parameters.keys()
 
 
@@ -126,18 +128,19 @@ def record_declarations(kind: type, method: str, *names: str) -> None:
     add = getattr(kind, method)
 
     @wraps(add)
-    def recorded(self: Any, *args: Any, **params: Any) -> Any:
+    def add_and_record(self: Any, *args: Any, **params: Any) -> Any:
         nodes = (*args[: len(names)], *map(params.get, names[len(args) :]))
         frames = reversed([*traceback.walk_stack(sys._getframe())])
         calls = [FrameSummary(f.f_code.co_filename, n, "", lookup_line=False) for f, n in frames]
         _declarations.setdefault(frozenset(map(str, nodes)), calls)
         return add(self, *args, **params)
 
-    setattr(kind, method, recorded)
+    setattr(kind, method, add_and_record)
 
 
-def _frames_of(error: BaseException) -> list[FrameSummary]:
-    """The traceback, with the calls that added the node or link at which Mininet has failed."""
+def _list_frames(error: BaseException) -> list[FrameSummary]:
+    """Returns the traceback, with the calls that added the node or link at which Mininet has
+    failed."""
     frames = []
     for frame, line in traceback.walk_tb(error.__traceback__):
         frames.append(FrameSummary(frame.f_code.co_filename, line, "", lookup_line=False))
@@ -147,8 +150,9 @@ def _frames_of(error: BaseException) -> list[FrameSummary]:
 
 
 def describe(error: BaseException, path: Path) -> str:
-    """One line, such as `star.py: line 9: NameError: name 'router' is not defined`."""
-    where, words = place(_frames_of(error), path), str(error)
+    """Returns an error of a user's file as one line, such as `star.py: line 9: NameError: name
+    'router' is not defined`."""
+    where, words = locate_in_script(_list_frames(error), path), str(error)
     if isinstance(error, SyntaxError) and error.filename and error.lineno:
         where, words = f"{Path(error.filename).name}: line {error.lineno}", error.msg
     words = " ".join(words.split())
@@ -158,8 +162,8 @@ def describe(error: BaseException, path: Path) -> str:
     return ": ".join(filter(None, (where, kind, words)))
 
 
-def place(frames: Sequence[FrameSummary], path: Path) -> str:
-    """The innermost line in the file or in its own modules: `star.py: line 9`."""
+def locate_in_script(frames: Sequence[FrameSummary], path: Path) -> str:
+    """Returns the innermost frame in the user's file or its own modules, as `star.py: line 9`."""
     libraries = (*_OUR_FOLDERS, Path(sys.prefix, "bin"), Path(traceback.__file__).parent)
     for frame in reversed(frames):
         file = Path(frame.filename)

@@ -25,13 +25,14 @@ _CHANGES = (
 """Python's audit events for changing a file, and for starting a program, which could change one."""
 
 
-def call(in_lab: Callable[[], _Result], otherwise: Callable[[], _Result]) -> _Result:
-    """Calls a function in a lab. If there can be none, calls the other one in a child process."""
+def call_isolated(in_lab: Callable[[], _Result], otherwise: Callable[[], _Result]) -> _Result:
+    """Returns the result of `in_lab`, called in a lab. If the machine refuses a lab, returns that
+    of `otherwise`, called in a child process."""
     try:
         return lab.call(in_lab)
     except LabRefused:
         pass
-    child = ChildProcess(lambda: _outcome(otherwise))
+    child = ChildProcess(lambda: _call_and_pickle(otherwise))
     try:
         returned, value = pickle.loads(child.answer())
     except NoAnswer:
@@ -45,7 +46,7 @@ def call(in_lab: Callable[[], _Result], otherwise: Callable[[], _Result]) -> _Re
     return cast(_Result, value)
 
 
-def _outcome(function: Callable[[], Any]) -> bytes:
+def _call_and_pickle(function: Callable[[], Any]) -> bytes:
     try:
         return pickle.dumps((True, function()))
     except Exception as error:
@@ -53,13 +54,14 @@ def _outcome(function: Callable[[], Any]) -> bytes:
 
 
 def guard_files() -> None:
-    """For the rest of this process, `open` discards what is written, and Python refuses other
-    changes to files and the start of programs. It also refuses to read a file after a discarded
-    write, because the content would be stale. Compiled libraries are not held back."""
+    """Keeps Python code in this process from changing files. For the rest of this process, `open`
+    discards what is written, and Python refuses other changes to files and the start of programs.
+    It also refuses to read a file after a discarded write, because the content would be stale.
+    Compiled libraries are not held back."""
     plain_open = io.open
     discarded: set[str] = set()
 
-    def discarding(file: Any, mode: str = "r", *args: Any, **params: Any) -> Any:
+    def open_discarding_writes(file: Any, mode: str = "r", *args: Any, **params: Any) -> Any:
         if isinstance(file, int):
             return plain_open(file, mode, *args, **params)
         path = os.path.realpath(os.fsdecode(file))
@@ -73,7 +75,7 @@ def guard_files() -> None:
             )
         return plain_open(file, mode, *args, **params)
 
-    def audit(event: str, args: tuple[Any, ...]) -> None:
+    def refuse_changes(event: str, args: tuple[Any, ...]) -> None:
         writes = event == "open" and args[2] & (os.O_WRONLY | os.O_RDWR | os.O_TRUNC)
         if event in _CHANGES or (writes and args[0] != os.devnull and type(args[0]) is not int):
             raise PermissionError(
@@ -81,5 +83,5 @@ def guard_files() -> None:
                 'namespaces; leave it out, or move it below `if __name__ == "__main__":`'
             )
 
-    builtins.open = io.open = discarding
-    sys.addaudithook(audit)
+    builtins.open = io.open = open_discarding_writes
+    sys.addaudithook(refuse_changes)

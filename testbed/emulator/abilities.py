@@ -35,10 +35,10 @@ class Check:
 
 
 def obstacle() -> str | None:
-    """Why no hosts can be emulated here, with the remedy; None if they can."""
+    """Returns why no hosts can be emulated here, with the remedy; None if they can."""
     if problem := lab.problem():
         return problem
-    missing = [check for check in lab.call(_features) if not check.ok]
+    missing = [check for check in lab.call(_check_required_features) if not check.ok]
     return f"{missing[0].name}: {missing[0].found}; {missing[0].remedy}" if missing else None
 
 
@@ -50,14 +50,14 @@ BY_LOSS, BY_DELAY = "loss", "delay"
 NFTABLES = "sudo apt-get install nftables, or use a kernel with {}".format
 
 
-def _nftables(options: str) -> str:
-    """The remedy if rules are refused that need these options of the kernel."""
+def _suggest_nftables_remedy(options: str) -> str:
+    """Returns the remedy for refused nftables rules that need these kernel options."""
     if nft.problem() or not shutil.which("nft"):
         return NFTABLES(options)
     return f"use nftables 1.0.2 or newer, and a kernel with {options}"
 
 
-def _features() -> list[Check]:
+def _check_required_features() -> list[Check]:
     """Tries the features of the kernel that every run needs. It runs inside a lab."""
     from testbed.emulator.hosts import self_test
 
@@ -68,28 +68,29 @@ def _features() -> list[Check]:
             "nft counters",
             "counts at routers",
             self_test.router_counters,
-            _nftables("CONFIG_NF_TABLES and CONFIG_NF_TABLES_IPV4"),
+            _suggest_nftables_remedy("CONFIG_NF_TABLES and CONFIG_NF_TABLES_IPV4"),
         ),
         (
             "nft at bridges",
             "counts on the way to hosts",
             self_test.bridge_counters,
-            _nftables(
+            _suggest_nftables_remedy(
                 "CONFIG_NF_TABLES_BRIDGE, or with CONFIG_NF_TABLES_NETDEV and "
                 "CONFIG_NETFILTER_EGRESS (Linux 5.16 or newer, in WSL: wsl --update)"
             ),
         ),
     ]
-    return [_tried(*each, cost=NO_HOSTS, needed=True) for each in needed]
+    return [_run_check(*each, cost=NO_HOSTS, needed=True) for each in needed]
 
 
 def of_kernel() -> list[Check]:
-    """Tries all that runs need of the kernel. It runs inside a lab."""
+    """Tries every kernel feature that runs use, and returns a check for each. It runs inside a
+    lab."""
     from testbed.emulator.hosts import self_test
 
     return [
-        *_features(),
-        _tried(
+        *_check_required_features(),
+        _run_check(
             "run",
             "a multicast to a host",
             self_test.run,
@@ -97,23 +98,23 @@ def of_kernel() -> list[Check]:
             cost=NO_HOSTS,
             needed=True,
         ),
-        *_shaping(),
-        _tried(
+        *_check_shaping_backends(),
+        _run_check(
             "faults",
             "partitions, loss for a time",
             self_test.faults,
-            _nftables("CONFIG_NFT_NUMGEN"),
+            _suggest_nftables_remedy("CONFIG_NFT_NUMGEN"),
             cost="experiments with such faults",
         ),
-        _tried(
+        _run_check(
             "IP multicast",
             "srm, rmtp, pbcast",
             self_test.multicast,
-            _nftables("CONFIG_NFT_DUP_IPV4"),
+            _suggest_nftables_remedy("CONFIG_NFT_DUP_IPV4"),
             cost="these protocols on hosts",
         ),
         *(
-            _tried(
+            _run_check(
                 f"sch_{kind}",
                 "TCLink bandwidth",
                 partial(self_test.program, f"tc qdisc replace dev lo root {options}"),
@@ -128,8 +129,8 @@ def of_kernel() -> list[Check]:
     ]
 
 
-def _shaping() -> list[Check]:
-    """The shaping backends that work here."""
+def _check_shaping_backends() -> list[Check]:
+    """Returns checks for loss, delay, netem and nfqueue, by the backends that work here."""
     from testbed.emulator.shaping import backend_choice
 
     problems = {}
@@ -138,7 +139,9 @@ def _shaping() -> list[Check]:
         problems[backend.name] = problem and f"{backend.name}: {problem}"
     delaying = [backend.name for backend in backend_choice.BACKENDS if "delay_ms" in backend.can]
 
-    def by(name: str, purpose: str, backends: Sequence[str], remedy: str, cost: str) -> Check:
+    def make_check(
+        name: str, purpose: str, backends: Sequence[str], remedy: str, cost: str
+    ) -> Check:
         able = [each for each in backends if not problems[each]]
         detail = f"by {' or '.join(able)}"
         if not able:
@@ -148,26 +151,30 @@ def _shaping() -> list[Check]:
     queue = "sudo modprobe nfnetlink_queue nft_queue (or xt_NFQUEUE, with CONFIG_NFT_COMPAT)"
     netem = MODULE("sch_netem")
     return [
-        by(
+        make_check(
             BY_LOSS,
             "loss_ratio above 0",
             [*problems],
             f"{netem}, or use a kernel with CONFIG_NFT_NUMGEN",
             "experiments with loss, and validations on hosts",
         ),
-        by(
+        make_check(
             BY_DELAY,
             "delay, jitter, bursts, rate, ...",
             delaying,
             f"{netem}, or {queue}",
             "experiments with delay",
         ),
-        by("sch_netem", "delay of many packets", ["netem"], netem, "delay at high packet rates"),
-        by("nfqueue", "delay without netem", ["nfqueue"], queue, "delay, where netem is missing"),
+        make_check(
+            "sch_netem", "delay of many packets", ["netem"], netem, "delay at high packet rates"
+        ),
+        make_check(
+            "nfqueue", "delay without netem", ["nfqueue"], queue, "delay, where netem is missing"
+        ),
     ]
 
 
-def _tried(
+def _run_check(
     name: str,
     purpose: str,
     trial: Callable[[], None],
@@ -176,7 +183,7 @@ def _tried(
     cost: str,
     needed: bool = False,
 ) -> Check:
-    """`remedy` is used if an error names none."""
+    """Runs a trial, and returns its outcome as a check. `remedy` is used if an error names none."""
     try:
         trial()
     except (NetlinkError, NftError, OSError) as error:
@@ -191,6 +198,6 @@ def _tried(
 
 
 def split_remedy(problem: str) -> tuple[str, str]:
-    """The details and the remedy in the text of an error."""
+    """Splits an error message at its last semicolon into the cause and the remedy."""
     cause, _, remedy = problem.rpartition("; ")
     return (cause, remedy) if cause else (remedy, "")

@@ -40,19 +40,19 @@ class FileTopology:
     """Whether the topology has a number of hosts of its own."""
 
     def __call__(self, **values: Any) -> Graph:
-        grow = partial(_grow, self.path, values)
-        return _without_lab.call(grow, grow)
+        grow = partial(_build_graph, self.path, values)
+        return _without_lab.call_isolated(grow, grow)
 
 
 def find(name: str) -> Callable[..., Graph]:
-    """Reads the file of that path. Raises GraphError."""
-    path = _path(name)
+    """Returns the `build` function of the topology file at the path `name`. Raises GraphError."""
+    path = _resolve_path(name)
     return _read(path, path.stat().st_mtime_ns, catalog.reading(str(path)))
 
 
 def source_of(topo: Any) -> tuple[str, str] | None:
-    """The name of a `Topo` or of its class, and the text of a file with its network. None for any
-    other value. Raises GraphError."""
+    """Returns the name of a `Topo` or of its class, and the text of a file with its network. None
+    for any other value. Raises GraphError."""
     kind = topo if isinstance(topo, type) else type(topo)
     if not any(base.__module__ == "mininet.topo" for base in kind.__mro__):
         return None
@@ -62,7 +62,7 @@ def source_of(topo: Any) -> tuple[str, str] | None:
     return kind.__name__, script_topology.source_of(make, kind.__name__)
 
 
-def _path(name: str) -> Path:
+def _resolve_path(name: str) -> Path:
     path = text.user_path(name).absolute()
     if not os.path.isfile(path):
         raise GraphError(f"topology {name}: no such file; give the path of a Python file")
@@ -70,8 +70,8 @@ def _path(name: str) -> Path:
 
 
 def script(name: str) -> Path | None:
-    """The path of a file that was written for Mininet; None if it uses `@topology`."""
-    path = _path(name)
+    """Returns the path of a file that was written for Mininet; None if it uses `@topology`."""
+    path = _resolve_path(name)
     source = path.read_bytes()
     if path.suffix != ".py" and not _IMPORT.search(source):
         raise GraphError(f"{path.name}: {UNKNOWN_FORMAT}")
@@ -99,16 +99,16 @@ def _read(path: Path, _changed_ns: int, _reading: int) -> Callable[..., Graph]:
     _opened_files.watch(path)
     if script(str(path)) and (topology := script_topology.examine(path)):
         return topology
-    parameters = partial(_parameters, path)
-    return FileTopology(path, _without_lab.call(parameters, parameters), False)
+    parameters = partial(_read_parameters, path)
+    return FileTopology(path, _without_lab.call_isolated(parameters, parameters), False)
 
 
-def _parameters(path: Path) -> tuple[Parameter, ...]:
-    return describe(_builder(path))
+def _read_parameters(path: Path) -> tuple[Parameter, ...]:
+    return describe(_load_build(path))
 
 
-def _grow(path: Path, values: Mapping[str, Any]) -> Graph:
-    build = _builder(path)
+def _build_graph(path: Path, values: Mapping[str, Any]) -> Graph:
+    build = _load_build(path)
     try:
         return _script_draws.mark_if_drawn(build(**fill(build, values, only_used=True)))
     except GraphError:
@@ -117,8 +117,8 @@ def _grow(path: Path, values: Mapping[str, Any]) -> Graph:
         raise GraphError(_script_files.describe(error, path)) from error
 
 
-def _builder(path: Path) -> Callable[..., Graph]:
-    """The `build` of a file. Call this only in a process of its own."""
+def _load_build(path: Path) -> Callable[..., Graph]:
+    """Returns the `build` of a file. Call this only in a process of its own."""
     os.dup2(sys.stderr.fileno(), 1)  # standard output may be a JSON document
     _script_draws.seed_generators()
     try:

@@ -65,7 +65,7 @@ class RunCounters:
                 netns = net.get(router).netns
                 try:
                     with closing(Nft(netns)) as nft:
-                        nft.change(table_text(size, [*names] if multicast else []))
+                        nft.change(format_table(size, [*names] if multicast else []))
                 except NftError as error:
                     raise CountersError(
                         f"{router}: cannot count packets by run: {error}; run `testbed doctor`"
@@ -76,14 +76,16 @@ class RunCounters:
             self._sockets = stack.pop_all()
 
     def fitting_runs(self, types: int) -> int:
-        """How many runs with so many types of messages stay within `PLANNED_KEYS` in any case."""
+        """Returns how many runs with this many message types stay within `PLANNED_KEYS` in any
+        case."""
         return PLANNED_KEYS // max(1, max(map(len, self._names.values())) ** 2 * types)
 
     def read(self, router: str) -> tuple[int, dict[int, list[Count]]]:
-        """The monotonic time of the reading in ns, and the counts of each run since `clear`."""
+        """Returns the monotonic time of the reading in ns, and the counts of each run since
+        `clear`."""
         try:
-            due = self._readers[router].packets("datagrams") - self._cleared[router]
-            time_ns, elements = self._readers[router].elements("traffic")
+            due = self._readers[router].read_packets("datagrams") - self._cleared[router]
+            time_ns, elements = self._readers[router].read_set("traffic")
         except NetlinkError as error:
             raise CountersError(
                 f"{router}: its counters are gone; did something flush the rules there?"
@@ -111,7 +113,7 @@ class RunCounters:
         """Empties the sets. Returns the reasons why readings since the last call are wrong."""
         for router, reader in self._readers.items():
             self._switches[router].flush("ip", TABLE, "traffic")
-            self._cleared[router] = reader.packets("datagrams")
+            self._cleared[router] = reader.read_packets("datagrams")
         complaints, self._complaints = [*self._complaints.values()], {}
         return complaints
 
@@ -120,9 +122,9 @@ class RunCounters:
         self._sockets.close()
 
 
-def table_text(keys: int, devices: Sequence[str] = ()) -> str:
-    """The commands that create the counters of one router. `devices` are all its devices if
-    multicasts can arrive: the mark of a copy names its device, and is restored."""
+def format_table(keys: int, devices: Sequence[str] = ()) -> str:
+    """Returns the nft commands that create one router's counters by run. `devices` are all its
+    devices if multicasts can arrive: the mark of a copy names its device, and is restored."""
     bits = [
         f"@th,{8 * (_UDP_HEADER_BYTES + byte)},8 & {1 << bit} != 0 "
         f"meta mark set meta mark | {1 << (8 * place + bit)}\n"

@@ -15,15 +15,15 @@ _PREFIX = "/"
 
 
 def name_input(mark: int) -> str:
-    """The stand-in for the device that has this one of the `multicast_reach.marks`."""
+    """Returns the name that stands for the input device with this mark in a counter's key."""
     return f"{_PREFIX}{mark}"
 
 
 def make_counts(
     router: str, sides: Mapping[str, str], rows: Iterable[tuple[str, str, int, int, int]]
 ) -> list[Count]:
-    """One count for each pair of devices and message type. `sides` says where each device leads,
-    and a row is (device in, device out, type, packets, bytes)."""
+    """Returns one count for each pair of devices and message type. `sides` says where each device
+    leads, and a row is (device in, device out, type, packets, bytes)."""
     devices = [*sides]
     sums: dict[tuple[str, str, int], list[int]] = {}
     for came, went, kind, packets, size in rows:

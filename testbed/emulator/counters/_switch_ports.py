@@ -31,9 +31,9 @@ class SwitchCounter:
         )
 
     def read(self) -> list[Count]:
-        """The counts so far. They have no input and no message type."""
+        """Returns the counts so far. They have no input and no message type."""
         listed = self._nft.listed(f"set {self._table} ports")
-        return routers._elements(
+        return routers._parse_elements(
             listed,
             "ports",
             lambda port: Count(self._name, "", self._sides[port["val"]], 0, **port["counter"]),

@@ -37,17 +37,18 @@ class ForwardCounter:
             os.close(netns)
 
     def packets(self, protocol: str | None, port: int | None) -> int:
-        """The packets so far. `protocol` is one of `routers.PROTOCOLS`; None means all."""
+        """Returns the number of packets forwarded so far, to one `port` if given. `protocol` is one
+        of `routers.PROTOCOLS`; None means all."""
         if port is not None:
             names = [protocol] if protocol else ["udp", "tcp"]
-            return sum(self._read(f"{name}_ports").get(str(port), 0) for name in names)
-        counts = self._read("protocols")
+            return sum(self._read_set(f"{name}_ports").get(str(port), 0) for name in names)
+        counts = self._read_set("protocols")
         if protocol is None:
             return sum(counts.values())
         # nftables lists a protocol by its number if the machine has no /etc/protocols.
         return counts.get(protocol, 0) + counts.get(str(routers.PROTOCOLS[protocol]), 0)
 
-    def _read(self, name: str) -> dict[str, int]:
+    def _read_set(self, name: str) -> dict[str, int]:
         return routers.parse_ports(self._nft.listed(f"set ip {_TABLE} {name}"), name)
 
     def close(self) -> None:

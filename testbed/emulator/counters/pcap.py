@@ -57,8 +57,8 @@ def captured(router: Any, file: Path) -> Iterator[list[str]]:
 
 
 def write(path: str) -> int:
-    """Writes packets until SIGTERM. Returns the number of packets that the kernel had no room
-    for."""
+    """Writes arriving packets to a pcap file until SIGTERM. Returns the number of packets that the
+    kernel had no room for."""
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is for the runner, which ends us
     end_s = math.inf
 

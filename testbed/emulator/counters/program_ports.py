@@ -51,28 +51,30 @@ class PortCounters(Counters):
 
     def read(self, router: str) -> list[Count]:
         names = self._names[router]
-        listed = self._listed(router, f"table ip {TABLE}")
+        listed = self._list_objects(router, f"table ip {TABLE}")
         return [
             Count(router, names.get(came, came), names.get(went, went), kind, packets, size)
-            for came, went, kind, packets, size in _parse(listed)
+            for came, went, kind, packets, size in _parse_sets(listed)
         ]
 
     def totals(self, router: str) -> Totals:
-        listed = self._listed(router, f"counters table ip {TABLE}")
+        """Returns the number of all packets that a router has forwarded, as `Totals.datagrams`."""
+        listed = self._list_objects(router, f"counters table ip {TABLE}")
         return Totals(routers.parse_counters(listed)["counted"], 0, 0)
 
     def datagrams(self, router: str) -> tuple[list[Count], int]:
+        """Returns a router's counts of UDP datagrams, and its number of other packets."""
         counts = self.read(router)
         udp = [count for count in counts if count.type in (OWN + UDP, REST + UDP)]
         return udp, sum(count.packets for count in counts) - sum(each.packets for each in udp)
 
     def fragments(self) -> int:
-        """Returns the number of later fragments. The books cannot balance datagrams that were
-        fragmented."""
+        """Returns the number of IP fragments that routers have forwarded, without each datagram's
+        first. The check of packet conservation cannot account for fragmented datagrams."""
         counts = (count for router in self._names for count in self.read(router))
         return sum(count.packets for count in counts if count.type >= PIECES)
 
-    def _table(self, devices: Sequence[str], size: int | None = None) -> str:
+    def _format_table(self, devices: Sequence[str], size: int | None = None) -> str:
         return table_text(size or len(devices) ** 2 * MOST_PROTOCOLS, self._own)
 
 
@@ -116,7 +118,7 @@ class LoopbackCounters:
             )
 
     def read(self) -> Mapping[str, int]:
-        """Returns the datagrams so far, by the host's name."""
+        """Returns the datagrams that each host has sent to itself so far, by its name."""
         what = f"counters table ip {TABLE}"
         return {
             name: routers.parse_counters(nft.listed(what))["looped"]
@@ -129,7 +131,7 @@ class LoopbackCounters:
             nft.close()
 
 
-def _parse(listed: Sequence[Mapping[str, Any]]) -> Iterator[tuple[str, str, int, int, int]]:
+def _parse_sets(listed: Sequence[Mapping[str, Any]]) -> Iterator[tuple[str, str, int, int, int]]:
     """Yields (device in, device out, type, packets, bytes) for each key of the sets."""
     for name, kind in SETS.items():
         for came, went, protocol, packets, size in routers.parse_traffic(listed, name):

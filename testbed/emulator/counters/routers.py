@@ -96,7 +96,7 @@ class Counters:
         try:
             for router, names in self._names.items():
                 nft = self._nft[router] = Nft(net.get(router).netns)
-                table = self._table([*names], size)
+                table = self._format_table([*names], size)
                 nft.change(table + ports_text(list(self._ports[router]), self._family))
         except NftError as error:
             self.close()
@@ -105,31 +105,32 @@ class Counters:
                 "the kernel module nf_tables"
             ) from error
 
-    def _table(self, devices: Sequence[str], size: int | None = None) -> str:
-        """The commands that start the counters of a router with these devices."""
+    def _format_table(self, devices: Sequence[str], size: int | None = None) -> str:
+        """Returns the nft commands that start the counters of a router with these devices."""
         return table_text(size or 2 * len(devices) ** 2 * TYPES, PORT, devices)
 
     def read(self, router: str) -> list[Count]:
-        """The counts so far, by devices and message type. Takes 0.1 ms."""
-        listed = self._listed(router, f"set ip {TABLE} traffic")
+        """Returns a router's datagram counts so far, by devices and message type. Takes 0.1 ms."""
+        listed = self._list_objects(router, f"set ip {TABLE} traffic")
         return _copies.make_counts(router, self._names[router], parse_traffic(listed))
 
     def totals(self, router: str) -> Totals:
-        packets = parse_counters(self._listed(router, f"counters table ip {TABLE}"))
+        """Returns how many datagrams, ICMP packets and other packets a router has forwarded."""
+        packets = parse_counters(self._list_objects(router, f"counters table ip {TABLE}"))
         return Totals(packets["datagrams"], packets["pings"], packets["others"])
 
     def datagrams(self, router: str) -> tuple[list[Count], int]:
-        """The counts of datagrams to be balanced, and how many other packets there were."""
+        """Returns a router's counts of the testbed's datagrams, and its number of other packets."""
         totals = self.totals(router)
         return self.read(router), totals.icmp + totals.other
 
     def offered(self, router: str) -> dict[str, Offered]:
-        """The packets for each host below the router, before loss, by the host's name."""
-        listed = self._listed(router, f"table {self._family} {TABLE}")
+        """Returns the packets for each host below the router, before loss, by the host's name."""
+        listed = self._list_objects(router, f"table {self._family} {TABLE}")
         udp, other = parse_ports(listed, "offered_udp"), parse_ports(listed, "offered_other")
         return {host: Offered(udp[port], other[port]) for port, host in self._ports[router].items()}
 
-    def _listed(self, router: str, what: str) -> list[dict[str, Any]]:
+    def _list_objects(self, router: str, what: str) -> list[dict[str, Any]]:
         try:
             return self._nft[router].listed(what)
         except NftError as error:
@@ -138,7 +139,7 @@ class Counters:
             ) from error
 
     def complaints(self) -> list[str]:
-        """Reasons why the counts cannot be trusted.
+        """Returns an error for each router whose counts by type disagree with its total.
 
         A host's kernel may still send TCP segments after its program has ended. So the counts by
         type must lie between the totals before and after they were read.
@@ -166,8 +167,8 @@ def install(net: Nodes, graph: Graph) -> Counters:
 
 
 def table_text(keys: int, port: int, devices: Sequence[str] = ()) -> str:
-    """The commands that create the counters of one router, or reset them. `devices` are all devices
-    of the router, through which multicasts can arrive.
+    """Returns the commands that create the counters of one router, or reset them. `devices` are all
+    devices of the router, through which multicasts can arrive.
 
     nftables 1.0.2 takes no raw byte of the payload as a part of a key. So the packet's mark holds
     the type while the packet is counted, and is restored afterwards.
@@ -221,7 +222,7 @@ type filter hook output priority {FORWARD_PRIORITY};
 
 
 def ports_text(devices: Sequence[str], family: str = "bridge") -> str:
-    """The commands that count the packets through each bridge port of a router."""
+    """Returns the commands that count the packets through each bridge port of a router."""
     table = f"table {family} {TABLE}"
     start = f"{table}\ndelete {table}\n{table} {{\n"
     if not devices:
@@ -240,33 +241,36 @@ set offered_other {{ type ifname; counter; elements = {{ {elements} }}; }}
 def parse_traffic(
     objects: Sequence[Mapping[str, Any]], name: str = "traffic"
 ) -> list[tuple[str, str, int, int, int]]:
-    """(device in, device out, type, packets, bytes) of each key of the set, sorted."""
+    """Returns (device in, device out, type, packets, bytes) for each key of a listed set,
+    sorted."""
 
-    def rows(element: Mapping[str, Any]) -> tuple[str, str, int, int, int]:
+    def parse_element(element: Mapping[str, Any]) -> tuple[str, str, int, int, int]:
         came, went, kind = element["val"]["concat"]
         packets, size = (int(element["counter"][name]) for name in ("packets", "bytes"))
         return str(came), str(went), int(PROTOCOLS.get(kind, kind)), packets, size
 
-    return sorted(_elements(objects, name, rows))
+    return sorted(_parse_elements(objects, name, parse_element))
 
 
 def parse_ports(objects: Sequence[Mapping[str, Any]], name: str) -> dict[str, int]:
-    """Packets by device of one of the sets of `ports_text`."""
+    """Returns the packets of each element of a set in an nftables listing, by its key."""
     return dict(
-        _elements(objects, name, lambda each: (str(each["val"]), int(each["counter"]["packets"])))
+        _parse_elements(
+            objects, name, lambda each: (str(each["val"]), int(each["counter"]["packets"]))
+        )
     )
 
 
 def parse_counters(objects: Sequence[Mapping[str, Any]]) -> dict[str, int]:
-    """Packets by the counter's name."""
+    """Returns the packets of each named counter in an nftables listing."""
     counters = [each["counter"] for each in objects if "counter" in each]
     try:
         return {str(each["name"]): int(each["packets"]) for each in counters}
     except (KeyError, TypeError, ValueError, OverflowError) as error:
-        raise _strange("counters", error) from error
+        raise _make_format_error("counters", error) from error
 
 
-def _elements(
+def _parse_elements(
     objects: Sequence[Mapping[str, Any]], name: str, row: Callable[[Mapping[str, Any]], Any]
 ) -> list[Any]:
     try:
@@ -277,10 +281,10 @@ def _elements(
             for element in each["set"].get("elem", [])
         ]
     except (KeyError, TypeError, ValueError, AttributeError, OverflowError) as error:
-        raise _strange(f"set {name}", error) from error
+        raise _make_format_error(f"set {name}", error) from error
 
 
-def _strange(what: str, error: Exception) -> CountersError:
+def _make_format_error(what: str, error: Exception) -> CountersError:
     return CountersError(
         f"{what}: nftables lists it in a form that is not known ({error!r}); "
         "is libnftables older than 1.0.2 or newer than what this was written for?"

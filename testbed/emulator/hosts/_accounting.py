@@ -104,15 +104,15 @@ class Accounting:
         as an error."""
         if self._fleet.is_silent_between_runs:
             self.drain()
-            self._unplanned_loss.mark_losses(self.kernel_counts(), self._death_counts)
+            self._unplanned_loss.mark_losses(self.read_kernel_counts(), self._death_counts)
         self._shaping.late_ms()  # reading the links' lateness resets it
         self._drain_error_at_mark = self._drain_error
 
-    def lossless(self) -> bool:
+    def is_lossless(self) -> bool:
         """Returns whether there was no unplanned loss since `mark_losses`. It first waits until no
         datagram is in flight."""
         self.drain()
-        return not self._unplanned_loss.found(self.kernel_counts(), self._death_counts)
+        return not self._unplanned_loss.found(self.read_kernel_counts(), self._death_counts)
 
     def discard_losses(self) -> None:
         """Ignores the unplanned loss since `mark_losses`, because the runs since then are
@@ -122,7 +122,7 @@ class Accounting:
             return
         self.drain()
         self._drain_error = self._drain_error_at_mark
-        self._unplanned_loss.discard_losses(self.kernel_counts())
+        self._unplanned_loss.discard_losses(self.read_kernel_counts())
         self._shaping.discard_losses()
 
     def mark_links_up(self) -> None:
@@ -130,7 +130,7 @@ class Accounting:
         counts as unplanned."""
         if self._unplanned_loss.unplugged and self._fleet.is_silent_between_runs:
             self.drain()
-            self._unplanned_loss.mark_losses(self.kernel_counts(), self._death_counts)
+            self._unplanned_loss.mark_losses(self.read_kernel_counts(), self._death_counts)
             self._unplanned_loss.unplugged.clear()
 
     def finish(self, trace: Path, end_agents: Callable[[], None]) -> tuple[list[str], int]:
@@ -152,7 +152,7 @@ class Accounting:
         else:
             self.drain()
             end_agents()
-            final_counts = self.kernel_counts()
+            final_counts = self.read_kernel_counts()
             counts_by_agent = agent_counts(trace, self._death_counts)
             datagrams_sent = sum(agent.sent for agent in counts_by_agent.values())
             imbalances = conservation.imbalances(self._graph, final_counts, counts_by_agent)
@@ -186,18 +186,18 @@ class Accounting:
         The list has at most one entry."""
         if "corrupt_ratio" in self._shaping.inexact_fields():
             return [CORRUPTED_HEADERS_HINT]
-        return _neighbours.problems(self._net)[:1]
+        return _neighbours.describe_oversized_lans(self._net)[:1]
 
     def _read_while_paused(self) -> KernelCounts:
         """Reads the counters while all programs are stopped, because programs send all the time."""
         all_nodes = range(self._graph.nodes)
         self._fleet.signal(all_nodes, signal.SIGSTOP)
         self.drain()
-        final_counts = self.kernel_counts()
+        final_counts = self.read_kernel_counts()
         self._fleet.signal(all_nodes, signal.SIGCONT)
         return final_counts
 
-    def kernel_counts(self) -> KernelCounts:
+    def read_kernel_counts(self) -> KernelCounts:
         """Reads the present counts of the whole network."""
         fault_drops = self._read_fault_drops()
         loopback_counts = (

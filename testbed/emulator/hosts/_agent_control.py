@@ -133,32 +133,35 @@ class AgentControl:
         for run in runs:
             self.active_runs.pop(run, None)
             self.activity.pop(run, None)
-        self._hang_detector.ask(self._fleet.pids, runs, time.monotonic())
+        self._hang_detector.expect_answers(self._fleet.pids, runs, time.monotonic())
         self.send({"do": "stop", "runs": list(runs)})
 
     def await_stop(self, run: int) -> None:
         """Waits until all agents that are not paused have confirmed the end of a run."""
         deadline_s = time.monotonic() + STOP_S
         for process in [each for each in self._fleet.pids if each not in self._fleet.paused]:
-            while self._hang_detector.owes(process, run) and time.monotonic() < deadline_s:
+            while self._hang_detector.owes_answer(process, run) and time.monotonic() < deadline_s:
                 self.listen(0.01)
 
     def skip(self, skip: Skip, meanwhile: Callable[[], None]) -> None:
+        """Sends the command to advance virtual time, and waits until that skip has ended."""
         self.await_restarts()  # they must have their commands before the clock moves
         (process,) = self._fleet.pids
-        self._hang_detector.ask([process], [SKIP], time.monotonic())
+        self._hang_detector.expect_answers([process], [SKIP], time.monotonic())
         self.send({"do": "skip", "skip": skip._asdict()})
         self.listen(PACE_S)
-        while self._hang_detector.owes(process, SKIP):
+        while self._hang_detector.owes_answer(process, SKIP):
             meanwhile()
-            self.listen(PACE_S if self._hang_detector.owes(process, SKIP) else 0)
+            self.listen(PACE_S if self._hang_detector.owes_answer(process, SKIP) else 0)
 
     def settlements(self, timeout_s: float) -> list[tuple[int, int]]:
+        """Returns (run, node) for each node that has finished a stream since the last call."""
         self.listen(timeout_s)
         settled, self._new_settlements = self._new_settlements, []
         return settled
 
     def deaths(self) -> list[str]:
+        """Returns the reasons of crashes, and of errors in current runs, since the last call."""
         self.listen(0)
         deaths, self._death_reasons = self._death_reasons, []
         errors, self._run_errors = self._run_errors, []
@@ -216,7 +219,7 @@ class AgentControl:
         """Sends all agents the command to exit, and waits until they have."""
         self._is_shutting_down = True
         live_nodes = set(range(len(self._host_names))) - self._killed_by_fault
-        self._hang_detector.ask(self._fleet.pids, [EXIT], time.monotonic())
+        self._hang_detector.expect_answers(self._fleet.pids, [EXIT], time.monotonic())
         self.send({"do": "exit"})
         self._wait_for_nodes("exit", lambda: live_nodes - self._exited_nodes)
 
@@ -285,19 +288,19 @@ class AgentControl:
             elif kind in ("busy", "quiet") and report["run"] in self.activity:
                 self.activity[report["run"]].take(report, time.monotonic_ns())
             elif kind == "skipping":
-                self._hang_detector.heard(report["node"], time.monotonic())
+                self._hang_detector.note_progress(report["node"], time.monotonic())
             elif kind == "skipped":
-                self._hang_detector.answered(report["node"], SKIP, time.monotonic())
+                self._hang_detector.note_answer(report["node"], SKIP, time.monotonic())
             elif kind == "ready":
                 self.ready_nodes.add(report["node"])
                 self._restore_state(report["node"])
             elif kind == "stopped":
                 process = self._fleet.process_of(report["node"])
-                self._hang_detector.answered(process, report["run"], time.monotonic())
+                self._hang_detector.note_answer(process, report["run"], time.monotonic())
             elif kind == "exited":
                 self._exited_nodes.add(report["node"])
             elif kind == "diagnosis":
-                if self._findings.take(report):
+                if self._findings.record_report(report):
                     raise BrokenProgram(report["text"])
             elif kind == "error":
                 name = self._host_names[report["node"]]
@@ -328,7 +331,7 @@ class AgentControl:
         crashed_nodes = [node for node in death.nodes if node not in self._killed_by_fault]
         if not crashed_nodes:
             if death.has_process_ended:
-                self._hang_detector.gone(process)
+                self._hang_detector.note_death(process)
             return
         status = death.status
         description = f"exit status {status}" if status >= 0 else signal.Signals(-status).name
@@ -340,7 +343,7 @@ class AgentControl:
         cause = void_reasons.FAILED if death.description else void_reasons.of(description)
         self._death_reasons.append(VoidReason(death.description or message, cause))
         if death.has_process_ended:
-            self._unplanned_loss.excused += self._hang_detector.gone(
+            self._unplanned_loss.excused += self._hang_detector.note_death(
                 process, self._death_reasons[-1]
             )
         if self._is_shutting_down:

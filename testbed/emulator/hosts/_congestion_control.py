@@ -22,27 +22,28 @@ _EVERYWHERE = rtnetlink.Prefix("0.0.0.0/0")
 _LOOPBACK = rtnetlink.Address("127.0.0.1")
 
 
-def choose(net: Network, graph: Graph, name: str, *, also_local: bool = False) -> None:
-    """Raises `UsageError` if the kernel has no congestion control of this name. `also_local` is for
-    a program that reaches its peers at its host's own addresses."""
+def set_algorithm(net: Network, graph: Graph, name: str, *, also_local: bool = False) -> None:
+    """Sets the TCP congestion control of all hosts. Raises `UsageError` if the kernel has no
+    congestion control of this name. `also_local` is for a program that reaches its peers at its
+    host's own addresses."""
     try:
         for host in net.hosts:
             with namespaces.in_netns(host.netns):
                 sysctls.apply({"ipv4/tcp_congestion_control": name}, host.name)
     except TestbedError:
-        choose_by_routes(net, graph, name)
+        set_on_routes(net, graph, name)
         if also_local:
-            choose_by_local_routes(net, name)
+            set_on_local_routes(net, name)
 
 
-def choose_by_local_routes(net: Network, name: str) -> None:
+def set_on_local_routes(net: Network, name: str) -> None:
     for host in net.hosts:
         addresses = _LOOPBACK, rtnetlink.Address(host.IP())
         with channel_of(host) as channel:
             channel.ask([rtnetlink.local_route(address, name) for address in addresses])
 
 
-def choose_by_routes(net: Network, graph: Graph, name: str) -> None:
+def set_on_routes(net: Network, graph: Graph, name: str) -> None:
     for subnet in graph.subnets:
         gateways: dict[rtnetlink.Prefix, rtnetlink.Address | None] = {_EVERYWHERE: subnet.gateway}
         if graph.lan == "switched":
@@ -59,7 +60,7 @@ def choose_by_routes(net: Network, graph: Graph, name: str) -> None:
                     channel.ask(routes)
                 except NetlinkError as error:
                     if error.errno == EINVAL:
-                        raise UsageError(_unknown(name)) from None
+                        raise UsageError(_describe_unknown_algorithm(name)) from None
                     raise
                 actual = rtnetlink.congestion_control(channel, subnet.gateway)
             if actual != name:
@@ -70,7 +71,7 @@ def choose_by_routes(net: Network, graph: Graph, name: str) -> None:
             intf.setup = (*intf.setup, *routes)  # the kernel forgets routes when a link goes down
 
 
-def _unknown(name: str) -> str:
+def _describe_unknown_algorithm(name: str) -> str:
     # Old kernels lack the list in a namespace. Every kernel has Reno.
     available = _AVAILABLE.read_text().split() if _AVAILABLE.exists() else ["reno"]
     return (

@@ -64,7 +64,7 @@ class FaultRules:
         self._on: set[str] = set()
         try:
             for name in self._routers:
-                self._nft[name].change(self._frame(name))
+                self._nft[name].change(self._format_base_tables(name))
         except NftError as error:
             self.close()
             raise TestbedError(f"faults: {error}; it needs the kernel module nf_tables") from None
@@ -75,51 +75,60 @@ class FaultRules:
             self._switches[name].close()
 
     def arrange(self, faults: Sequence[Fault], timeline: Timeline) -> None:
-        """Makes the rules of a timeline. All of them are off."""
+        """Replaces the rules by those for the faults of a timeline. All of them are off."""
         sets = ["down", *(f"on_{place}" for place in range(len(faults)))]
         for name in self._routers:
-            self._nft[name].change(self._forget(name) + self._arranged(name, faults, timeline))
+            self._nft[name].change(
+                self._format_cleanup(name) + self._format_fault_rules(name, faults, timeline)
+            )
         self._sets = sets
         self._on = set()
 
     def add_partition(self, fault: int, sides: Sequence[frozenset[int]], *, alone: bool) -> None:
         """Adds the rules of one partition, switched off. If it is `alone`, all other rules go."""
         for name in self._routers:
-            commands = [*self._switch_sets(fault), *self._parted(name, fault, sides), ""]
-            self._nft[name].change((self._forget(name) if alone else "") + "\n".join(commands))
+            commands = [
+                *self._format_switch_sets(fault),
+                *self._format_partition_rules(name, fault, sides),
+                "",
+            ]
+            self._nft[name].change(
+                (self._format_cleanup(name) if alone else "") + "\n".join(commands)
+            )
 
     def switch(self, fault: int, on: bool) -> None:
         """Switches the rules of a fault on or off at every router."""
-        self._change(self._family, f"on_{fault}", [ETHER_TYPE_IPV4], on)
-        self._change("ip", f"on_{fault}", [ETHER_TYPE_IPV4], on)
+        self._update_set(self._family, f"on_{fault}", [ETHER_TYPE_IPV4], on)
+        self._update_set("ip", f"on_{fault}", [ETHER_TYPE_IPV4], on)
 
     def unplugged(self, addresses: Sequence[IPv4Address], down: bool) -> None:
         """Drops and counts packets for hosts whose link is down. The bridge would drop them without
         counting."""
         if addresses:
-            self._change("ip", "down", [address.packed for address in addresses], down)
+            self._update_set("ip", "down", [address.packed for address in addresses], down)
 
     def cut(self) -> FaultDrops:
-        """The datagrams that were dropped so far; exact after traffic has stopped."""
+        """Returns the datagrams that faults have dropped so far; exact after traffic has
+        stopped."""
         ports = {router_port(host): host.name for host in self._graph.hosts}
         towards: dict[str, int] = {}
         forwarded: dict[str, dict[str, int]] = {}
         for name in self._routers:
             listed = self._nft[name].listed(f"set {self._family} {TABLE} cut_udp")
-            towards |= {ports[device]: count for device, count in _counts(listed).items()}
-            forwarded[name] = _counts(self._nft[name].listed(f"set ip {TABLE} cut_udp"))
+            towards |= {ports[device]: count for device, count in _parse_counts(listed).items()}
+            forwarded[name] = _parse_counts(self._nft[name].listed(f"set ip {TABLE} cut_udp"))
         return FaultDrops(towards, forwarded)
 
-    def _change(self, family: str, name: str, keys: Sequence[bytes], present: bool) -> None:
+    def _update_set(self, family: str, name: str, keys: Sequence[bytes], present: bool) -> None:
         switches = self._switches.values()
         for switch in switches:
             switch.ask(family, TABLE, name, keys, present)
         for switch in switches:
             switch.answer()
 
-    def _frame(self, router: str) -> str:
-        """The permanent part: the hooks, and the counters of dropped packets."""
-        hosts = [router_port(host) for host in self._hosts(router)]
+    def _format_base_tables(self, router: str) -> str:
+        """Returns the nft commands for a router's permanent hooks and drop counters."""
+        hosts = [router_port(host) for host in self._list_hosts(router)]
         sides = [*multicast_reach.device_names(self._graph, router)]
         copied = f"{multicast_reach.COPIED} goto out"
         text = ""
@@ -130,30 +139,31 @@ class FaultRules:
             text += (
                 f"table {family} {TABLE}\ndelete table {family} {TABLE}\n"
                 f"table {family} {TABLE} {{\n"
-                f"set cut_udp {{ type ifname; counter; {_elements(devices)} }}\n"
-                f"set cut_other {{ type ifname; counter; {_elements(devices)} }}\n"
+                f"set cut_udp {{ type ifname; counter; {_format_elements(devices)} }}\n"
+                f"set cut_other {{ type ifname; counter; {_format_elements(devices)} }}\n"
                 "chain cut {\nmeta l4proto udp oifname @cut_udp drop\noifname @cut_other drop\n}\n"
                 "chain out {\n}\n"
             )
             if family != "ip" and hosts and self._graph.near:
-                text += self._near(router)
+                text += self._format_range_set(router)
                 hooks = {"postrouting": f"{OUT_OF_RANGE} goto cut\ngoto out"}
             for hook, rule in hooks.items():
                 text += bridge_hooks.chains(family, hook, hook, _PRIORITY, devices, rule)
             text += "}\n"
         return text
 
-    def _near(self, router: str) -> str:
-        """The set of the pairs (port of a host, sender) that are within range."""
+    def _format_range_set(self, router: str) -> str:
+        """Returns the nft set of the pairs (port of a host, sender) that are within radio range."""
         hosts = self._graph.hosts
         pairs = ", ".join(
             f'"{router_port(host)}" . {hosts[other].address}'
-            for host in self._hosts(router)
+            for host in self._list_hosts(router)
             for other in sorted(self._graph.near[host.node])
         )
         return f"set near {{ type ifname . ipv4_addr; elements = {{ {pairs} }}; }}\n"
 
-    def _forget(self, router: str) -> str:
+    def _format_cleanup(self, router: str) -> str:
+        """Returns the nft commands that delete the rules and sets of a router's faults."""
         text = f"flush chain {self._family} {TABLE} out\nflush chain ip {TABLE} out\n"
         for family in (self._family, "ip"):
             listed = self._nft[router].listed(f"table {family} {TABLE}")
@@ -165,76 +175,81 @@ class FaultRules:
             )
         return text
 
-    def _arranged(self, router: str, faults: Sequence[Fault], timeline: Timeline) -> str:
-        """The commands for the sets and rules of every fault."""
+    def _format_fault_rules(self, router: str, faults: Sequence[Fault], timeline: Timeline) -> str:
+        """Returns the nft commands for the sets and rules of every fault at one router."""
         text = [f"add set ip {TABLE} down {{ type ipv4_addr; }}"]
         text += [  # only the last router knows that a host's link is down
             f'add rule ip {TABLE} out oifname "{bridge_device(subnet)}" ip daddr @down goto cut'
             for subnet in self._graph.subnets_of(router)
         ]
         for place, fault in enumerate(faults):
-            text += self._switch_sets(place)
+            text += self._format_switch_sets(place)
             if fault.sets is not None:
-                text += self._parted(router, place, timeline.sides[place])
+                text += self._format_partition_rules(router, place, timeline.sides[place])
             elif fault.loss_ratio is not None:
-                text += self._lossy(router, place, fault, timeline.targets[place])
+                text += self._format_loss_rules(router, place, fault, timeline.targets[place])
         return "\n".join(text) + "\n"
 
-    def _switch_sets(self, place: int) -> list[str]:
+    def _format_switch_sets(self, place: int) -> list[str]:
         families = self._family, "ip"
         return [f"add set {each} {TABLE} on_{place} {{ type ether_type; }}" for each in families]
 
-    def _parted(self, router: str, place: int, sides: Sequence[frozenset[int]]) -> list[str]:
+    def _format_partition_rules(
+        self, router: str, place: int, sides: Sequence[frozenset[int]]
+    ) -> list[str]:
         named = set().union(*sides)
         rest = frozenset(range(self._graph.nodes)) - named
-        text = [self._addresses(f"hosts_{place}", range(self._graph.nodes))]
+        text = [self._format_address_set(f"hosts_{place}", range(self._graph.nodes))]
         for number, side in enumerate([*sides, rest]):
-            ports = [router_port(h) for h in self._hosts(router) if h.node in side]
+            ports = [router_port(h) for h in self._list_hosts(router) if h.node in side]
             if not side or not ports:
                 continue
             name = f"{place}_{number}"
             text += [
-                self._addresses(f"side_{name}", sorted(side)),
+                self._format_address_set(f"side_{name}", sorted(side)),
                 f"add set {self._family} {TABLE} ports_{name} "
-                f"{{ type ifname; {_elements(ports)} }}",
+                f"{{ type ifname; {_format_elements(ports)} }}",
                 # After a look-up of the protocol in a set, nftables 1.1 must be told that it is IP.
                 f"add rule {self._family} {TABLE} out meta protocol @on_{place} meta protocol ip "
                 f"oifname @ports_{name} ip saddr @hosts_{place} ip saddr != @side_{name} goto cut",
             ]
         return text
 
-    def _lossy(self, router: str, place: int, fault: Fault, targets: Sequence[int]) -> list[str]:
+    def _format_loss_rules(
+        self, router: str, place: int, fault: Fault, targets: Sequence[int]
+    ) -> list[str]:
         x = threshold(fault.loss_ratio or 0.0)
         chance = "" if x >= MODULUS else f"numgen random mod {MODULUS} < {x} "
         if fault.router is not None:
             rule = f"add rule ip {TABLE} out meta protocol @on_{place} {chance}goto cut"
             return [rule] if fault.router == router else []
         hit = set(targets)
-        ports = [router_port(h) for h in self._hosts(router) if h.node in hit]
+        ports = [router_port(h) for h in self._list_hosts(router) if h.node in hit]
         if not ports:
             return []
         return [
-            f"add set {self._family} {TABLE} ports_{place} {{ type ifname; {_elements(ports)} }}",
+            f"add set {self._family} {TABLE} ports_{place} "
+            f"{{ type ifname; {_format_elements(ports)} }}",
             f"add rule {self._family} {TABLE} out meta protocol @on_{place} oifname @ports_{place} "
             f"{chance}goto cut",
         ]
 
-    def _addresses(self, name: str, nodes: Sequence[int]) -> str:
+    def _format_address_set(self, name: str, nodes: Sequence[int]) -> str:
         addresses = ", ".join(str(self._graph.hosts[node].address) for node in nodes)
         elements = f"elements = {{ {addresses} }};"
         return f"add set {self._family} {TABLE} {name} {{ type ipv4_addr; {elements} }}"
 
-    def _hosts(self, router: str) -> list[Any]:
+    def _list_hosts(self, router: str) -> list[Any]:
         subnets = self._graph.subnets_of(router)
         return [host for subnet in subnets for host in self._graph.hosts_of(subnet.name)]
 
 
-def _elements(names: Sequence[str]) -> str:
+def _format_elements(names: Sequence[str]) -> str:
     quoted = ", ".join(f'"{name}"' for name in names)
     return f"elements = {{ {quoted} }};" if names else ""
 
 
-def _counts(objects: Sequence[Mapping[str, Any]]) -> dict[str, int]:
+def _parse_counts(objects: Sequence[Mapping[str, Any]]) -> dict[str, int]:
     return {
         element["elem"]["val"]: element["elem"]["counter"]["packets"]
         for each in objects

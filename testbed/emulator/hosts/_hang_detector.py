@@ -59,28 +59,28 @@ class HangDetector:
         self._stopped: dict[int, Stop] = {}
         self._next_s = 0.0
 
-    def ask(self, nodes: Iterable[int], runs: Collection[int], now_s: float) -> None:
-        """Notes that these agents have been told to end these runs."""
+    def expect_answers(self, nodes: Iterable[int], runs: Collection[int], now_s: float) -> None:
+        """Notes that these agents must confirm the end of these runs."""
         for node in nodes:
             owed = self._owed.setdefault(node, set())
             if not owed:
                 self._heard_s[node] = now_s
             owed.update(runs)
 
-    def answered(self, node: int, run: int, now_s: float) -> None:
+    def note_answer(self, node: int, run: int, now_s: float) -> None:
         """Notes that an agent has ended a run."""
         self._owed.get(node, set()).discard(run)
         self._heard_s[node] = now_s
 
-    def heard(self, node: int, now_s: float) -> None:
+    def note_progress(self, node: int, now_s: float) -> None:
         """Notes that an agent is still at work."""
         self._heard_s[node] = now_s
 
-    def owes(self, node: int, run: int) -> bool:
-        """Whether a living agent has not confirmed the end of a run yet."""
+    def owes_answer(self, node: int, run: int) -> bool:
+        """Returns whether a living agent has not confirmed the end of a run yet."""
         return run in self._owed.get(node, ())
 
-    def gone(self, node: int, why: str = "") -> int:
+    def note_death(self, node: int, why: str = "") -> int:
         """Notes that an agent is dead. Without a reason, a fault has killed it, which voids no
         run.
 
@@ -94,7 +94,8 @@ class HangDetector:
         return 0 if stopped is None else self._overflows(node) - stopped.overflows
 
     def poll(self, fleet: Fleet, now_s: float) -> list[int]:
-        """Nodes whose agents must be ended. The agents are checked only from time to time."""
+        """Returns the nodes whose agents have been found hung, and must be ended. The agents are
+        checked only from time to time."""
         if now_s < self._next_s:
             return []
         self._next_s = now_s + PACE_S + PACE_A_NODE_S * len(fleet.pids)
@@ -102,14 +103,14 @@ class HangDetector:
         for node, pid in fleet.pids.items():
             if node in fleet.paused:  # a fault has paused it
                 self._heard_s[node] = now_s
-            elif node not in self.ended and (how := self._how(node, pid, now_s)):
+            elif node not in self.ended and (how := self._diagnose_hang(node, pid, now_s)):
                 self.ended[node] = how
                 hung.append(node)
         return hung
 
-    def _how(self, node: int, pid: int, now_s: float) -> str:
-        """The way in which an agent does not answer; empty if it may still answer."""
-        state, stat = _state(pid)
+    def _diagnose_hang(self, node: int, pid: int, now_s: float) -> str:
+        """Returns a phrase that says how an agent hangs, or "" if it may still answer."""
+        state, stat = _read_process_state(pid)
         if state not in STATES:
             self._stopped.pop(node, None)
             silent = self._owed.get(node) and now_s - self._heard_s[node] > SILENT_S
@@ -124,8 +125,8 @@ class HangDetector:
         return ""
 
 
-def _state(pid: int) -> tuple[str, str]:
-    """The state of a process, and a text that changes if the process works."""
+def _read_process_state(pid: int) -> tuple[str, str]:
+    """Returns the state of a process, and a text that changes if the process works."""
     try:
         text = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2]
     except OSError:  # it has just died

@@ -66,7 +66,7 @@ def read(
     multicast: Multicast | None = None,
     looped: Mapping[str, int] | None = None,
 ) -> KernelCounts:
-    """The present counts of a whole network. They are consistent once traffic has stopped.
+    """Returns the present counts of a whole network. They are consistent once traffic has stopped.
 
     `cut` has the datagrams that rules of faults have dropped, and `multicast` the copies that
     routers have made. `looped` has the datagrams that each host sent to itself. It is None for
@@ -98,7 +98,7 @@ def read(
             for host in graph.hosts
         },
         {
-            router.name: _router_terms(
+            router.name: _collect_router_counts(
                 router.name,
                 graph,
                 routers,
@@ -114,8 +114,8 @@ def read(
 
 
 def socket_capacity(asked_bytes: int = 0) -> int:
-    """The most datagrams that a socket can hold, by default or after it has asked for a buffer.
-    The kernel's limit is in bytes.
+    """Returns the most datagrams that a socket can hold, by default or after it has asked for a
+    buffer. The kernel's limit is in bytes.
 
     With Linux's default of 212,992 bytes, that is 370. A socket accepts one more datagram as long
     as it is not above its limit.
@@ -127,8 +127,8 @@ def socket_capacity(asked_bytes: int = 0) -> int:
 
 
 def datagrams(net: Nodes, graph: Graph) -> tuple[int, int]:
-    """The UDP datagrams of all hosts so far: how many were sent, and how many were read, refused,
-    or sent to a closed port.
+    """Returns the UDP datagrams of all hosts so far: how many were sent, and how many were read,
+    refused, or sent to a closed port.
 
     Both numbers stop growing when no datagram is under way. This takes some 50 us for each host.
     """
@@ -143,7 +143,7 @@ def datagrams(net: Nodes, graph: Graph) -> tuple[int, int]:
 
 
 def has_broadcasts(net: Nodes, graph: Graph) -> bool:
-    """Whether any host has sent a broadcast or an IP multicast."""
+    """Returns whether any host has sent a broadcast or an IP multicast."""
     with namespaces.restore_netns():
         for host in graph.hosts:
             namespaces.setns(net.get(host.name).netns, namespaces.CLONE_NEWNET)
@@ -154,7 +154,7 @@ def has_broadcasts(net: Nodes, graph: Graph) -> bool:
 
 
 def overflows(netns: int) -> int:
-    """The datagrams so far that found their socket full, in a namespace."""
+    """Returns how many datagrams a namespace has dropped because their socket was full."""
     with namespaces.in_netns(netns):
         return snmp.udp()["RcvbufErrors"]
 
@@ -187,8 +187,8 @@ def host_counts(
         overflows=udp["RcvbufErrors"],
         offered=offered.udp,
         offered_other=offered.other,
-        lost=_loss(shaped),
-        lost_up=_loss(shaped_up),
+        lost=_convert_to_loss(shaped),
+        lost_up=_convert_to_loss(shaped_up),
         cut=cut,
         dropped_up=near.send_dropped + far.receive_dropped + not_sent,
         dropped_down=far.send_dropped + near.receive_dropped + ip["InDiscards"],
@@ -197,7 +197,7 @@ def host_counts(
 
 
 def parse_devices(text: str) -> dict[str, Device]:
-    """The table of /proc/net/dev: 8 columns received, 8 columns sent, after two lines of titles."""
+    """Parses /proc/net/dev, which has two lines of titles, then 8 columns received and 8 sent."""
     devices = {}
     for line in text.splitlines()[2:]:
         name, _, columns = line.partition(":")
@@ -208,7 +208,7 @@ def parse_devices(text: str) -> dict[str, Device]:
     return devices
 
 
-def _router_terms(
+def _collect_router_counts(
     name: str,
     graph: Graph,
     routers: dict[str, Namespace],
@@ -231,7 +231,7 @@ def _router_terms(
         others,
         {
             link.device(name): PortCounts(
-                _loss(shaped.get((name, link.device(name)))),
+                _convert_to_loss(shaped.get((name, link.device(name)))),
                 own.devices[link.device(name)].send_dropped
                 + routers[peer].devices[link.device(peer)].receive_dropped,
             )
@@ -241,7 +241,7 @@ def _router_terms(
     )
 
 
-def _loss(shaped: ShapingCounts | None) -> Loss:
+def _convert_to_loss(shaped: ShapingCounts | None) -> Loss:
     if shaped is None:
         return Loss()
     return Loss(
@@ -256,8 +256,8 @@ def _loss(shaped: ShapingCounts | None) -> Loss:
 
 
 def read_namespace(netns: int, *files: str, port: int | None = None) -> Namespace:
-    """With a `port`, only its sockets count. The thread stays in that namespace, see
-    `namespaces.restore_netns`."""
+    """Reads the counters of a network namespace, with these `files` of /proc/net. With a `port`,
+    only its sockets count. The thread stays in that namespace, see `namespaces.restore_netns`."""
     namespaces.setns(netns, namespaces.CLONE_NEWNET)
     with open("/proc/thread-self/net/dev") as devices, open("/proc/thread-self/net/udp") as sockets:
         rows = [row.split() for row in sockets.readlines()[1:]]

@@ -32,7 +32,7 @@ class PartitionRules:
         rest = everyone.difference(*sides)
         forget = f"table ip {_TABLE}\ndelete table ip {_TABLE}\n" if alone else ""
 
-        def add(node: int) -> None:
+        def add_host_rules(node: int) -> None:
             own = next(side for side in (*sides, rest) if node in side)
             others = ", ".join(self._addresses[other] for other in sorted(everyone - own))
             with closing(Nft(self._namespaces[node])) as nft:
@@ -44,9 +44,10 @@ class PartitionRules:
                 )
 
         with ThreadPoolExecutor() as pool:  # each waits for the program nft
-            list(pool.map(add, everyone))
+            list(pool.map(add_host_rules, everyone))
 
     def switch(self, fault: int, on: bool) -> None:
+        """Switches a partition on or off at every host."""
         for switch in self._switches:
             switch.ask("ip", _TABLE, f"on_{fault}", [ETHER_TYPE_IPV4], on)
         for switch in self._switches:

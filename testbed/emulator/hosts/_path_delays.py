@@ -43,7 +43,7 @@ class PathDelays:
             return 0
         parts = [self._out[sender], self._in[receiver]]
         if self._subnets[sender] != self._subnets[receiver]:
-            parts.append(self._route(sender, receiver))
+            parts.append(self._find_route_delay(sender, receiver))
         total_ns = 0
         for fixed_ns, varying in parts:
             total_ns += fixed_ns
@@ -51,7 +51,7 @@ class PathDelays:
                 total_ns += link.delay_ns(ticket)
         return total_ns
 
-    def _route(self, sender: int, receiver: int) -> _Delay:
+    def _find_route_delay(self, sender: int, receiver: int) -> _Delay:
         graph = self._graph
         key = graph.sender_group[sender], graph.receiver_group[receiver], self._subnets[receiver]
         if key not in self._routes:
@@ -63,7 +63,7 @@ class PathDelays:
 
 
 def save(graph: Graph, folder: Path) -> None:
-    """Hands a graph to the agents' process, if it has delays."""
+    """Writes a graph to the folder for the agents' process, if any link has a delay."""
     if _effects.any_has(graph.impairments(), "delays"):
         if not graph.follows_tree:
             graph.next_hops()  # the graph keeps them; the process cannot import networkx

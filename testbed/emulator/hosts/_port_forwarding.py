@@ -60,7 +60,7 @@ def forward_ports(
     undo = [ExitStack() for _ in names]
 
     def prepare_host(node: int) -> None:
-        rules = _rules(ports, node, addresses, local_ports, zone)
+        rules = _format_nat_rules(ports, node, addresses, local_ports, zone)
         undo[node].enter_context(_install_rules(rules, namespaces[node], program))
         ephemeral = ports.ephemeral(node)
         settings = _SETTINGS | {"ipv4/ip_local_port_range": f"{ephemeral[0]}\t{ephemeral[-1]}"}
@@ -76,7 +76,7 @@ def forward_ports(
             list(pool.map(ExitStack.close, undo))
 
 
-def _rules(
+def _format_nat_rules(
     ports: NodePorts, node: int, addresses: Sequence[str], local_ports: Sequence[int], zone: int
 ) -> str:
     """Returns the nft commands for the host of one node. Packets to `local_ports` stay there.
@@ -90,13 +90,13 @@ def _rules(
         f"{owned} : {address}"
         for other, address in enumerate(addresses)
         if other != node
-        for owned in (ports.listening[other], _interval(ports.ephemeral(other)))
+        for owned in (ports.listening[other], _format_port_range(ports.ephemeral(other)))
     )
-    listening = _interval(ports.listening)
+    listening = _format_port_range(ports.listening)
     between_nodes = f"udp sport {listening} udp dport {listening}"
     # The quoted IP header begins 8 bytes into the ICMP message, and its ports 20 bytes later.
     quotes_nodes = f"meta l4proto icmp @th,136,8 17 @th,224,16 {listening} @th,240,16 {listening}"
-    own = f"{{ {ports.listening[node]}, {_interval(ports.ephemeral(node))} }}"
+    own = f"{{ {ports.listening[node]}, {_format_port_range(ports.ephemeral(node))} }}"
     has_ports = "meta l4proto { tcp, udp }"
     stay = "".join(f"{has_ports} th dport {port} accept\n" for port in local_ports)
     return f"""table ip {TABLE}
@@ -136,13 +136,13 @@ iif != lo ip daddr {LOOPBACK} snat to {LOOPBACK}
 """
 
 
-def _interval(ports: range) -> str:
+def _format_port_range(ports: range) -> str:
     return f"{ports[0]}-{ports[-1]}" if ports[1:] else str(ports[0])
 
 
 @contextmanager
 def _install_rules(rules: str, netns: int, program: Program) -> Iterator[None]:
-    """Gives a host the rules during this context."""
+    """Installs nftables rules on a host for the duration of this context."""
     with closing(Nft(netns)) as nft:
         try:
             nft.change(rules)

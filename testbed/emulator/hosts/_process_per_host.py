@@ -24,10 +24,10 @@ class ProcessPerHost(SharedProcesses):
     module = "agents.runtime.fork_server"
     apart = True
 
-    def _begin(self, drivers: int) -> None:
+    def _start_drivers(self, drivers: int) -> None:
         self._pids: dict[int, int] = {}
         self.paused: set[int] = set()
-        super()._begin(1)
+        super()._start_drivers(1)
 
     @property
     def pids(self) -> dict[int, int]:

@@ -38,7 +38,7 @@ class ProgramFindings:
     _thread: int = field(default_factory=threading.get_ident)
     """The user's thread. In a script, another thread takes the reports."""
 
-    def take(self, report: Mapping[str, Any]) -> bool:
+    def record_report(self, report: Mapping[str, Any]) -> bool:
         """Notes a report of `Diagnosis`. Returns whether it ends the session."""
         kind, text = report["kind"], report["text"]
         if kind == "caveat":
@@ -64,7 +64,7 @@ class ProgramFindings:
         self._warn(text)
 
     def notes(self) -> list[str]:
-        """The findings that a reader of the results must know."""
+        """Returns the findings that a reader of the results must know."""
         return [*self._caveats, *filter(None, [self._stall])]
 
     def _warn(self, text: str) -> None:

@@ -47,4 +47,4 @@ class Programs(SharedProcesses):
         self._command += ["--hosts", str(table), "--control", str(control), "--trace", str(trace)]
         self._command += ["--payload-bytes", str(payload_bytes), *(["--pipe"] if pipe else [])]
         self._command += ["--options", json.dumps(dict(options)), "--seed", str(seed), "--number"]
-        self._begin(1)
+        self._start_drivers(1)

@@ -123,9 +123,9 @@ class SharedProcesses:
         self._command = _launcher.command(self.module)
         self._command += ["--hosts", str(table), "--trace", str(trace), "--number"]
         self._protocols = list(protocols)
-        self._begin(min(per_core * processors(), len(hosts)))
+        self._start_drivers(min(per_core * processors(), len(hosts)))
 
-    def _begin(self, drivers: int) -> None:
+    def _start_drivers(self, drivers: int) -> None:
         """Starts this number of processes with `self._command`."""
         self._numbers = count()
         self._deaths: list[Death] = []
@@ -140,9 +140,9 @@ class SharedProcesses:
         }
 
     def process_of(self, node: int) -> int:
-        return self._driver_of(node)
+        return self._get_driver_index(node)
 
-    def _driver_of(self, node: int) -> int:
+    def _get_driver_index(self, node: int) -> int:
         return node % len(self._drivers)
 
     def nodes_of(self, process: int) -> Sequence[int]:
@@ -153,7 +153,7 @@ class SharedProcesses:
 
     def spawn(self, nodes: Sequence[tuple[int, int]], nice: int = 0) -> None:
         for index, driver in enumerate(self._drivers):
-            assigned = [each for each in nodes if self._driver_of(each[0]) == index]
+            assigned = [each for each in nodes if self._get_driver_index(each[0]) == index]
             driver.nodes |= {node for node, _ in assigned}
             for first in range(0, len(assigned), MAX_NODES_PER_SPAWN):
                 batch = assigned[first : first + MAX_NODES_PER_SPAWN]

@@ -48,8 +48,8 @@ class SkippingFleet(SharedProcesses):
                 self.last_message_ns = report["last_message_ns"]
             yield report
 
-    def _begin(self, drivers: int) -> None:
-        super()._begin(1)
+    def _start_drivers(self, drivers: int) -> None:
+        super()._start_drivers(1)
 
     def _replace_driver(self, index: int) -> None:
         super()._replace_driver(index)

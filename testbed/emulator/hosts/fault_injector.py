@@ -82,13 +82,14 @@ class FaultInjector:
 
     @property
     def played(self) -> list[dict[str, Any]]:
-        """Each step that was done: its time in ns since the start (negative before it), and its
-        duration."""
+        """The steps done so far, each with its time in ns since the start (negative before it) and
+        its duration."""
         return [{"at_ns": began_ns - self.start_ns, **row} for began_ns, row in self._done]
 
     def begin(self) -> None:
-        """Does the steps that are due before the start. Agents that are then dead get no orders."""
-        self._do(self.playback.take(0.0))
+        """Injects the faults that are due before the runs start. Agents that are then dead get no
+        orders."""
+        self._execute_steps(self.playback.take(0.0))
 
     @property
     def faulty(self) -> frozenset[int]:
@@ -97,7 +98,7 @@ class FaultInjector:
         return frozenset(self.state.failed)
 
     def seconds(self) -> float:
-        """The time on the timeline's clock."""
+        """Returns the seconds since the start of the runs, which is the timeline's clock."""
         return (self._session.now_ns() - self.start_ns) / 1e9
 
     @property
@@ -107,33 +108,34 @@ class FaultInjector:
         return min(self.playback.next_s, (caught_up_ns - self.start_ns) / 1e9)
 
     def advance(self) -> None:
-        """Does all steps that are due."""
+        """Carries out all steps of the fault timeline that are due."""
         if ready := self._starting & self._session.ready:
             self._starting -= ready
-            self._excuse(sorted(ready))
+            self._excuse_lateness(sorted(ready))
         now_ns = self._session.now_ns()
         self._excuse_overflows([node for node, at in self._catching_up.items() if at <= now_ns])
-        self._do(self.playback.take(self.seconds() + 1e-9))  # steps are due at whole nanoseconds
+        # Steps are due at whole nanoseconds.
+        self._execute_steps(self.playback.take(self.seconds() + 1e-9))
 
     def inject(
         self, do: str, nodes: Sequence[int] = (), sides: Sequence[frozenset[int]] = ()
     ) -> int:
-        """Does a step now that the timeline lacks, and returns its time. A "cut" has `sides`. A
-        step that ends an effect ends that of all faults."""
+        """Carries out a fault step that is not in the timeline, at once, and returns its time in
+        ns. A "cut" has `sides`. A step that ends an effect ends that of all faults."""
         fault = len(self._faults) + len(self._done)
         if sides:
             self._session.rules.add_partition(fault, sides, alone=self.state.quiet)
             self.state.add_sides(fault, sides)
-        self._do([Step(self.seconds(), do, tuple(nodes), fault, lifts=do in ENDS)])
+        self._execute_steps([Step(self.seconds(), do, tuple(nodes), fault, lifts=do in ENDS)])
         return self._done[-1][0]
 
     def end(self, *, restart_all: bool = False, revives: bool = True) -> None:
         """Undoes all faults, and waits until all agents run again and no link holds packets of the
         weather. `restart_all` also kills and starts the agents that no fault has hit. Without
         `revives`, the dead stay down until `Session.revive_all`."""
-        self._links(sorted(self.state.down), up=True)
+        self._switch_host_links(sorted(self.state.down), up=True)
         for name in sorted(self.state.severed):
-            self._router_link(name, up=True)
+            self._switch_router_link(name, up=True)
         self._session.detours.switch(frozenset(), frozenset())
         for fault in sorted(self.state.cuts | self.state.lossy):
             self._session.rules.switch(fault, False)
@@ -160,7 +162,7 @@ class FaultInjector:
         if self._weathers:  # packets that links still hold would delay those of later runs
             self._session.wait_until_idle()
 
-    def _do(self, steps: Sequence[Step]) -> None:
+    def _execute_steps(self, steps: Sequence[Step]) -> None:
         for step in steps:
             began_ns = self._session.now_ns()
             changed = self.state.apply(step)
@@ -181,9 +183,9 @@ class FaultInjector:
                 case "clock":
                     self._step_clocks(numbers, self._faults[step.fault].seconds or 0.0)
                 case "down" | "up":
-                    self._links(numbers, up=step.do == "up")
+                    self._switch_host_links(numbers, up=step.do == "up")
                     for name in (key for key in changed if isinstance(key, str)):
-                        self._router_link(name, up=step.do == "up")
+                        self._switch_router_link(name, up=step.do == "up")
                     self._session.detours.switch(*self.state.links(self._graph))
                 case "reroute":
                     self._session.detours.switch(*self.state.links(self._graph))
@@ -235,33 +237,34 @@ class FaultInjector:
         self._since |= dict.fromkeys(nodes, now_ns)
         for node in nodes:
             self._catching_up.pop(node, None)
-            self._overflowed.setdefault(node, self._overflows(node))
+            self._overflowed.setdefault(node, self._count_overflows(node))
         self._session.fleet.signal(nodes, signal.SIGSTOP)
 
     def _resume(self, nodes: Sequence[int]) -> None:
         self._session.fleet.signal(nodes, signal.SIGCONT)
-        self._catching_up |= dict.fromkeys(nodes, self._excuse(nodes))
+        self._catching_up |= dict.fromkeys(nodes, self._excuse_lateness(nodes))
 
     def _excuse_overflows(self, nodes: Iterable[int]) -> None:
-        """Excuses the overflows since the nodes were stopped. The nodes have handled their queues,
-        or are dead."""
+        """Excuses the socket overflows of these nodes since they were paused. Call it when they
+        have handled their queues, or are dead."""
         for node in nodes:
             before = self._overflowed.pop(node, None)
             self._catching_up.pop(node, None)
             if before is not None:
-                self._session.reckoning.excused += self._overflows(node) - before
+                self._session.reckoning.excused += self._count_overflows(node) - before
 
-    def _overflows(self, node: int) -> int:
+    def _count_overflows(self, node: int) -> int:
         return _kernel_counts.overflows(self._session.net.hosts[node].netns)
 
-    def _excuse(self, nodes: Sequence[int]) -> int:
-        """Notes the windows of nodes that continue. Returns the end of these windows."""
+    def _excuse_lateness(self, nodes: Sequence[int]) -> int:
+        """Records the time windows in which resumed or restarted nodes may be late. Returns the end
+        of these windows."""
         until_ns = self._session.now_ns() + self._catch_up_ns
         self.windows += [Window(node, self._since[node], until_ns) for node in nodes]
         return until_ns
 
-    def _links(self, nodes: Sequence[int], *, up: bool) -> None:
-        """Switches both ends of the hosts' links."""
+    def _switch_host_links(self, nodes: Sequence[int], *, up: bool) -> None:
+        """Sets both ends of these hosts' links up or down."""
         hosts = [self._graph.hosts[node] for node in nodes]
         if not up:
             self.unplugged |= set(nodes)
@@ -274,22 +277,22 @@ class FaultInjector:
             (host.name, f"{host.name}>"): self._session.net.hosts[node].defaultIntf().link
             for node, host in zip(nodes, hosts, strict=True)
         }
-        self._switch(links, ports, up)
+        self._switch_links(links, ports, up)
         if up and addresses:
             self._session.rules.unplugged(addresses, False)
 
-    def _router_link(self, name: str, *, up: bool) -> None:
-        """Switches both ends of a link between routers."""
+    def _switch_router_link(self, name: str, *, up: bool) -> None:
+        """Sets both ends of a link between routers up or down."""
         link = link_of(self._graph, name)
         a, b = link.upper, link.lower
         self._session.reckoning.unplugged |= {a, b}
         links = {(f"{a}>{b}", f"{b}>{a}"): self._session.net.get(b).intf(link.device(b)).link}
-        self._switch(links, [(end, link.side(end), "") for end in (a, b) if link.in_tree], up)
+        self._switch_links(links, [(end, link.side(end), "") for end in (a, b) if link.in_tree], up)
 
-    def _switch(
+    def _switch_links(
         self, links: Mapping[tuple[str, str], Any], ports: Sequence[Port], up: bool
     ) -> None:
-        """Switches both ends of each link, which is named by its two directions.
+        """Sets both ends of each link up or down; a link's key names its two directions.
 
         `ports` are the ports through which routers send multicasts to these links.
         """
@@ -299,11 +302,11 @@ class FaultInjector:
         for ways, link in links.items():
             # Nothing else happens inside this context, because packets that are sent meanwhile may
             # be lost uncounted.
-            with nullcontext() if up else self._going_down(ways):
+            with nullcontext() if up else self._count_link_down_losses(ways):
                 for intf in (link.intf1, link.intf2):
                     intf.ifconfig("up" if up else "down")
         if multicast is not None and up:
             multicast.resume(ports)
 
-    def _going_down(self, ways: Sequence[str]) -> AbstractContextManager[None]:
+    def _count_link_down_losses(self, ways: Sequence[str]) -> AbstractContextManager[None]:
         return self._session.shaping.going_down(places(self._graph, dict.fromkeys(ways)))

@@ -36,21 +36,25 @@ PATIENCE_S = 5.0
 
 
 def veth() -> None:
-    _link(lambda netns: rtnetlink.veth("doctor0", 0, None, "doctor1", 0, None, netns))
+    """Tries to create a veth pair."""
+    _try_link_request(lambda netns: rtnetlink.veth("doctor0", 0, None, "doctor1", 0, None, netns))
 
 
 def bridge() -> None:
-    _link(lambda netns: rtnetlink.bridge("doctor0"))
+    """Tries to create a Linux bridge."""
+    _try_link_request(lambda netns: rtnetlink.bridge("doctor0"))
 
 
 def router_counters() -> None:
-    _rules(routers.table_text(keys=64, port=9), f"table ip {routers.TABLE}")
-    _rules(_by_run.table_text(keys=64), f"table ip {_by_run.TABLE}")
+    """Tries to create and read the nftables counters of a router."""
+    _try_rules(routers.table_text(keys=64, port=9), f"table ip {routers.TABLE}")
+    _try_rules(_by_run.format_table(keys=64), f"table ip {_by_run.TABLE}")
 
 
 def bridge_counters() -> None:
+    """Tries to create and read the nftables counters at bridge ports."""
     family = bridge_hooks.family()
-    _rules(routers.ports_text(["lo"], family), f"table {family} {routers.TABLE}")
+    _try_rules(routers.ports_text(["lo"], family), f"table {family} {routers.TABLE}")
 
 
 def faults() -> None:
@@ -68,6 +72,7 @@ def faults() -> None:
 
 
 def multicast() -> None:
+    """Tries to install the rules for IP multicast on a small network."""
     with Network(GRAPH) as net:
         Multicast(net, GRAPH).close()
 
@@ -108,18 +113,18 @@ def program(line: str) -> None:
         )
 
 
-def _link(request: Callable[[int], Request]) -> None:
+def _try_link_request(request: Callable[[int], Request]) -> None:
     with (
-        _namespace() as netns,
+        _temporary_netns() as netns,
         namespaces.in_netns(netns),
         NetlinkSocket("a network namespace") as channel,
     ):
         channel.ask([request(netns)])
 
 
-def _rules(text: str, table: str) -> None:
-    """Makes rules in the kernel, and reads them as runs do."""
-    with _namespace() as netns:
+def _try_rules(text: str, table: str) -> None:
+    """Creates nftables rules in a new namespace, and lists their table as runs do."""
+    with _temporary_netns() as netns:
         nft = Nft(netns)
         try:
             nft.change(text)
@@ -129,7 +134,7 @@ def _rules(text: str, table: str) -> None:
 
 
 @contextmanager
-def _namespace() -> Iterator[int]:
+def _temporary_netns() -> Iterator[int]:
     netns = namespaces.new_netns()
     try:
         yield netns

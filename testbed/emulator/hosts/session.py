@@ -215,7 +215,7 @@ class Session:
         _neighbours.fill(net)
         if self.program is not None and self._congestion_control:
             uses_loopback = self.program.base_port is not None
-            _congestion_control.choose(
+            _congestion_control.set_algorithm(
                 net, self.graph, self._congestion_control, also_local=uses_loopback
             )
         self._namespaces = [host.netns for host in net.hosts]
@@ -454,7 +454,7 @@ class Session:
     def lossless(self) -> bool:
         """Returns whether no datagram was lost since `mark_losses`, apart from the loss and the
         faults that the experiment configures. It first waits until no datagram is in flight."""
-        return self._accounting.lossless()
+        return self._accounting.is_lossless()
 
     def discard_losses(self) -> None:
         """Ignores the unplanned packet loss since `mark_losses`. Call it when the runs since then

@@ -38,17 +38,17 @@ class ChildProcess(Generic[T]):
         """An `idle` process gets only processor time that no other one wants. Raises `OSError` if
         the machine allows no further process."""
         self._status: int | None = None
-        _flush()  # or both processes would print the buffered text
+        _flush_streams()  # or both processes would print the buffered text
         parent, (read, write) = os.getpid(), os.pipe()
         self._pipe = open(read, "rb")
         self._pid = 0
         try:
             # Python 3.12 warns of threads. Those of Arrow and OpenBLAS are prepared for a fork.
             quiet = warnings.catch_warnings(action="ignore", category=DeprecationWarning)
-            with _signals_deferred(), quiet:
+            with _defer_signals(), quiet:
                 self._pid = os.fork()
             if self._pid == 0:
-                _serve(task, write, parent, idle)
+                _run_task_and_exit(task, write, parent, idle)
         except BaseException:
             if self._pid:
                 self.end()
@@ -58,7 +58,7 @@ class ChildProcess(Generic[T]):
             os.close(write)
 
     def fileno(self) -> int:
-        """A descriptor that is readable when the task has ended."""
+        """Returns a descriptor that is readable when the task has ended."""
         return self._pipe.fileno()
 
     def answer(self) -> T:
@@ -94,9 +94,10 @@ class ChildProcess(Generic[T]):
 
 
 @contextmanager
-def _signals_deferred() -> Iterator[None]:
-    """For a fork. Python ignores an exception in a function of `os.register_at_fork`, so Ctrl-C
-    would be lost there. Blocking the signals is not enough: another thread would receive them."""
+def _defer_signals() -> Iterator[None]:
+    """Defers SIGINT, SIGTERM and SIGHUP until the end of this context, which is for a fork. Python
+    ignores an exception in a function of `os.register_at_fork`, so Ctrl-C would be lost there.
+    Blocking the signals is not enough: another thread would receive them."""
     parent, received, handlers = os.getpid(), [], {}
     try:
         if threading.current_thread() is threading.main_thread():
@@ -113,8 +114,8 @@ def _signals_deferred() -> Iterator[None]:
 
 
 def silently(task: Callable[[], T]) -> Callable[[], T]:
-    """For a task that the parent does itself if there is no answer. An error or a warning gives no
-    answer, so the parent meets it as if there were only one process."""
+    """Wraps a task so that an error or a warning makes it raise `NoAnswer`. The parent then does
+    the task itself, and meets the problem as if there were only one process."""
 
     def attempt() -> T:
         with suppress(BaseException), warnings.catch_warnings(record=True) as warned:
@@ -126,7 +127,7 @@ def silently(task: Callable[[], T]) -> Callable[[], T]:
     return attempt
 
 
-def _serve(task: Callable[[], object], write: int, parent: int, idle: bool) -> NoReturn:
+def _run_task_and_exit(task: Callable[[], object], write: int, parent: int, idle: bool) -> NoReturn:
     status = 1
     try:
         namespaces.die_with_parent(signal.SIGKILL)
@@ -135,7 +136,7 @@ def _serve(task: Callable[[], object], write: int, parent: int, idle: bool) -> N
             if idle:
                 _lower_priority()
             answer = task()
-            _flush()
+            _flush_streams()
             with open(write, "wb") as pipe:
                 pickle.dump(answer, pipe, pickle.HIGHEST_PROTOCOL)
             status = 0
@@ -150,8 +151,9 @@ def _serve(task: Callable[[], object], write: int, parent: int, idle: bool) -> N
 
 
 def _bypass_progress_bar() -> None:
-    """Rich's bar replaces the standard streams, and its thread may have held their lock at the
-    fork. Handlers of `logging` may refer to these objects, so they are changed in place."""
+    """Makes a forked process write directly to standard error while a progress bar is shown. Rich's
+    bar replaces the standard streams, and its thread may have held their lock at the fork. Handlers
+    of `logging` may refer to these objects, so they are changed in place."""
     for stream in (sys.stdout, sys.stderr):
         if hasattr(stream, "rich_proxied_file"):
             direct = open(2, "w", buffering=1, errors="replace", closefd=False)
@@ -170,7 +172,7 @@ def _lower_priority() -> None:
         _AUTOGROUP.write_text("19")
 
 
-def _flush() -> None:
+def _flush_streams() -> None:
     for stream in (sys.stdout, sys.stderr):
         with suppress(AttributeError, OSError, ValueError):  # it is missing or closed
             stream.flush()

@@ -24,7 +24,7 @@ _ANSWER = struct.Struct("=4x48s16xI")
 """The id of a socket, which begins with its port, and its inode: 0 if no process has it open."""
 
 
-def forget(host: str, known_ports: Container[int]) -> None:
+def free_ports(host: str, known_ports: Container[int]) -> None:
     """Frees the `known_ports` in the calling thread's namespace, and all ports that the kernel does
     not hand out to clients. It needs Linux 6.0 with CONFIG_INET_DIAG_DESTROY. Other kernels refuse,
     which matters only to a program without SO_REUSEADDR."""

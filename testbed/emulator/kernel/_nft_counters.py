@@ -36,15 +36,16 @@ class CounterReader:
     def close(self) -> None:
         self._socket.close()
 
-    def packets(self, counter: str) -> int:
-        """The packets of a named counter."""
+    def read_packets(self, counter: str) -> int:
+        """Returns the packets of a named counter."""
         which = text(_NAME, counter) + attribute(_OBJECT_TYPE, _COUNTER.to_bytes(4))
         what = f"read the counter {counter}"
         (answer,) = self._socket.fetch(_GET_OBJECT, self._table + which, what, dump=False)
-        return _amounts(attributes(answer[len(_FAMILY) :])[_OBJECT_DATA])[0]
+        return _parse_packets_and_bytes(attributes(answer[len(_FAMILY) :])[_OBJECT_DATA])[0]
 
-    def elements(self, name: str) -> tuple[int, dict[bytes, tuple[int, int]]]:
-        """The monotonic time of the reading in ns, and the packets and bytes of each key of a set.
+    def read_set(self, name: str) -> tuple[int, dict[bytes, tuple[int, int]]]:
+        """Returns the monotonic time of the reading in ns, and the packets and bytes of each key of
+        a set.
 
         The kernel continues a long listing by position. If the set grows meanwhile, some keys come
         twice, and others may be skipped. Then the set is listed again.
@@ -54,23 +55,23 @@ class CounterReader:
             before_ns = time.monotonic_ns()
             answers = self._socket.fetch(_GET_ELEMENTS, request, f"read the set {name}")
             time_ns = (before_ns + time.monotonic_ns()) // 2
-            listed = [element for answer in answers for element in _elements(answer)]
+            listed = [element for answer in answers for element in _parse_elements(answer)]
             counts.update(different := dict(listed))
             if len(different) == len(listed):
                 break
         return time_ns, counts
 
 
-def _elements(answer: bytes) -> Iterator[tuple[bytes, tuple[int, int]]]:
+def _parse_elements(answer: bytes) -> Iterator[tuple[bytes, tuple[int, int]]]:
     data, offset = attributes(answer[len(_FAMILY) :]).get(_ELEMENTS, b""), 0
     while offset < len(data):
         (length,) = struct.unpack_from("=H", data, offset)
         element = attributes(data[offset + 4 : offset + length])
         counter = attributes(element[_EXPRESSION])[_EXPRESSION_DATA]
-        yield attributes(element[_KEY])[_VALUE], _amounts(counter)
+        yield attributes(element[_KEY])[_VALUE], _parse_packets_and_bytes(counter)
         offset += length
 
 
-def _amounts(counter: bytes) -> tuple[int, int]:
+def _parse_packets_and_bytes(counter: bytes) -> tuple[int, int]:
     fields = attributes(counter)
     return int.from_bytes(fields[_PACKETS]), int.from_bytes(fields[_BYTES])

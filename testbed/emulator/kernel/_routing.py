@@ -44,15 +44,17 @@ class Rule(NamedTuple):
 
 
 def add(rules: Iterable[Rule]) -> list[Request]:
-    """Adds rules. If the table of a rule has no route, its packets are refused and counted."""
-    return [request for rule in rules for request in _requests(rule, _NEWRULE)]
+    """Returns the netlink requests that add routing rules. If the table of a rule has no route, its
+    packets are refused and counted."""
+    return [request for rule in rules for request in _make_rule_requests(rule, _NEWRULE)]
 
 
 def delete(rules: Iterable[Rule]) -> list[Request]:
-    return [request for rule in rules for request in reversed(_requests(rule, _DELRULE))]
+    """Returns the netlink requests that delete routing rules."""
+    return [request for rule in rules for request in reversed(_make_rule_requests(rule, _DELRULE))]
 
 
-def _requests(rule: Rule, kind: int) -> list[Request]:
+def _make_rule_requests(rule: Rule, kind: int) -> list[Request]:
     source, destination, incoming, table = rule
     selector = attribute(_SOURCE, source.network_address.packed) + text(_INCOMING, incoming)
     selector += attribute(_DESTINATION, destination.network_address.packed)
@@ -81,11 +83,11 @@ class NextHop(NamedTuple):
     """Whether the router would tell the sender a shorter way, by ICMP."""
 
 
-def look_up(
+def look_up_next_hop(
     channel: NetlinkSocket, destination: bytes, port: int, source: bytes = b"", incoming: int = 0
 ) -> NextHop | None:
-    """The next hop of a UDP datagram; None if it does not leave the node. Without `source` and
-    `incoming`, the node itself sends the datagram."""
+    """Returns the next hop of a UDP datagram; None if it does not leave the node. Without `source`
+    and `incoming`, the node itself sends the datagram."""
     body = _HEADER.pack(socket.AF_INET, 32, 8 * len(source), 0, 0)
     body += attribute(_DESTINATION, destination) + attribute(_PROTOCOL, bytes([socket.IPPROTO_UDP]))
     body += attribute(_SOURCE_PORT, port.to_bytes(2)) + attribute(
@@ -110,19 +112,19 @@ def look_up(
 
 
 def has_multipath(channel: NetlinkSocket) -> bool:
-    return _MULTIPATH in _attributes_in_use(channel, _GETROUTE)
+    return _MULTIPATH in _find_used_attributes(channel, _GETROUTE)
 
 
 def has_rules_by_service(channel: NetlinkSocket) -> bool:
-    """Whether a rule selects packets by their protocol or port."""
-    return bool({_BY_PROTOCOL, *_BY_PORTS} & _attributes_in_use(channel, _GETRULE))
+    """Returns whether a rule selects packets by their protocol or port."""
+    return bool({_BY_PROTOCOL, *_BY_PORTS} & _find_used_attributes(channel, _GETRULE))
 
 
 def has_rules_by_mark(channel: NetlinkSocket) -> bool:
-    return _BY_MARK in _attributes_in_use(channel, _GETRULE)
+    return _BY_MARK in _find_used_attributes(channel, _GETRULE)
 
 
-def _attributes_in_use(channel: NetlinkSocket, kind: int) -> set[int]:
+def _find_used_attributes(channel: NetlinkSocket, kind: int) -> set[int]:
     try:
         answers = channel.fetch(kind, _HEADER.pack(socket.AF_INET, 0, 0, 0, 0), "list the routes")
     except NetlinkError:  # a kernel without policy routing has no rules

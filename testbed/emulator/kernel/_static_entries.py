@@ -26,8 +26,9 @@ _MAC, _INTERFACE = 2, 8
 _PERMANENT = 0x80
 
 
-def routes(channel: NetlinkSocket, index: int) -> list[str]:
-    """The routes of IPv4 and IPv6 with one next hop, in the words of `ip route`, without `dev`."""
+def list_routes(channel: NetlinkSocket, index: int) -> list[str]:
+    """Returns the routes of IPv4 and IPv6 with one next hop, in the words of `ip route`, without
+    `dev`."""
     found = []
     for answer in channel.fetch(_GETROUTE, bytes(_ROUTE.size), "list the routes"):
         _, length, protocol = _ROUTE.unpack_from(answer)
@@ -44,8 +45,8 @@ def routes(channel: NetlinkSocket, index: int) -> list[str]:
     return found
 
 
-def neighbours(channel: NetlinkSocket, index: int) -> dict[IPv4Address, str]:
-    """The hardware address of each permanent neighbour."""
+def list_neighbours(channel: NetlinkSocket, index: int) -> dict[IPv4Address, str]:
+    """Returns the hardware address of each permanent neighbour."""
     question = _NEIGHBOUR.pack(socket.AF_INET, 0) + number(_INTERFACE, index)
     entries = (
         attributes(answer[_NEIGHBOUR.size :])

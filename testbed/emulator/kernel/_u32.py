@@ -23,9 +23,10 @@ _KEY = struct.Struct("=4s4sii")  # mask, value, offset, mask of a variable offse
 _ADDRESS_OFFSETS = (12, 16)
 
 
-def common_class(filters: Sequence[bytes], flows: Iterable[Flow]) -> int | None:
-    """The handle of the class that gets all these flows, or `UNMATCHED`. None if their classes
-    differ, or depend on more than addresses. `filters` are options in the kernel's order."""
+def find_common_class(filters: Sequence[bytes], flows: Iterable[Flow]) -> int | None:
+    """Returns the handle of the class that gets all these flows, or `UNMATCHED`. None if their
+    classes differ, or depend on more than addresses. `filters` are options in the kernel's
+    order."""
     selectors = [options for options in map(attributes, filters) if _SELECTOR in options]
     classes = set()
     for flow in flows:

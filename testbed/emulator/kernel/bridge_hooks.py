@@ -31,8 +31,9 @@ _DEVICES_A_CHAIN = 255  # the kernel refuses NFT_NETDEVICE_MAX, which is 256
 
 @functools.cache
 def family() -> str:
-    """The first family whose hooks the kernel accepts. Call it in a lab. Raises NftError if there
-    is none, and UsageError if the environment names an unknown one."""
+    """Returns the first nftables family whose hooks at bridge ports the kernel accepts. Call it in
+    a lab. Raises NftError if there is none, and UsageError if the environment names an unknown
+    one."""
     forced = os.environ.get(VARIABLE)
     if forced and forced not in FAMILIES:
         raise UsageError(f"{VARIABLE}={forced}: unknown; use {' or '.join(FAMILIES)}, or unset it")
@@ -53,7 +54,7 @@ def family() -> str:
 def chains(
     family: str, name: str, hook: str, priority: int, devices: Sequence[str], rules: str
 ) -> str:
-    """The base chains that pass packets through `rules`.
+    """Returns the nft text of the base chains that pass packets through `rules`.
 
     `hook` has the name that it has in the families bridge and ip. Only the family netdev needs the
     `devices`, which must exist. In the others, the rules see the packets of all devices.

@@ -50,7 +50,7 @@ _libc.syscall.restype = ctypes.c_long
 _libc.syscall.argtypes = (ctypes.c_long,) * 6
 
 
-def _checked(result: int, what: str) -> int:
+def _check_result(result: int, what: str) -> int:
     if result < 0:
         number = ctypes.get_errno()
         raise OSError(number, os.strerror(number), what)
@@ -63,7 +63,7 @@ def unshare(flags: int) -> None:
 
     With CLONE_NEWPID, only later children of the caller are in the new namespace.
     """
-    _checked(_libc.unshare(flags), "unshare")
+    _check_result(_libc.unshare(flags), "unshare")
 
 
 def setns(descriptor: int, kind: int = 0) -> None:
@@ -72,7 +72,7 @@ def setns(descriptor: int, kind: int = 0) -> None:
     `kind` is the CLONE_NEW flag that the namespace must have (0: any). For a descriptor of
     `pidfd_open`, it is the set of flags to enter.
     """
-    _checked(_libc.setns(descriptor, kind), "setns")
+    _check_result(_libc.setns(descriptor, kind), "setns")
 
 
 def mount(source: str, target: str, kind: str, flags: int = 0, data: str = "") -> None:
@@ -80,12 +80,12 @@ def mount(source: str, target: str, kind: str, flags: int = 0, data: str = "") -
     result = _libc.mount(
         source.encode(), os.fsencode(target), kind.encode(), flags, data.encode() or None
     )
-    _checked(result, f"mount {target}")
+    _check_result(result, f"mount {target}")
 
 
 def pidfd_open(pid: int) -> int:
     """Returns a descriptor of a process, which becomes readable when the process ends."""
-    return _checked(_libc.syscall(_SYS_PIDFD_OPEN, pid, 0, 0, 0, 0), "pidfd_open")
+    return _check_result(_libc.syscall(_SYS_PIDFD_OPEN, pid, 0, 0, 0, 0), "pidfd_open")
 
 
 def copy_descriptor(pid: int, descriptor: int) -> int:
@@ -93,7 +93,7 @@ def copy_descriptor(pid: int, descriptor: int) -> int:
     process = pidfd_open(pid)
     try:
         copy = _libc.syscall(_SYS_PIDFD_GETFD, process, descriptor, 0, 0, 0)
-        return _checked(copy, "pidfd_getfd")
+        return _check_result(copy, "pidfd_getfd")
     finally:
         os.close(process)
 
@@ -104,7 +104,7 @@ def die_with_parent(number: int) -> None:
     Only for a parent with one thread. The setting is lost if the caller's privileges change.
     """
     if sys.platform == "linux":
-        _checked(_libc.prctl(_PR_SET_PDEATHSIG, number, 0, 0, 0), "prctl")
+        _check_result(_libc.prctl(_PR_SET_PDEATHSIG, number, 0, 0, 0), "prctl")
     else:
         threading.Thread(target=_poll_parent, args=(os.getppid(), number), daemon=True).start()
 
@@ -123,7 +123,7 @@ def fork_sibling() -> int:
     The caller must have one thread, because fork handlers of libc and Python do not run. The caller
     may exit at once; its parent reaps the new process.
     """
-    return _checked(_libc.syscall(_SYS_CLONE, _CLONE_PARENT | _SIGCHLD, 0, 0, 0, 0), "clone")
+    return _check_result(_libc.syscall(_SYS_CLONE, _CLONE_PARENT | _SIGCHLD, 0, 0, 0, 0), "clone")
 
 
 def network() -> int:

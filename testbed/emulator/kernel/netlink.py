@@ -60,13 +60,13 @@ class NetlinkError(TestbedError):
     def __init__(self, what: str, where: str, code: int, detail: str = "") -> None:
         super().__init__(what, where, code, detail)  # as given, so that it can be pickled
         self.errno = code
-        self._line = _line(what, where, code, detail)
+        self._line = _format_error(what, where, code, detail)
 
     def __str__(self) -> str:
         return self._line
 
 
-def _line(what: str, where: str, code: int, detail: str) -> str:
+def _format_error(what: str, where: str, code: int, detail: str) -> str:
     reason = f"{errno.errorcode.get(code, code)} {os.strerror(code)}"
     if detail:
         reason += f" ({detail})"
@@ -84,22 +84,22 @@ class Request(NamedTuple):
 
 
 def attribute(kind: int, payload: bytes) -> bytes:
-    """A netlink attribute, padded to four bytes."""
+    """Packs a netlink attribute, padded to four bytes."""
     return _ATTRIBUTE.pack(4 + len(payload), kind) + payload + b"\0" * (-len(payload) % 4)
 
 
 def number(kind: int, value: int) -> bytes:
-    """A netlink attribute that holds 32 bits."""
+    """Packs a netlink attribute that holds a number of 32 bits."""
     return struct.pack("=HHI", 8, kind, value)
 
 
 def text(kind: int, value: str) -> bytes:
-    """A netlink attribute that holds a string, zero-terminated."""
+    """Packs a netlink attribute that holds a zero-terminated string."""
     return attribute(kind, value.encode() + b"\0")
 
 
 def attributes(data: bytes) -> dict[int, bytes]:
-    """The attributes of `split_attributes` by their kind."""
+    """Returns the payload of each netlink attribute in `data`, by its kind."""
     return dict(split_attributes(data))
 
 
@@ -157,12 +157,12 @@ class NetlinkSocket:
         size = 0
         for end, request in enumerate(requests):
             if size + len(request.body) > _SEND_BYTES:
-                self._ask(requests[start:end])
+                self._send_batch(requests[start:end])
                 start, size = end, 0
             size += len(request.body) + _HEADER.size
-        self._ask(requests[start:])
+        self._send_batch(requests[start:])
 
-    def _ask(self, requests: Sequence[Request]) -> None:
+    def _send_batch(self, requests: Sequence[Request]) -> None:
         if not requests:
             return
         first = self._sequence + 1
@@ -179,7 +179,7 @@ class NetlinkSocket:
             for kind, flags, sequence, body in self._receive():
                 if kind != _ERROR or not first <= sequence <= last:
                     continue
-                code, detail = _refusal(flags, body)
+                code, detail = _parse_error(flags, body)
                 if code and failure is None:
                     failure = NetlinkError(
                         requests[sequence - first].what, self.where, code, detail
@@ -190,7 +190,8 @@ class NetlinkSocket:
                     return
 
     def fetch(self, kind: int, body: bytes, what: str, dump: bool = True) -> list[bytes]:
-        """The bodies of the answers to one question: all objects, or the one that `body` names."""
+        """Sends a query, and returns the bodies of the answers: all objects with `dump`, or else
+        the one that `body` names."""
         while True:
             self._sequence += 1
             # The answer about one queueing discipline goes to its subscribers, and is echoed.
@@ -198,11 +199,11 @@ class NetlinkSocket:
             self._socket.send(
                 _HEADER.pack(_HEADER.size + len(body), kind, flags, self._sequence, 0) + body
             )
-            answers, whole = self._answers(what)
+            answers, whole = self._read_answers(what)
             if whole:
                 return answers
 
-    def _answers(self, what: str) -> tuple[list[bytes], bool]:
+    def _read_answers(self, what: str) -> tuple[list[bytes], bool]:
         answers: list[bytes] = []
         whole = True
         while True:
@@ -212,7 +213,7 @@ class NetlinkSocket:
                 if flags & _DUMP_INTERRUPTED:  # the list changed meanwhile, so ask again
                     whole = False
                 if kind in (_ERROR, _DONE):
-                    code, detail = _refusal(flags, body, echo=kind == _ERROR)
+                    code, detail = _parse_error(flags, body, echo=kind == _ERROR)
                     if code:
                         raise NetlinkError(what, self.where, code, detail)
                     return answers, whole
@@ -227,8 +228,8 @@ class NetlinkSocket:
             offset += (length + 3) & ~3
 
 
-def _refusal(flags: int, body: bytes, *, echo: bool = True) -> tuple[int, str]:
-    """The errno (0: done), and the kernel's error text if there is one.
+def _parse_error(flags: int, body: bytes, *, echo: bool = True) -> tuple[int, str]:
+    """Returns the errno of a netlink answer (0: success), and the kernel's error text if any.
 
     `echo`: the code is followed by the header of the request, and by the request itself unless it
     is capped. That is so in an error, but not at the end of a list.

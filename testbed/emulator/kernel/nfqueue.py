@@ -137,7 +137,8 @@ def _pack_nested(kind: int, *parts: bytes) -> bytes:
 
 
 def _pack_u32(kind: int, value: int) -> bytes:
-    """Netfilter's numbers are big-endian, unlike those of `netlink.number`."""
+    """Packs an attribute with a number of 32 bits. Netfilter's numbers are big-endian, unlike those
+    of `netlink.number`."""
     return attribute(kind, struct.pack(">I", value))
 
 
@@ -159,7 +160,7 @@ def _pack_queue_message(kind: int, flags: int, sequence: int, queue: int, body: 
 
 
 def _read_errno(data: bytes, offset: int = 0) -> int:
-    """Reads the body of an NLMSG_ERROR, which has 0 in an acknowledgement."""
+    """Returns the errno in the body of an NLMSG_ERROR; 0 for an acknowledgement."""
     return -int(struct.unpack_from("=i", data, offset)[0])
 
 
@@ -169,7 +170,7 @@ def _pack_expression(name: str, *parts: bytes) -> bytes:
 
 
 def _load_meta(key: int) -> bytes:
-    """An expression that puts a property of the packet into the register."""
+    """Returns an expression that puts a property of the packet into the register."""
     register = _pack_u32(_NFTA_META_DREG, _NFT_REG_1)
     return _pack_expression("meta", register, _pack_u32(_NFTA_META_KEY, key))
 
@@ -184,8 +185,9 @@ def _load_ethernet_source() -> bytes:
     )
 
 
-def _compare(operator: int, value: bytes) -> bytes:
-    """An expression that ends the rule unless the register compares so with the value."""
+def _pack_comparison(operator: int, value: bytes) -> bytes:
+    """Returns an expression that ends the rule unless the register and `value` satisfy
+    `operator`."""
     return _pack_expression(
         "cmp",
         _pack_u32(_NFTA_CMP_SREG, _NFT_REG_1),
@@ -194,8 +196,9 @@ def _compare(operator: int, value: bytes) -> bytes:
     )
 
 
-def _send_to_queue(number: int, queues: int, native: bool) -> bytes:
-    """The expression `queue` of nftables if `native`, and else the target NFQUEUE of iptables."""
+def _pack_queue_action(number: int, queues: int, native: bool) -> bytes:
+    """Returns the expression `queue` of nftables if `native`, and else the target NFQUEUE of
+    iptables."""
     if native:
         return _pack_expression(
             "queue",
@@ -223,14 +226,19 @@ def _pack_chain(hook: int) -> bytes:
 
 
 def _pack_rule(rule: Queued, action: bytes) -> bytes:
-    """A rule that applies the action to the packets on a device, except to our own copies."""
+    """Returns a rule that applies the action to the packets on a device, except to our own
+    copies."""
     if rule.hook == PREROUTING:
         device = _load_meta(_NFT_META_IIFNAME)
-        is_no_copy = _load_ethernet_source() + _compare(_NFT_CMP_NEQ, SOURCE)
+        is_no_copy = _load_ethernet_source() + _pack_comparison(_NFT_CMP_NEQ, SOURCE)
     else:
         device = _load_meta(_NFT_META_OIFNAME)
-        is_no_copy = _load_meta(_NFT_META_MARK) + _compare(_NFT_CMP_NEQ, struct.pack("=I", MARK))
-    is_on_device = device + _compare(_NFT_CMP_EQ, rule.device.encode().ljust(_IFNAMSIZ, b"\0"))
+        is_no_copy = _load_meta(_NFT_META_MARK) + _pack_comparison(
+            _NFT_CMP_NEQ, struct.pack("=I", MARK)
+        )
+    is_on_device = device + _pack_comparison(
+        _NFT_CMP_EQ, rule.device.encode().ljust(_IFNAMSIZ, b"\0")
+    )
     return (
         text(_NFTA_RULE_TABLE, TABLE)
         + text(_NFTA_RULE_CHAIN, _CHAINS[rule.hook])
@@ -239,7 +247,7 @@ def _pack_rule(rule: Queued, action: bytes) -> bytes:
 
 
 def _parse_rule(body: bytes) -> Queued | None:
-    """The reverse of `_pack_rule`; None for a rule that does not end in a queue."""
+    """Returns the hook and the device of a listed rule; None if it does not end in a queue."""
     rule = attributes(body[_GENERIC.size :])
     hooks = {name: hook for hook, name in _CHAINS.items()}
     chain = _decode(rule[_NFTA_RULE_CHAIN])
@@ -265,21 +273,20 @@ class Rules:
         self._socket.close()
 
     def queue(self, rules: Sequence[Queued], number: int = 0, queues: int = 1) -> None:
-        """Makes the rules in a namespace without any, with the queue of nftables or that of
-        iptables. With several `queues`, from `number` on, a hash of its addresses picks the queue
-        of a packet.
+        """Creates the rules that send packets to a queue, in a namespace that has none yet. With
+        several `queues`, from `number` on, a hash of its addresses picks the queue of a packet.
 
         Raises QueueingError, also if there are rules already (EEXIST).
         """
         if not _only_iptables:
             try:
-                self._create(rules, _send_to_queue(number, queues, native=True))
+                self._create(rules, _pack_queue_action(number, queues, native=True))
                 return
             except QueueingError as error:
                 if error.errno != errno.ENOENT:
                     raise
             _only_iptables.append(True)
-        self._create(rules, _send_to_queue(number, queues, native=False))
+        self._create(rules, _pack_queue_action(number, queues, native=False))
 
     def _create(self, rules: Sequence[Queued], action: bytes) -> None:
         requests = [(_NFT_MSG_NEWTABLE, _NLM_F_CREATE | _NLM_F_EXCL, text(_NFTA_TABLE_NAME, TABLE))]
@@ -324,7 +331,7 @@ class Rules:
         self._socket.setblocking(True)
 
     def listed(self) -> set[Queued]:
-        """The present rules that end in a queue."""
+        """Returns the present rules that end in a queue."""
         table = text(_NFTA_RULE_TABLE, TABLE)
         self._socket.send(_pack_table_message(_NFT_MSG_GETRULE, _NLM_F_DUMP, 1, table))
         rules: set[Queued] = set()
@@ -368,7 +375,7 @@ def open_queue(number: int, most: int, copied: int) -> socket.socket:
 
 
 def enlarge(reader: socket.socket) -> None:
-    """Gives a socket that receives packets room for many of them."""
+    """Enlarges a socket's receive buffer as far as the kernel allows, up to 64 MiB."""
     reader.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, _BUFFER_BYTES)
     with suppress(PermissionError):  # otherwise the limit is /proc/sys/net/core/rmem_max
         reader.setsockopt(socket.SOL_SOCKET, _SO_RCVBUFFORCE, _BUFFER_BYTES)
@@ -387,7 +394,7 @@ def configure(queue: socket.socket, number: int, value: bytes, kind: int) -> Non
 
 
 def parse(message: bytes) -> Packet | None:
-    """The packet in a message of a queue's socket; None if the message has none."""
+    """Returns the packet in a message of a queue's socket; None if the message has none."""
     if message[_KIND] != _PACKET_KIND:
         return None
     fields = dict(split_attributes(message, _ATTRIBUTES_AT))
@@ -402,7 +409,7 @@ def parse(message: bytes) -> Packet | None:
 def verdict(
     number: int, id: bytes, accept: bool, payload: bytes | None = None, ticket: int = 0
 ) -> bytes:
-    """The message that releases a packet, unchanged or with other bytes, or drops it.
+    """Returns the message that releases a packet, unchanged or with other bytes, or drops it.
 
     `ticket` identifies it for the caller, if the kernel does not have the packet any more.
     """
@@ -430,8 +437,8 @@ class HeaderQueue:
         """Where the latest parsed message had its attribute NFQA_TIMESTAMP."""
 
     def read(self, now_ns: int) -> Iterator[tuple[int, Held]]:
-        """The packets that have arrived by `now_ns`, and perhaps one more, each with its time of
-        arrival. Times are those of the wall clock."""
+        """Yields the packets that have arrived by `now_ns`, and perhaps one more, each with its
+        time of arrival. Times are those of the wall clock."""
         stamp_ns = 0
         while stamp_ns <= now_ns:
             try:
@@ -460,7 +467,7 @@ class HeaderQueue:
 
 
 def missed(message: bytes) -> int:
-    """The ticket of a verdict that came too late; 0 if the message says something else.
+    """Returns the ticket of a verdict that came too late; 0 if the message says something else.
 
     When a device goes down, the kernel drops its packets without counting them, including those in
     a queue.
@@ -471,13 +478,14 @@ def missed(message: bytes) -> int:
 
 
 def overflows() -> int:
-    """Packets that the queues of the thread's namespace have dropped because they were full or
-    nobody read them."""
+    """Returns how many packets the queues of the thread's namespace have dropped because they were
+    full or unread."""
     return sum(row[_DROPPED_FULL] + row[_DROPPED_UNREAD] for row in _read_queue_table())
 
 
 def owners() -> dict[int, int]:
-    """The netlink port of the socket that has bound each queue of the thread's namespace."""
+    """Returns the netlink port of the socket that has bound each queue of the thread's
+    namespace."""
     return {row[_NUMBER]: row[_PORT] for row in _read_queue_table()}
 
 

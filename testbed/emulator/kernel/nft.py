@@ -44,7 +44,7 @@ class NftError(TestbedError):
 
 
 @functools.cache
-def _library() -> ctypes.CDLL:
+def _load_library() -> ctypes.CDLL:
     try:
         library = ctypes.CDLL("libnftables.so.1")
     except OSError as error:
@@ -68,9 +68,9 @@ def _library() -> ctypes.CDLL:
 
 
 def problem() -> str | None:
-    """Why libnftables cannot be used here, with the remedy; None if it can."""
+    """Returns why libnftables cannot be used here, with the remedy; None if it can."""
     try:
-        _library()
+        _load_library()
     except NftError as error:
         return str(error)
     return None
@@ -80,7 +80,7 @@ class Nft:
     """nftables in one network namespace. It holds one descriptor until it is closed."""
 
     def __init__(self, netns: int) -> None:
-        library = _library()
+        library = _load_library()
         self._netns = netns
         with _lock, in_netns(netns):
             self._context = library.nft_ctx_new(0)
@@ -91,13 +91,13 @@ class Nft:
         library.nft_ctx_output_set_flags(self._context, _JSON)
 
     def change(self, commands: str) -> None:
-        """Does all of the commands, or none of them. Then it raises NftError with the first
-        complaint. If the commands are longer than `LONG`, the elements of sets follow in pieces, so
-        rules can see empty sets for a moment."""
+        """Applies nft commands in one transaction, or raises NftError with the first error. If the
+        commands are longer than `LONG`, the elements of sets follow in pieces, so rules can see
+        empty sets for a moment."""
         for piece in [commands] if len(commands) <= LONG else pieces(commands):
-            self._change(piece)
+            self._run_nft(piece)
 
-    def _change(self, commands: str) -> None:
+    def _run_nft(self, commands: str) -> None:
         try:
             with in_netns(self._netns):
                 done = subprocess.run(
@@ -106,25 +106,26 @@ class Nft:
         except FileNotFoundError as error:
             raise NftError("nft: not found; install the Debian package nftables") from error
         if done.returncode:
-            raise _refused(done.stderr, commands)
+            raise _make_error(done.stderr, commands)
 
     def listed(self, what: str) -> list[dict[str, Any]]:
-        """The objects that `nft list WHAT` prints, without its version line. Raises NftError."""
+        """Returns the objects that `nft list WHAT` prints, without its version line. Raises
+        NftError."""
         if not self._context:
             raise NftError("libnftables: used after close()")
         command = f"list {what}"
-        library = _library()
+        library = _load_library()
         with _lock:
             status = library.nft_run_cmd_from_buffer(self._context, command.encode())
             output = library.nft_ctx_get_output_buffer(self._context) or b""
             error = library.nft_ctx_get_error_buffer(self._context) or b""
         if status:
-            raise _refused(error.decode(errors="replace"), command)
+            raise _make_error(error.decode(errors="replace"), command)
         return parse_listing(output.decode())
 
     def close(self) -> None:
         if self._context:
-            _library().nft_ctx_free(self._context)
+            _load_library().nft_ctx_free(self._context)
             self._context = None
 
 
@@ -150,7 +151,7 @@ def pieces(commands: str) -> Iterator[str]:
 
 
 def parse_listing(text: str) -> list[dict[str, Any]]:
-    """The objects in the JSON of a `list` command. Raises NftError for any other text."""
+    """Returns the objects in the JSON of a `list` command. Raises NftError for any other text."""
     try:
         objects = json.loads(text)["nftables"]
         if not all(isinstance(each, dict) for each in objects):
@@ -162,7 +163,7 @@ def parse_listing(text: str) -> list[dict[str, Any]]:
     return [each for each in objects if "metainfo" not in each]
 
 
-def _refused(complaints: str, commands: str) -> NftError:
+def _make_error(complaints: str, commands: str) -> NftError:
     lines = complaints.strip().splitlines() or ["no reason given"]
     line = " ".join(commands.split())
     return NftError(f"nftables: {lines[0]} (in: {line if len(line) <= 80 else line[:77] + '...'})")

@@ -48,19 +48,19 @@ class SetSwitch:
         elements = b"".join(
             attribute(_NESTED | 1, attribute(_NESTED | 1, attribute(1, key))) for key in keys
         )
-        self._send(kind, flags, family, _names(table, name) + attribute(_NESTED | 3, elements))
+        self._send(kind, flags, family, _pack_names(table, name) + attribute(_NESTED | 3, elements))
 
     def flush(self, family: str, table: str, name: str) -> None:
         """Empties a set. Raises `TestbedError` if the kernel refused."""
-        self._send(_DELETE, _REQUEST | _ACK, family, _names(table, name))
+        self._send(_DELETE, _REQUEST | _ACK, family, _pack_names(table, name))
         self.answer()
 
     def _send(self, kind: int, flags: int, family: str, body: bytes) -> None:
         self._sequence += 1
         self._socket.send(
-            self._message(_BEGIN, _REQUEST, struct.pack("!BBH", 0, 0, _SUBSYSTEM))
-            + self._message(kind, flags, struct.pack("!BBH", FAMILIES[family], 0, 0) + body)
-            + self._message(_END, _REQUEST, struct.pack("!BBH", 0, 0, _SUBSYSTEM))
+            self._pack_message(_BEGIN, _REQUEST, struct.pack("!BBH", 0, 0, _SUBSYSTEM))
+            + self._pack_message(kind, flags, struct.pack("!BBH", FAMILIES[family], 0, 0) + body)
+            + self._pack_message(_END, _REQUEST, struct.pack("!BBH", 0, 0, _SUBSYSTEM))
         )
 
     def answer(self) -> None:
@@ -74,10 +74,10 @@ class SetSwitch:
                 "did something flush the rules there?"
             )
 
-    def _message(self, kind: int, flags: int, body: bytes) -> bytes:
+    def _pack_message(self, kind: int, flags: int, body: bytes) -> bytes:
         length = _HEADER.size + len(body)
         return _HEADER.pack(length, kind, flags, self._sequence, 0) + body
 
 
-def _names(table: str, name: str) -> bytes:
+def _pack_names(table: str, name: str) -> bytes:
     return text(1, table) + text(2, name)

@@ -12,13 +12,14 @@ WILDCARDS = ("0.0.0.0", "::")
 
 
 def opened(pid: int, protocol: str) -> set[int]:
-    """The open ports of "udp" or "tcp" in the namespace of a process, for IPv4 and IPv6. A process
-    that has ended has none."""
+    """Returns the open ports of "udp" or "tcp" in the namespace of a process, for IPv4 and IPv6. A
+    process that has ended has none."""
     return {port for _, port in sockets(pid, protocol)}
 
 
 def sockets(pid: int, protocol: str) -> set[tuple[str, int]]:
-    """Returns the address and port of each open socket of a protocol, as for `opened`."""
+    """Returns the address and port of each UDP socket or listening TCP socket in the namespace of a
+    process."""
     folder, found = Path(f"/proc/{pid}/net"), set()
     for version in ("", "6"):
         try:
@@ -34,12 +35,13 @@ def sockets(pid: int, protocol: str) -> set[tuple[str, int]]:
             _, local, _, state = row.split()[:4]
             if protocol == "udp" or state == _LISTENING:
                 address, _, port = local.partition(":")
-                found.add((_address(address), int(port, 16)))
+                found.add((_parse_address(address), int(port, 16)))
     return found
 
 
-def _address(digits: str) -> str:
-    """The kernel prints an address as words of 32 bits in the machine's byte order."""
+def _parse_address(digits: str) -> str:
+    """Converts an address of /proc/net to its usual form. The kernel prints an address as words of
+    32 bits in the machine's byte order."""
     words = [int(digits[at : at + 8], 16) for at in range(0, len(digits), 8)]
     address = ip_address(struct.pack(f"={len(words)}I", *words))
     return str(getattr(address, "ipv4_mapped", None) or address)

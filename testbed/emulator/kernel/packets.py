@@ -11,8 +11,8 @@ _FLAGS, _MORE, _OFFSET = 0xC000, 0x2000, 0x1FFF
 
 
 def damaged(data: bytes, random: Random) -> bytes:
-    """The packet with one flipped bit: in the payload of UDP if there is one, or else after the IP
-    header.
+    """Returns the packet with one flipped bit: in the payload of UDP if there is one, or else after
+    the IP header.
 
     The receiver's checksum detects that. Headers and ports stay whole, so every router still counts
     the packet as one of the testbed's.
@@ -27,7 +27,7 @@ def damaged(data: bytes, random: Random) -> bytes:
 
 
 def is_fragment(packet: bytes) -> bool:
-    """Whether the packet is a part of a datagram."""
+    """Returns whether the packet is a part of a datagram."""
     return bool(int.from_bytes(packet[6:8], "big") & (_MORE | _OFFSET))
 
 
@@ -47,11 +47,11 @@ def fragments(packet: bytes, mtu: int) -> Iterator[bytes]:
         where = place & _FLAGS | more | (place & _OFFSET) + at // 8
         cut = struct.pack(">H2sH", length + len(part), header[4:6], where)
         headed = header[:2] + cut + header[8:10] + b"\0\0" + header[12:]
-        yield headed[:10] + _checksum(headed) + headed[12:] + part
+        yield headed[:10] + _compute_checksum(headed) + headed[12:] + part
 
 
-def _checksum(header: bytes) -> bytes:
-    """The checksum of an IP header (RFC 1071), whose checksum field is 0."""
+def _compute_checksum(header: bytes) -> bytes:
+    """Returns the checksum of an IP header (RFC 1071), whose checksum field is 0."""
     total = sum(struct.unpack(f">{len(header) // 2}H", header))
     total = (total & 0xFFFF) + (total >> 16)
     return struct.pack(">H", ~(total + (total >> 16)) & 0xFFFF)

@@ -35,21 +35,21 @@ class Qdisc:
 
     @property
     def rate_mbit(self) -> float | None:
-        """Of TBF, or of a class of HTB; None for all others."""
+        """The rate limit of a TBF queue or an HTB class; None for all others."""
         if self.kind not in ("htb", "tbf") or _PARAMETERS not in attributes(self.options):
             return None
-        return self._mbit(0, _TBF_RATE64 if self.kind == "tbf" else _HTB_RATE64)
+        return self._parse_rate_mbit(0, _TBF_RATE64 if self.kind == "tbf" else _HTB_RATE64)
 
     @property
     def ceil_mbit(self) -> float:
         """The rate up to which a class of HTB may borrow."""
-        return self._mbit(_RATE.size, _HTB_CEIL64)
+        return self._parse_rate_mbit(_RATE.size, _HTB_CEIL64)
 
     @property
     def limit_packets(self) -> int | None:
         return struct.unpack_from("=I", self.options)[0] if self.kind == "pfifo" else None
 
-    def _mbit(self, offset: int, wide: int) -> float:
+    def _parse_rate_mbit(self, offset: int, wide: int) -> float:
         options = attributes(self.options)
         (narrow,) = _RATE.unpack_from(options[_PARAMETERS], offset)
         return float(struct.unpack("=Q", options[wide])[0] if wide in options else narrow) * 8 / 1e6
@@ -64,7 +64,7 @@ class Queues:
         """`flows` are all packets that matter. Without them, no filter is followed."""
         index = rtnetlink.link(channel, device).index
 
-        def listed(kind: int, parent: int = 0) -> list[Qdisc]:
+        def fetch_qdiscs(kind: int, parent: int = 0) -> list[Qdisc]:
             question = _TCMSG.pack(0, index, 0, parent, 0)
             return [
                 Qdisc(
@@ -77,23 +77,24 @@ class Queues:
                 for fields in [attributes(answer[_TCMSG.size :])]
             ]
 
-        self.qdiscs = listed(_GETQDISC)
-        self.classes = {each.handle: each for each in listed(_GETTCLASS)}
+        self.qdiscs = fetch_qdiscs(_GETQDISC)
+        self.classes = {each.handle: each for each in fetch_qdiscs(_GETTCLASS)}
         self.common: list[Qdisc] = []
         """The disciplines that every packet passes, from the root on."""
         self.rates_mbit: dict[Qdisc, float] = {}
         """The limits of those that have one."""
         qdisc = self.below(ROOT)
         while qdisc:
-            filters = listed(_GETTFILTER, qdisc.handle)
+            filters = fetch_qdiscs(_GETTFILTER, qdisc.handle)
             chosen = self._classify(qdisc, filters, flows) if filters else _u32.UNMATCHED
             if chosen is None:
                 break
             self.common.append(qdisc)
-            qdisc = self._follow(qdisc, chosen)
+            qdisc = self._descend(qdisc, chosen)
 
     def below(self, parent: int) -> Qdisc | None:
-        """The discipline of a class. For a discipline with a single class, 1: and 1:1 are equal."""
+        """Returns the queueing discipline that is attached to a class, if any. For a discipline
+        with a single class, 1: and 1:1 are equal."""
         single = {each.handle for each in self.qdiscs if each.kind in ("tbf", "netem", "red")}
         mask = _MAJOR if parent & _MAJOR in single else ROOT
         return next((each for each in self.qdiscs if each.parent & mask == parent & mask), None)
@@ -103,11 +104,13 @@ class Queues:
     ) -> int | None:
         if qdisc.kind != "htb" or any(each.kind != "u32" for each in filters):
             return None
-        chosen = _u32.common_class([each.options for each in filters], flows)
+        chosen = _u32.find_common_class([each.options for each in filters], flows)
         inner = {qdisc.handle, *(each.parent for each in self.classes.values())}
         return None if chosen in inner else chosen  # an inner class may have further filters
 
-    def _follow(self, qdisc: Qdisc, chosen: int) -> Qdisc | None:
+    def _descend(self, qdisc: Qdisc, chosen: int) -> Qdisc | None:
+        """Records the rate limit of a queueing discipline, and returns the next one that packets
+        pass."""
         if qdisc.kind != "htb":
             if qdisc.rate_mbit:
                 self.rates_mbit[qdisc] = qdisc.rate_mbit
@@ -116,9 +119,13 @@ class Queues:
         leaf = self.classes.get(chosen) or self.classes.get(qdisc.handle | default)
         if leaf is None or any(each.parent == leaf.handle for each in self.classes.values()):
             return None  # HTB then sends packets at once
-        self.rates_mbit[qdisc] = self._borrowing_mbit(leaf)
+        self.rates_mbit[qdisc] = self._compute_max_rate_mbit(leaf)
         return self.below(leaf.handle)
 
-    def _borrowing_mbit(self, own: Qdisc) -> float:
-        lent = self._borrowing_mbit(self.classes[own.parent]) if own.parent in self.classes else 0
+    def _compute_max_rate_mbit(self, own: Qdisc) -> float:
+        lent = (
+            self._compute_max_rate_mbit(self.classes[own.parent])
+            if own.parent in self.classes
+            else 0
+        )
         return min(own.ceil_mbit, max(own.rate_mbit or 0, lent))

@@ -28,7 +28,7 @@ _MISSING = 1  # VIRTIO_NET_HDR_F_NEEDS_CSUM
 
 
 def tap(device: str) -> socket.socket:
-    """A socket for the frames that arrive at a device, and for frames to send through it.
+    """Returns a socket for the frames that arrive at a device, and for frames to send through it.
 
     The device is one of the present namespace of the calling thread. Raises OSError.
     """
@@ -46,7 +46,8 @@ def tap(device: str) -> socket.socket:
 
 
 def read(source: socket.socket) -> tuple[bytes, int]:
-    """The next frame with its header, and when it arrived by the wall clock, in nanoseconds.
+    """Returns the next frame with its header, and when it arrived by the wall clock, in
+    nanoseconds.
 
     Raises OSError, for example if there is none or the device is down.
     """
@@ -59,12 +60,12 @@ def read(source: socket.socket) -> tuple[bytes, int]:
         elif (level, kind) == (_PACKET, _AUXILIARY):
             status, tag, protocol = struct.unpack("=I12xHH", value)
             if status & _TAGGED:
-                frame = _with_tag(frame, struct.pack(">HH", protocol, tag))
+                frame = _insert_vlan_tag(frame, struct.pack(">HH", protocol, tag))
     return frame, came_ns
 
 
-def _with_tag(frame: bytes, tag: bytes) -> bytes:
-    """The frame with its VLAN tag, which the kernel keeps apart."""
+def _insert_vlan_tag(frame: bytes, tag: bytes) -> bytes:
+    """Returns the frame with its VLAN tag, which the kernel keeps apart."""
     flags, kind, length, size, start, offset = struct.unpack_from("=BBHHHH", frame)
     if flags & _MISSING:
         start += len(tag)
@@ -73,7 +74,8 @@ def _with_tag(frame: bytes, tag: bytes) -> bytes:
 
 
 def finds_neighbours(frame: bytes) -> bool:
-    """Whether it is ARP, or a question or an answer of IPv6's neighbour discovery."""
+    """Returns whether a frame is ARP, or a solicitation or advertisement of IPv6's neighbour
+    discovery."""
     kind = frame[_KIND:HEADER_BYTES]
     return kind == b"\x08\x06" or (
         kind == b"\x86\xdd"
@@ -83,6 +85,7 @@ def finds_neighbours(frame: bytes) -> bool:
 
 
 def overflowed(source: socket.socket) -> int:
-    """The frames that the kernel has dropped since the last call, because nobody read them."""
+    """Returns the frames that the kernel has dropped since the last call, because nobody read
+    them."""
     _, dropped = struct.unpack("=II", source.getsockopt(_PACKET, _STATISTICS, 8))
     return int(dropped)

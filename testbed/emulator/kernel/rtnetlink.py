@@ -91,11 +91,11 @@ class LinkInfo:
     mtu: int = 0
 
 
-def _mac(value: str) -> bytes:
+def _pack_mac(value: str) -> bytes:
     return bytes.fromhex(value.replace(":", ""))
 
 
-def _link(index: int, flags: int = 0, change: int = 0) -> bytes:
+def _pack_link_header(index: int, flags: int = 0, change: int = 0) -> bytes:
     return _LINK.pack(socket.AF_UNSPEC, 0, index, flags, change)
 
 
@@ -112,7 +112,8 @@ def veth(
     up: bool = False,
     mtu: int | None = None,
 ) -> Request:
-    """A pair of joined interfaces, the peer in the namespace behind descriptor `peer_netns`.
+    """Returns the request for a veth pair, whose peer is in the namespace of the descriptor
+    `peer_netns`.
 
     An index of 0 lets the kernel choose (both must be 0, or neither). `bridge` is the index of
     the bridge that the near end becomes a port of, and `mtu` the largest packet that the near end
@@ -120,14 +121,20 @@ def veth(
     ends pass packets of at most their MTU, as a network card puts them on the wire; by default a
     veth passes 64 kB of TCP as one packet.
     """
-    far = _link(peer_index) + text(_IFLA_IFNAME, peer) + number(_IFLA_NET_NS_FD, peer_netns)
+    far = (
+        _pack_link_header(peer_index)
+        + text(_IFLA_IFNAME, peer)
+        + number(_IFLA_NET_NS_FD, peer_netns)
+    )
     far += number(_IFLA_GSO_MAX_SEGS, 1)
     if peer_mac:
-        far += attribute(_IFLA_ADDRESS, _mac(peer_mac))
-    body = _link(index, _IFF_UP if up else 0, _IFF_UP if up else 0) + text(_IFLA_IFNAME, name)
+        far += attribute(_IFLA_ADDRESS, _pack_mac(peer_mac))
+    body = _pack_link_header(index, _IFF_UP if up else 0, _IFF_UP if up else 0) + text(
+        _IFLA_IFNAME, name
+    )
     body += number(_IFLA_GSO_MAX_SEGS, 1)
     if mac:
-        body += attribute(_IFLA_ADDRESS, _mac(mac))
+        body += attribute(_IFLA_ADDRESS, _pack_mac(mac))
     if bridge:
         body += number(_IFLA_MASTER, bridge)
     if mtu:
@@ -149,7 +156,8 @@ def bridge(
     snooping: bool = True,
     hidden: bool = False,
 ) -> Request:
-    """A bridge that is up. `priority` (0..65535, lowest wins) matters only with the spanning tree.
+    """Returns the request for a Linux bridge that is up. `priority` (0..65535, lowest wins) matters
+    only with the spanning tree.
 
     With `snooping` it observes which hosts join which multicast groups, and joins some itself by
     IGMP and MLD. A `hidden` bridge also passes frames for the next neighbour, such as LLDP.
@@ -160,9 +168,9 @@ def bridge(
     data += attribute(_IFLA_BR_MCAST_SNOOPING, bytes([snooping]))
     if hidden:
         data += attribute(_IFLA_BR_GROUP_FWD_MASK, struct.pack("=H", _ALL_GROUPS))
-    body = _link(index, _IFF_UP, _IFF_UP) + text(_IFLA_IFNAME, name)
+    body = _pack_link_header(index, _IFF_UP, _IFF_UP) + text(_IFLA_IFNAME, name)
     if mac:
-        body += attribute(_IFLA_ADDRESS, _mac(mac))
+        body += attribute(_IFLA_ADDRESS, _pack_mac(mac))
     body += attribute(
         _IFLA_LINKINFO, text(_IFLA_INFO_KIND, "bridge") + attribute(_IFLA_INFO_DATA, data)
     )
@@ -170,66 +178,81 @@ def bridge(
 
 
 def no_snooping(index: int, name: str) -> Request:
-    """Makes a bridge send multicasts to all its ports, whatever IGMP reports it hears."""
+    """Returns the request that makes a bridge send multicasts to all its ports, regardless of
+    IGMP."""
     data = attribute(_IFLA_BR_MCAST_SNOOPING, b"\0")
     info = attribute(
         _IFLA_LINKINFO, text(_IFLA_INFO_KIND, "bridge") + attribute(_IFLA_INFO_DATA, data)
     )
-    return Request(_RTM_NEWLINK, 0, _link(index) + info, f"switch multicast snooping of {name} off")
+    return Request(
+        _RTM_NEWLINK, 0, _pack_link_header(index) + info, f"switch multicast snooping of {name} off"
+    )
 
 
 def join(index: int, bridge: int, name: str) -> Request:
-    """Makes an interface a port of a bridge; with `bridge` 0 takes it out again."""
+    """Returns the request that makes an interface a port of a bridge, or of none if `bridge` is
+    0."""
     return Request(
-        _RTM_SETLINK, 0, _link(index) + number(_IFLA_MASTER, bridge), f"make {name} a bridge port"
+        _RTM_SETLINK,
+        0,
+        _pack_link_header(index) + number(_IFLA_MASTER, bridge),
+        f"make {name} a bridge port",
     )
 
 
 def segments(index: int, most: int, name: str) -> Request:
-    """Limits how many packets of a TCP stream (1..65,535) an interface takes as one large one.
+    """Returns the request that limits how many TCP segments (1..65,535) an interface takes as one
+    large packet.
 
     At 1 it passes what a wire would carry: packets of at most the MTU.
     """
-    body = _link(index) + number(_IFLA_GSO_MAX_SEGS, most)
+    body = _pack_link_header(index) + number(_IFLA_GSO_MAX_SEGS, most)
     return Request(_RTM_SETLINK, 0, body, f"have {name} cut packets to its MTU")
 
 
 def switch(index: int, up: bool, name: str) -> Request:
-    """Sets an interface up or down."""
+    """Returns the request that sets an interface up or down."""
     word = "up" if up else "down"
     return Request(
-        _RTM_SETLINK, 0, _link(index, _IFF_UP if up else 0, _IFF_UP), f"set {name} {word}"
+        _RTM_SETLINK,
+        0,
+        _pack_link_header(index, _IFF_UP if up else 0, _IFF_UP),
+        f"set {name} {word}",
     )
 
 
 def set_mac(index: int, mac: str, name: str) -> Request:
     """Gives an interface another hardware address."""
-    body = _link(index) + attribute(_IFLA_ADDRESS, _mac(mac))
+    body = _pack_link_header(index) + attribute(_IFLA_ADDRESS, _pack_mac(mac))
     return Request(_RTM_SETLINK, 0, body, f"give {name} the address {mac}")
 
 
 def set_mtu(index: int, mtu: int, name: str) -> Request:
     """Sets the size of the largest packet that an interface sends."""
-    body = _link(index) + number(_IFLA_MTU, mtu)
+    body = _pack_link_header(index) + number(_IFLA_MTU, mtu)
     return Request(_RTM_SETLINK, 0, body, f"give {name} the MTU {mtu}")
 
 
 def set_alias(index: int, alias: str, name: str) -> Request:
     """Sets an interface's alias, a free-form label."""
     return Request(
-        _RTM_SETLINK, 0, _link(index) + text(_IFLA_IFALIAS, alias), f"give {name} an alias"
+        _RTM_SETLINK,
+        0,
+        _pack_link_header(index) + text(_IFLA_IFALIAS, alias),
+        f"give {name} an alias",
     )
 
 
 def delete(index: int, name: str) -> Request:
     """Deletes an interface; of a veth pair, both."""
-    return Request(_RTM_DELLINK, 0, _link(index), f"delete {name}")
+    return Request(_RTM_DELLINK, 0, _pack_link_header(index), f"delete {name}")
 
 
 def address(
     index: int, own: Address, length: int, name: str, peer: Address | None = None
 ) -> Request:
-    """An IPv4 address with its prefix length, or one end of a point-to-point link to `peer`."""
+    """Returns the request that adds an IPv4 address, or one end of a point-to-point link to
+    `peer`."""
     body = _ADDR.pack(socket.AF_INET, length, 0, _RT_SCOPE_UNIVERSE, index)
     body += attribute(_IFA_LOCAL, own.packed) + attribute(_IFA_ADDRESS, (peer or own).packed)
     if length < 31:
@@ -246,7 +269,8 @@ def route(
     table: int = MAIN_TABLE,
     congestion_control: str = "",
 ) -> Request:
-    """A static route, through the gateway `via` (taken to be on the link) or straight out."""
+    """Returns the request for a static route, through the gateway `via` (taken to be on the link)
+    or straight out."""
     scope, flags = (_RT_SCOPE_UNIVERSE, _RTNH_F_ONLINK) if via else (_RT_SCOPE_LINK, 0)
     length = prefix.prefixlen
     body = _ROUTE.pack(
@@ -265,7 +289,7 @@ def route(
 
 
 def local_route(own: Address, congestion_control: str) -> Request:
-    """A route to one of the namespace's own addresses, which gives TCP a congestion control."""
+    """Returns the request for a route to an own address, which gives TCP a congestion control."""
     body = _ROUTE.pack(
         socket.AF_INET, 32, 0, 0, _LOCAL_TABLE, _RTPROT_STATIC, _RT_SCOPE_HOST, _RTN_LOCAL, 0
     )
@@ -275,7 +299,8 @@ def local_route(own: Address, congestion_control: str) -> Request:
 
 
 def refuse(prefix: Prefix, metric: int = _LAST_METRIC) -> Request:
-    """Answers packets to a prefix with ICMP unreachable if no route has a lower metric.
+    """Returns the request for a route that answers packets to a prefix with ICMP unreachable,
+    unless another route has a lower metric.
 
     The type is "throw", which acts as if there were no route. Such packets are counted
     (InNoRoutes); those that a route of type "unreachable" refuses are not.
@@ -296,34 +321,36 @@ def refuse(prefix: Prefix, metric: int = _LAST_METRIC) -> Request:
 
 
 def neighbour(index: int, ip: Address, mac: str, name: str) -> Request:
-    """A permanent neighbour. It needs no ARP, and does not count for the table's limit."""
+    """Returns the request for a permanent ARP entry, which does not count for the table's limit."""
     body = _NEIGH.pack(socket.AF_INET, index, _NUD_PERMANENT, 0, 0)
-    body += attribute(_NDA_DST, ip.packed) + attribute(_NDA_LLADDR, _mac(mac))
+    body += attribute(_NDA_DST, ip.packed) + attribute(_NDA_LLADDR, _pack_mac(mac))
     return Request(_RTM_NEWNEIGH, CREATE | REPLACE, body, f"add the neighbour {ip} {mac} on {name}")
 
 
 def forward(index: int, mac: str, name: str) -> Request:
-    """Tells the bridge which port leads to a hardware address, so that it never floods frames for
-    it."""
+    """Returns the request that tells a bridge which port leads to a hardware address, so that it
+    never floods frames for it."""
     body = _NEIGH.pack(socket.AF_BRIDGE, index, _NUD_NOARP, _NTF_MASTER, 0)
-    body += attribute(_NDA_LLADDR, _mac(mac))
+    body += attribute(_NDA_LLADDR, _pack_mac(mac))
     return Request(_RTM_NEWNEIGH, CREATE | REPLACE, body, f"place {mac} behind bridge port {name}")
 
 
 def link(channel: NetlinkSocket, name: str) -> LinkInfo:
-    """One interface. Raises NetlinkError (ENODEV) if there is none of that name."""
-    body = _link(0) + text(_IFLA_IFNAME, name)
-    return _info(channel.fetch(_RTM_GETLINK, body, f"find {name}", dump=False)[0])
+    """Returns the kernel's data on one interface. Raises NetlinkError (ENODEV) if there is none of
+    that name."""
+    body = _pack_link_header(0) + text(_IFLA_IFNAME, name)
+    return _parse_link_info(channel.fetch(_RTM_GETLINK, body, f"find {name}", dump=False)[0])
 
 
 def links(channel: NetlinkSocket) -> list[LinkInfo]:
-    """Every interface of the namespace."""
+    """Returns the kernel's data on every interface of the namespace."""
     return [
-        _info(answer) for answer in channel.fetch(_RTM_GETLINK, _link(0), "list the interfaces")
+        _parse_link_info(answer)
+        for answer in channel.fetch(_RTM_GETLINK, _pack_link_header(0), "list the interfaces")
     ]
 
 
-def _info(answer: bytes) -> LinkInfo:
+def _parse_link_info(answer: bytes) -> LinkInfo:
     _, _, index, flags, _ = _LINK.unpack_from(answer)
     fields = attributes(answer[_LINK.size :])
     kind = attributes(fields.get(_IFLA_LINKINFO, b""))
@@ -357,30 +384,31 @@ def forget_addresses(channel: NetlinkSocket, index: int, name: str) -> None:
 
 
 def device_to(channel: NetlinkSocket, ip: Address) -> int:
-    """The index of the interface that packets for `ip` leave through."""
+    """Returns the index of the interface that packets for `ip` leave through."""
     return next_hop(channel, ip)[0]
 
 
 def next_hop(channel: NetlinkSocket, ip: Address) -> tuple[int, Address]:
-    """The interface and the neighbour for packets to `ip`. Raises NetlinkError without a route."""
-    fields = _route_to(channel, ip)
+    """Returns the interface and the neighbour for packets to `ip`. Raises NetlinkError without a
+    route."""
+    fields = _look_up_route(channel, ip)
     return struct.unpack("=I", fields[_RTA_OIF])[0], Address(fields.get(_RTA_GATEWAY, ip.packed))
 
 
 def congestion_control(channel: NetlinkSocket, ip: Address) -> str:
-    """The congestion control that the route to `ip` gives TCP; empty if it gives none."""
-    metrics = attributes(_route_to(channel, ip).get(_RTA_METRICS, b""))
+    """Returns the congestion control that the route to `ip` gives TCP; empty if it gives none."""
+    metrics = attributes(_look_up_route(channel, ip).get(_RTA_METRICS, b""))
     return metrics.get(_RTAX_CC_ALGO, b"").rstrip(b"\0").decode()
 
 
-def _route_to(channel: NetlinkSocket, ip: Address) -> dict[int, bytes]:
+def _look_up_route(channel: NetlinkSocket, ip: Address) -> dict[int, bytes]:
     body = _ROUTE.pack(socket.AF_INET, 32, 0, 0, 0, 0, 0, 0, 0) + attribute(_RTA_DST, ip.packed)
     answer = channel.fetch(_RTM_GETROUTE, body, f"find the way to {ip}", dump=False)[0]
     return attributes(answer[_ROUTE.size :])
 
 
 def addresses(channel: NetlinkSocket) -> dict[int, list[ipaddress.IPv4Interface]]:
-    """The IPv4 addresses of the namespace, by the index of their interface."""
+    """Returns the IPv4 addresses of the namespace, by the index of their interface."""
     by_index: dict[int, list[ipaddress.IPv4Interface]] = {}
     question = _ADDR.pack(socket.AF_INET, 0, 0, 0, 0)
     for answer in channel.fetch(_RTM_GETADDR, question, "list the addresses"):

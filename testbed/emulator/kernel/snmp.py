@@ -13,7 +13,8 @@ Counts = dict[str, dict[str, int]]
 
 
 def read(*files: str) -> Counts:
-    """The counts since the namespace was made. `files` are snmp and netstat."""
+    """Returns the IP stack's counters of the calling thread's namespace. `files` are snmp and
+    netstat."""
     counts: Counts = {}
     for file in files:
         with open(f"/proc/thread-self/net/{file}") as opened:
@@ -22,13 +23,13 @@ def read(*files: str) -> Counts:
 
 
 def udp() -> dict[str, int]:
-    """The counts of UDP alone, which are read in half the time."""
+    """Returns the counts of UDP alone, which are read in half the time."""
     with open("/proc/thread-self/net/snmp") as opened:
         return parse("".join(line for line in opened if line.startswith("Udp:")))["Udp"]
 
 
 def parse(text: str) -> Counts:
-    """The pairs of lines "Udp: names", "Udp: numbers" of /proc/net/snmp and netstat."""
+    """Parses the pairs of lines "Udp: names", "Udp: numbers" of /proc/net/snmp and netstat."""
     counts: Counts = {}
     lines = text.splitlines()
     for names, numbers in zip(lines[::2], lines[1::2], strict=True):

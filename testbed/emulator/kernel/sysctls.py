@@ -54,12 +54,12 @@ def apply(settings: Mapping[str, str], where: str) -> None:
         except FileNotFoundError:
             continue
         except OSError as error:
-            raise TestbedError(_problem(where, name, value, error)) from error
+            raise TestbedError(_describe_write_error(where, name, value, error)) from error
         try:
             os.write(descriptor, value.encode())
             actual = os.pread(descriptor, 64, 0).decode().strip()
         except OSError as error:
-            raise TestbedError(_problem(where, name, value, error)) from error
+            raise TestbedError(_describe_write_error(where, name, value, error)) from error
         finally:
             os.close(descriptor)
         if actual != value:
@@ -69,7 +69,7 @@ def apply(settings: Mapping[str, str], where: str) -> None:
             )
 
 
-def _problem(where: str, name: str, value: str, error: OSError) -> str:
+def _describe_write_error(where: str, name: str, value: str, error: OSError) -> str:
     return (
         f"{where}: cannot set net/{name} to {value}: {error.strerror}; is /proc mounted read-only?"
         " run inside a lab, which has its own"

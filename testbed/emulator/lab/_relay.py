@@ -37,7 +37,8 @@ class Relay:
         self.outside, self._inside = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
 
     def install(self) -> None:
-        """Changes the objects themselves, because loggers and others hold on to them."""
+        """Makes the relayed methods send their calls out of the lab. It changes the objects
+        themselves, because loggers and others hold on to them."""
         for place, (owner, name) in enumerate(self._methods):
             send = self._write if name == "write" else self._send
             with suppress(AttributeError):  # a stream with slots keeps its own way
@@ -65,12 +66,13 @@ class Relay:
             print(*arguments[:1], file=sys.stderr)
 
     def receive(self) -> None:
-        """Makes one call. Raises BlockingIOError if none is waiting."""
+        """Receives one call from the lab, and executes it. Raises BlockingIOError if none is
+        waiting."""
         place, arguments = pickle.loads(self.outside.recv(_MOST_BYTES, socket.MSG_DONTWAIT))
         getattr(*self._methods[place])(*arguments)
 
     def close(self) -> None:
-        """Makes the calls that are left."""
+        """Executes the calls that still wait, and closes the sockets."""
         with self.outside, self._inside, suppress(BlockingIOError):
             while True:
                 self.receive()

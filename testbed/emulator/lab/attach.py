@@ -53,7 +53,7 @@ class Lab:
 
 
 def register(hosts: Mapping[str, int], addresses: Mapping[str, str | None] | None = None) -> None:
-    """Publishes hosts for `main`, by the descriptors of their network namespaces.
+    """Publishes hosts for `testbed attach`, by the descriptors of their network namespaces.
 
     Commands that are attached to a host can use the names in `addresses`.
     The descriptors must stay open in the calling process, which is the payload of a lab. A second
@@ -82,8 +82,8 @@ def main(host: str, command: Sequence[str] = (), run: str | None = None) -> int:
     with hosts. Raises UsageError for an unknown host or lab, and LabError if the kernel refuses
     access.
     """
-    lab = _find(labs(), run, host)
-    arguments = [*command] or [_shell()]
+    lab = _select_lab(labs(), run, host)
+    arguments = [*command] or [_find_user_shell()]
     if not shutil.which(arguments[0]):
         raise UsageError(f"attach: no command {arguments[0]}; give one that exists")
     if not command and sys.stdin.isatty():
@@ -97,7 +97,7 @@ def main(host: str, command: Sequence[str] = (), run: str | None = None) -> int:
         child = os.fork()
     if not child:
         os.close(refusal)
-        _enter(lab, host, arguments, refuse)
+        _run_in_host(lab, host, arguments, refuse)
     os.close(refuse)
     before = {number: signal.signal(number, signal.SIG_IGN) for number in _KEYS}
     try:
@@ -118,12 +118,13 @@ _START = "testbed shell two_subnets"
 _KEYS = (signal.SIGINT, signal.SIGQUIT)
 
 
-def _enter(lab: Lab, host: str, command: list[str], refuse: int) -> NoReturn:
-    """Runs in a child with one thread, because the kernel requires that for a user namespace."""
+def _run_in_host(lab: Lab, host: str, command: list[str], refuse: int) -> NoReturn:
+    """Runs a command in a host of a lab, and exits with its status. Call it in a child with one
+    thread, because the kernel requires that for a user namespace."""
     try:
         try:
             _enter_lab(lab)
-            runner, descriptor = _known_host(lab, host)
+            runner, descriptor = _look_up_host(lab, host)
             ns.die_with_parent(signal.SIGKILL)
             attached = os.fork()
             if not attached:
@@ -151,7 +152,7 @@ def _enter(lab: Lab, host: str, command: list[str], refuse: int) -> NoReturn:
 def _enter_lab(lab: Lab) -> None:
     directory = os.getcwd()
     process = ns.pidfd_open(lab.init)
-    if _started(lab.init) != lab.started:
+    if _read_start_time(lab.init) != lab.started:
         raise ProcessLookupError("it has ended")
     ns.setns(process, ns.CLONE_NEWUSER)
     ns.setns(process, init_process.PRIVATE & ~ns.CLONE_NEWUSER)
@@ -161,7 +162,7 @@ def _enter_lab(lab: Lab) -> None:
         os.chdir(directory)
 
 
-def _known_host(lab: Lab, host: str) -> tuple[int, int]:
+def _look_up_host(lab: Lab, host: str) -> tuple[int, int]:
     try:
         table = json.loads(_HOSTS.read_text())
     except FileNotFoundError:
@@ -185,29 +186,30 @@ def _enter_host(runner: int, descriptor: int) -> None:
         ns.mount(str(_NAMES), "/etc/hosts", "", ns.MS_BIND)
 
 
-def _find(running: Sequence[Lab], run: str | None, host: str) -> Lab:
+def _select_lab(running: Sequence[Lab], run: str | None, host: str) -> Lab:
     if not running:
-        raise UsageError(f"attach: no lab of this user is running; {_elsewhere(host)}")
+        raise UsageError(f"attach: no lab of this user is running; {_suggest_other_labs(host)}")
     exact = [lab for lab in running if str(lab.command) == run]
     matches = exact or [lab for lab in running if run is None or run in lab.arguments]
     if not matches:
-        raise UsageError(f"attach: no lab matches --run {run}; there are {_listed(running)}")
+        raise UsageError(f"attach: no lab matches --run {run}; there are {_format_labs(running)}")
     running, matches = matches, [lab for lab in matches if _has_hosts(lab)]
     if not matches:
         raise UsageError(
             f"attach: no network is up; wait for it, or start one, such as `{_START}`; there are "
-            f"only commands without hosts: {_listed(running)}"
+            f"only commands without hosts: {_format_labs(running)}"
         )
     if len(matches) > 1:
         number = matches[0].command
         raise UsageError(
-            f"attach: several networks are up: {_listed(matches)}; choose one by its number or by "
-            f"a part of its command, such as `testbed attach --run {number} {host}`"
+            f"attach: several networks are up: {_format_labs(matches)}; choose one by its "
+            f"number or by a part of its command, such as "
+            f"`testbed attach --run {number} {host}`"
         )
     return matches[0]
 
 
-def _listed(labs: Sequence[Lab]) -> str:
+def _format_labs(labs: Sequence[Lab]) -> str:
     return ", ".join(str(lab) for lab in labs)
 
 
@@ -218,41 +220,41 @@ def _has_hosts(lab: Lab) -> bool:
         return False
 
 
-def _elsewhere(host: str) -> str:
-    """The remedy if this user has no lab. It names the labs of other users, and who may enter
-    them."""
-    others = [lab for lab in _everyones() if lab.owner != os.geteuid()]
+def _suggest_other_labs(host: str) -> str:
+    """Returns the remedy if this user has no lab. It names the labs of other users, and who may
+    enter them."""
+    others = [lab for lab in _list_labs_of_all_users() if lab.owner != os.geteuid()]
     if not others:
         return f"start one, such as `{_START}`"
     by_sudo = [lab for lab in others if lab.owner == 0]
     if by_sudo:
         # sudo looks for commands only in its own folders, not in a virtual environment.
         python = shlex.quote(sys.executable)
-        return f"for {_listed(by_sudo)} use `sudo {python} -m testbed attach {host}`"
-    return f"{_listed(others)} can be entered by the user who started it, without sudo"
+        return f"for {_format_labs(by_sudo)} use `sudo {python} -m testbed attach {host}`"
+    return f"{_format_labs(others)} can be entered by the user who started it, without sudo"
 
 
-def _shell() -> str:
+def _find_user_shell() -> str:
     return os.environ.get("SHELL") or pwd.getpwuid(os.geteuid()).pw_shell or "/bin/sh"
 
 
 def labs() -> list[Lab]:
     """Returns this user's running labs, by the number of their command."""
-    return [lab for lab in _everyones() if lab.owner == os.geteuid()]
+    return [lab for lab in _list_labs_of_all_users() if lab.owner == os.geteuid()]
 
 
-def _everyones() -> list[Lab]:
+def _list_labs_of_all_users() -> list[Lab]:
     labs = []
     for entry in Path("/proc").iterdir():
         if entry.name.isdigit():
             with contextlib.suppress(OSError):  # the process is ending, or is hidden
-                if (lab := _lab_of(entry)) is not None:
+                if (lab := _read_lab(entry)) is not None:
                     labs.append(lab)
     return sorted(labs, key=lambda lab: (lab.command, lab.init))
 
 
-def _lab_of(process: Path) -> Lab | None:
-    """The lab whose first process this is; None if it is another process."""
+def _read_lab(process: Path) -> Lab | None:
+    """Returns the lab whose first process this is; None if it is another process."""
     if (process / "comm").read_text() != f"{init_process.NAME}\n":
         return None
     fields = dict(
@@ -263,11 +265,11 @@ def _lab_of(process: Path) -> Lab | None:
     if command == 0:
         return None
     init = int(process.name)
-    return Lab(command, init, _started(init), " ".join(_arguments(command)), owner)
+    return Lab(command, init, _read_start_time(init), " ".join(_read_command_line(command)), owner)
 
 
-def _arguments(pid: int) -> list[str]:
-    """The words of a command line without the interpreter and its code."""
+def _read_command_line(pid: int) -> list[str]:
+    """Returns the words of a command line without the interpreter and its code."""
     line = Path(f"/proc/{pid}/cmdline").read_bytes().removesuffix(b"\0")
     name, *words = [os.fsdecode(word) for word in line.split(b"\0")]
     if not Path(name).name.startswith("python") or not words:
@@ -277,8 +279,9 @@ def _arguments(pid: int) -> list[str]:
     return words[1:] if words[0] == "-m" else [Path(words[0]).name, *words[1:]]
 
 
-def _started(pid: int) -> str:
-    """Raises ProcessLookupError when there is no such process."""
+def _read_start_time(pid: int) -> str:
+    """Returns when a process started, in the kernel's ticks. Raises ProcessLookupError when there
+    is no such process."""
     try:
         text = Path(f"/proc/{pid}/stat").read_text()
     except FileNotFoundError:

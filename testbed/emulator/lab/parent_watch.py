@@ -44,8 +44,8 @@ def watch_ancestors() -> None:
 
 
 def held() -> list[int]:
-    """The descriptors of `watched` from the time when this process called `watch_ancestors`;
-    without such a call, from now.
+    """Returns descriptors of the ancestors that `watch_ancestors` has found; without such a call,
+    of the present ones.
 
     If an ancestor has ended since then, its descriptor is readable. The caller closes them.
     """
@@ -66,17 +66,21 @@ def watched(pid: int | None = None) -> list[int]:
     current = os.getpid() if pid is None else pid
     descriptors: list[int] = []
     try:
-        ignored = _ignored(current)
+        ignored = _read_ignored_signals(current)
         while True:
-            parent = _parent(current)
-            if not ignored and _orphaned(current, parent):
+            parent = _read_parent_pid(current)
+            if not ignored and _is_orphaned(current, parent):
                 raise OrphanError(current)
             # In a container, process 1 may be a shell. Its end ends all processes anyway.
-            if parent <= 1 or not _waits(parent) or not ignored <= _ignored(parent):
+            if (
+                parent <= 1
+                or not _waits_for_child(parent)
+                or not ignored <= _read_ignored_signals(parent)
+            ):
                 break
             descriptor = namespaces.pidfd_open(parent)
             descriptors.append(descriptor)
-            if _parent(current) == parent:
+            if _read_parent_pid(current) == parent:
                 current = parent
             else:  # it has ended, and another process may have its number
                 os.close(descriptors.pop())
@@ -89,8 +93,8 @@ def watched(pid: int | None = None) -> list[int]:
     return descriptors
 
 
-def _orphaned(pid: int, parent: int) -> bool:
-    """Whether a process has lost its parent unintentionally.
+def _is_orphaned(pid: int, parent: int) -> bool:
+    """Returns whether a process has lost its parent unintentionally.
 
     Only two kinds of processes have a parent in another session: the first process of a session,
     and an orphan, which a reaper has adopted. A daemon is an orphan on purpose, in a session whose
@@ -103,17 +107,17 @@ def _orphaned(pid: int, parent: int) -> bool:
     if any(word.startswith(mark.encode()) for word in environment for mark in _MARKS):
         return True
     group = os.getpgid(pid)
-    return group not in (0, pid) and not _lives(group) and _lives(session)
+    return group not in (0, pid) and not _is_alive(group) and _is_alive(session)
 
 
-def _lives(pid: int) -> bool:
+def _is_alive(pid: int) -> bool:
     try:
-        return not _status(pid, "State").startswith(("Z", "X"))
+        return not _read_status_field(pid, "State").startswith(("Z", "X"))
     except FileNotFoundError:
         return False
 
 
-def _waits(pid: int) -> bool:
+def _waits_for_child(pid: int) -> bool:
     name = Path(f"/proc/{pid}/comm").read_text().strip()
     if name in _WAITERS:
         return True
@@ -127,16 +131,16 @@ def _waits(pid: int) -> bool:
     return False
 
 
-def _parent(pid: int) -> int:
-    return int(_status(pid, "PPid"))
+def _read_parent_pid(pid: int) -> int:
+    return int(_read_status_field(pid, "PPid"))
 
 
-def _ignored(pid: int) -> set[signal.Signals]:
-    mask = int(_status(pid, "SigIgn"), 16)
+def _read_ignored_signals(pid: int) -> set[signal.Signals]:
+    mask = int(_read_status_field(pid, "SigIgn"), 16)
     return {number for number in _DETACHING if mask >> (number - 1) & 1}
 
 
-def _status(pid: int, field: str) -> str:
+def _read_status_field(pid: int, field: str) -> str:
     for line in Path(f"/proc/{pid}/status").read_text().splitlines():
         name, _, value = line.partition(":")
         if name == field:

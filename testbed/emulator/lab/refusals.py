@@ -28,6 +28,7 @@ _LIMITED = ("user", "mnt", "pid", "net", "ipc", "uts")
 
 
 def read(path: str) -> str | None:
+    """Returns the stripped text of a file; None if it cannot be read."""
     try:
         return Path(path).read_text().strip()
     except OSError:
@@ -37,7 +38,7 @@ def read(path: str) -> str | None:
 def explain(
     step: str, number: int, text: str, *, root: bool | None = None, read: Reader = read
 ) -> str:
-    """Returns one line: what was refused, why, and the remedy.
+    """Returns one line that says why the kernel refused a lab, with the remedy.
 
     `step` and `text` say what failed with the error `number`. `root` says whether the user is root;
     by default the system is asked.
@@ -47,10 +48,10 @@ def explain(
     forbidden = number in (errno.EPERM, errno.EACCES)
     reason = None
     if step in ("unshare", "maps"):
-        reason = _unshare(number, root, read)
-    elif forbidden and not root and _by_apparmor(read) and not _in_container(read):
+        reason = _explain_unshare_error(number, root, read)
+    elif forbidden and not root and _is_restricted_by_apparmor(read) and not _is_in_container(read):
         reason = APPARMOR
-    elif forbidden and step == "mounts" and (_filtered(read) or _in_container(read)):
+    elif forbidden and step == "mounts" and (_has_seccomp_filter(read) or _is_in_container(read)):
         reason = (
             "this container hides parts of /proc or forbids mounts; "
             "start it with --privileged, or leave it"
@@ -63,7 +64,7 @@ def explain(
     return f"no private namespaces for the network ({step}: {what}): {reason}"
 
 
-def _unshare(number: int, root: bool, read: Reader) -> str | None:
+def _explain_unshare_error(number: int, root: bool, read: Reader) -> str | None:
     sudo = "" if root else ", or run with sudo"
     if number in (errno.EINVAL, errno.ENOSYS):
         return "this kernel has no user namespaces (CONFIG_USER_NS); boot another kernel"
@@ -82,9 +83,9 @@ def _unshare(number: int, root: bool, read: Reader) -> str | None:
     if not root and read("/proc/sys/kernel/unprivileged_userns_clone") == "0":
         name = "kernel.unprivileged_userns_clone"
         return f"{name} = 0 allows it only for root; sudo sysctl -w {name}=1{sudo}"
-    by_apparmor = not root and _by_apparmor(read)
+    by_apparmor = not root and _is_restricted_by_apparmor(read)
     # AppArmor refuses with EACCES. The filters of containers refuse with EPERM, also on Ubuntu.
-    if _filtered(read) and not (by_apparmor and number == errno.EACCES):
+    if _has_seccomp_filter(read) and not (by_apparmor and number == errno.EACCES):
         return (
             "a seccomp filter, as of a container, forbids unshare; start the container with "
             "--privileged, or with --security-opt seccomp=unconfined and systempaths=unconfined"
@@ -94,15 +95,15 @@ def _unshare(number: int, root: bool, read: Reader) -> str | None:
     return "forbidden, as in a chroot or by a security module; run outside of it" + sudo
 
 
-def _filtered(read: Reader) -> bool:
+def _has_seccomp_filter(read: Reader) -> bool:
     return "Seccomp:\t2" in (read("/proc/self/status") or "")
 
 
-def _in_container(read: Reader) -> bool:
+def _is_in_container(read: Reader) -> bool:
     return read("/.dockerenv") is not None or read("/run/.containerenv") is not None
 
 
-def _by_apparmor(read: Reader) -> bool:
-    """Whether AppArmor restricts the namespaces of plain users."""
+def _is_restricted_by_apparmor(read: Reader) -> bool:
+    """Returns whether AppArmor restricts the namespaces of plain users."""
     value = read("/proc/sys/kernel/apparmor_restrict_unprivileged_userns")
     return value not in (None, "0")

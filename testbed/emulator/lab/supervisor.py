@@ -60,12 +60,12 @@ class Supervisor:
     def run(self, main: Callable[[], int]) -> int:
         with self._stack:
             self._stack.enter_context(
-                _terminal_kept(lambda: self._status is None or self._status < 0)
+                _restore_terminal(lambda: self._status is None or self._status < 0)
             )
             self._start(main)
             while not self._ended:
-                self._turn()
-            self._drain()
+                self._handle_events()
+            self._read_last_messages()
         if self._failure:
             raise self._failure
         if self._status is not None:
@@ -75,15 +75,15 @@ class Supervisor:
     def _start(self, main: Callable[[], int]) -> None:
         self._lab_lifeline, self._lifeline = os.pipe()
         # After an error the lab may still wait for an answer. It ends when both of them close.
-        self._stack.callback(self._reap)
+        self._stack.callback(self._reap_children)
         self._stack.callback(self._channel.close)
-        self._stack.callback(self._cut)
+        self._stack.callback(self._close_lifeline)
         if self._catch_signals:
-            wake = self._stack.enter_context(_signals_caught())
+            wake = self._stack.enter_context(_catch_signals_in_pipe())
             self.watch(wake, lambda: self._on_signals(os.read(wake, 512)))
         for ancestor in parent_watch.held():
             self._stack.callback(os.close, ancestor)
-            self.watch(ancestor, self._orphaned(ancestor))
+            self.watch(ancestor, self._make_hangup_handler(ancestor))
         sys.stdout.flush()
         sys.stderr.flush()
         # Signals wait until the payload has its handlers. Otherwise one could end only a part of
@@ -111,7 +111,7 @@ class Supervisor:
         self._poller.register(descriptor, select.POLLIN)
         self._handlers[descriptor] = handler
 
-    def _turn(self) -> None:
+    def _handle_events(self) -> None:
         left_ms = None
         if self._deadline is not None:
             left_ms = max(0.0, self._deadline - time.monotonic()) * 1000
@@ -122,7 +122,7 @@ class Supervisor:
             self._deadline = None
             name = signal.Signals(self._asked).name
             print(f"lab: not over {self._grace_s:g} s after {name}; ending it", file=sys.stderr)
-            self._cut()
+            self._close_lifeline()
 
     def _on_message(self) -> None:
         """Reads one message. Raises BlockingIOError if there is none."""
@@ -139,17 +139,17 @@ class Supervisor:
             return
         sender, _, _ = _CREDENTIALS.unpack(extra[0][2])
         if sender != self._child and not self._init:
-            self._adopt(sender)
-        self._take(*json.loads(message))
+            self._watch_init_process(sender)
+        self._handle_message(*json.loads(message))
 
-    def _adopt(self, init: int) -> None:
-        self._reap()  # the child has done its part
+    def _watch_init_process(self, init: int) -> None:
+        self._reap_children()  # the child has done its part
         self._init = init
         descriptor = namespaces.pidfd_open(init)
         self._stack.callback(os.close, descriptor)
         self.watch(descriptor, self._on_end)
 
-    def _take(self, kind: str, value: Any) -> None:
+    def _handle_message(self, kind: str, value: Any) -> None:
         if kind == Message.UNSHARED:
             try:
                 _write_maps(self._child)
@@ -158,9 +158,9 @@ class Supervisor:
                 self._failure = LabRefused(_sudo_command.append_to(text))
                 self._channel.shutdown(socket.SHUT_WR)
             else:
-                self._go()
+                self._send_go()
         elif kind == Message.UP:
-            self._go()
+            self._send_go()
         elif kind == Message.FAILED:
             step, number, text = value
             self._failure = LabRefused(
@@ -169,7 +169,7 @@ class Supervisor:
         elif kind == Message.STATUS:
             self._status = value
 
-    def _go(self) -> None:
+    def _send_go(self) -> None:
         with contextlib.suppress(OSError):  # the lab has been killed just now
             self._channel.send(init_process.GO)
 
@@ -179,17 +179,17 @@ class Supervisor:
     def _on_signals(self, numbers: bytes) -> None:
         for number in numbers:
             if number in FORWARDED:
-                self._ask(number)
+                self._forward_signal(number)
 
-    def _orphaned(self, ancestor: int) -> Callable[[], None]:
+    def _make_hangup_handler(self, ancestor: int) -> Callable[[], None]:
         def handler() -> None:
             self._poller.unregister(ancestor)
-            self._ask(signal.SIGHUP)
+            self._forward_signal(signal.SIGHUP)
 
         return handler
 
-    def _ask(self, number: int) -> None:
-        """Asks the payload to end itself. If that takes too long, the lab is ended."""
+    def _forward_signal(self, number: int) -> None:
+        """Asks the lab's payload to end, by a signal. If that takes too long, the lab is ended."""
         if self._lifeline < 0:
             return
         self._asked = number
@@ -198,12 +198,12 @@ class Supervisor:
         if self._deadline is None and not (self._shell and number == signal.SIGINT):
             self._deadline = time.monotonic() + self._grace_s
 
-    def _cut(self) -> None:
+    def _close_lifeline(self) -> None:
         if self._lifeline >= 0:
             os.close(self._lifeline)
             self._lifeline = -1
 
-    def _drain(self) -> None:
+    def _read_last_messages(self) -> None:
         """Reads the last messages of the lab, if there are any."""
         self._channel.setblocking(False)
         with contextlib.suppress(BlockingIOError):
@@ -213,7 +213,7 @@ class Supervisor:
             killed = "the lab was killed while it was made; run it again"
             self._failure = self._failure or LabError(killed)
 
-    def _reap(self) -> None:
+    def _reap_children(self) -> None:
         for child in (self._child, self._init):
             if child:
                 with contextlib.suppress(ChildProcessError):  # if SIGCHLD is ignored
@@ -242,7 +242,7 @@ def _write_maps(child: int) -> None:
 
 
 @contextlib.contextmanager
-def _signals_caught() -> Iterator[int]:
+def _catch_signals_in_pipe() -> Iterator[int]:
     """Yields a pipe. The only effect of a forwarded signal is that its number is written into the
     pipe."""
     wake, waker = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
@@ -264,8 +264,8 @@ def _signals_caught() -> Iterator[int]:
 
 
 @contextlib.contextmanager
-def _terminal_kept(broken: Callable[[], bool]) -> Iterator[None]:
-    """Restores the terminal's modes if the lab was `broken` off.
+def _restore_terminal(broken: Callable[[], bool]) -> Iterator[None]:
+    """Restores the terminal's modes after this context, if `broken` says that the lab was killed.
 
     A payload that is killed at a prompt leaves the terminal without echo.
     """

@@ -31,7 +31,7 @@ class CarrierWatcher:
         threading.Thread(target=self._run, name="carrier", daemon=True).start()
 
     def update(self, netns: int) -> None:
-        """Passes the present state through a cable, and watches the cable from now on."""
+        """Passes the present carrier state through a cable, and watches the cable from now on."""
         if os.getpid() != self._pid:  # a forked process has the selector, but not the thread
             return
         with self._lock:
@@ -60,7 +60,8 @@ class CarrierWatcher:
                         self._propagate(key.data)
 
     def _propagate(self, netns: int) -> None:
-        """At most one device is down, because only a device that is up sees its peer return."""
+        """Sets each device of a cable up or down, as the carrier of the other one is. At most one
+        device is down, because only a device that is up sees its peer return."""
         with (
             suppress(NetlinkError),  # the script has deleted an interface
             namespaces.in_netns(netns),

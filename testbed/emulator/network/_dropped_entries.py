@@ -31,11 +31,13 @@ _saved: WeakKeyDictionary[Any, _Entries] = WeakKeyDictionary()
 
 
 def save(channel: NetlinkSocket, intf: Any, cause: str = "went down") -> None:
-    """Notes the entries of an interface, unless it is down already."""
+    """Saves the routes and static ARP entries of an interface, unless it is down already."""
     device = rtnetlink.link(channel, intf.name)
     if device.up and not getattr(intf.node, "_as_built", False):
-        routes = _static_entries.routes(channel, device.index)
-        _saved[intf] = _Entries(routes, _static_entries.neighbours(channel, device.index), cause)
+        routes = _static_entries.list_routes(channel, device.index)
+        _saved[intf] = _Entries(
+            routes, _static_entries.list_neighbours(channel, device.index), cause
+        )
 
 
 def restore(channel: NetlinkSocket, intf: Any) -> None:
@@ -44,13 +46,13 @@ def restore(channel: NetlinkSocket, intf: Any) -> None:
     if intf not in _saved or not (device := rtnetlink.link(channel, intf.name)).up:
         return
     saved = _saved.pop(intf)
-    present = _static_entries.neighbours(channel, device.index)
+    present = _static_entries.list_neighbours(channel, device.index)
     missing = [entry for entry in saved.neighbours.items() if entry[0] not in present]
     channel.ask([rtnetlink.neighbour(device.index, *entry, intf.name) for entry in missing])
     for request in getattr(intf, "setup", ()):
         with suppress(NetlinkError):  # it exists, or is named below
             channel.ask([request._replace(flags=CREATE | EXCL)])
-    routes = {*_static_entries.routes(channel, device.index)}
+    routes = {*_static_entries.list_routes(channel, device.index)}
     if lost := [route for route in saved.routes if route not in routes]:
         warn(
             f"{intf.node}: Linux dropped these routes when {intf} {saved.cause}: "
@@ -58,7 +60,7 @@ def restore(channel: NetlinkSocket, intf: Any) -> None:
         )
 
 
-def before_command(node: Any, parts: Iterable[Any]) -> None:
+def save_before_command(node: Any, parts: Iterable[Any]) -> None:
     """Saves the entries of the interfaces that a command of the node may set down. Later
     is too late: Linux sends no notification about the IPv4 routes that it drops."""
     words = {*re.findall(r"[\w.-]+", " ".join(map(str, parts)))}
@@ -68,21 +70,24 @@ def before_command(node: Any, parts: Iterable[Any]) -> None:
                 save(channel, intf)
 
 
-def after_process(node: Any, process: Any) -> None:
-    """Calls `after_command` when the script learns that a process of `popen` has ended."""
+def restore_after_process(node: Any, process: Any) -> None:
+    """Calls `restore_after_command` when the script learns that a process of `popen` has ended."""
 
-    def checked(ask: Callable[..., int | None], *args: Any, **params: Any) -> int | None:
+    def wait_and_restore(ask: Callable[..., int | None], *args: Any, **params: Any) -> int | None:
         was_running = process.returncode is None
         if (status := ask(*args, **params)) is not None and was_running and not node.ended:
-            after_command(node)
+            restore_after_command(node)
         return status
 
     if any(intf in _saved for intf in node.intfList()):
-        process.wait, process.poll = partial(checked, process.wait), partial(checked, process.poll)
+        process.wait, process.poll = (
+            partial(wait_and_restore, process.wait),
+            partial(wait_and_restore, process.poll),
+        )
 
 
-def after_command(node: Any) -> None:
-    """Restores the entries of the node's interfaces that are up again."""
+def restore_after_command(node: Any) -> None:
+    """Restores the saved ARP entries and set-up of the node's interfaces that are up again."""
     for intf in node.intfList() if _saved else ():
         if intf in _saved:
             with node.channel() as channel, suppress(NetlinkError):  # deleted or renamed

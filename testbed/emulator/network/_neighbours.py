@@ -26,11 +26,13 @@ _MOST = 513
 
 
 def fill(net: Network) -> None:
+    """Adds static ARP entries to each LAN that is small enough, and forwarding entries to
+    bridges."""
     if not net.graph:  # the bridges of a graph got their entries when they were built
         _fill_bridges(net)
-    for problem in problems(net):
+    for problem in describe_oversized_lans(net):
         warnings.warn(problem, Notice, stacklevel=3)
-    for lan in (lan for lan in _lans(net) if len(lan) <= _MOST):
+    for lan in (lan for lan in _find_lans(net) if len(lan) <= _MOST):
         devices, owners = {}, {}
         for intf in lan:
             with channel_of(intf.node) as channel:
@@ -48,18 +50,19 @@ def fill(net: Network) -> None:
                     intf.setup = (*dict.fromkeys((*intf.setup, *requests)),)
 
 
-def problems(net: Network) -> list[str]:
-    """A message for each LAN that is too large for static entries."""
+def describe_oversized_lans(net: Network) -> list[str]:
+    """Returns a message for each LAN that is too large for static entries."""
     return [
         f"a LAN of {len(lan)} nodes keeps ARP, which delays packets, and loses them beyond "
         f"net.ipv4.neigh.default.gc_thresh3 entries; split it into LANs of up to {_MOST - 1} hosts"
-        for lan in _lans(net)
+        for lan in _find_lans(net)
         if len(lan) > _MOST
     ]
 
 
-def _lans(net: Network) -> Iterator[list[Any]]:
-    """The interfaces of hosts and routers that reach each other without a router."""
+def _find_lans(net: Network) -> Iterator[list[Any]]:
+    """Yields, for each LAN, the interfaces of the hosts and routers that reach each other without a
+    router."""
     if graph := net.graph:
         for subnet in graph.subnets if graph.lan == "switched" else ():
             hosts = (net[host.name].intf() for host in graph.hosts_of(subnet.name))
@@ -70,7 +73,7 @@ def _lans(net: Network) -> Iterator[list[Any]]:
 
 
 def _fill_bridges(net: Network) -> None:
-    for bridge, ports in _ports_by_address(net).items():
+    for bridge, ports in _compute_bridge_tables(net).items():
         with channel_of(bridge) as channel:
             devices = {device.name: device for device in rtnetlink.links(channel)}
             channel.ask(
@@ -82,13 +85,14 @@ def _fill_bridges(net: Network) -> None:
             )
 
 
-def _ports_by_address(net: Network) -> dict[Bridge, dict[str, str]]:
-    """Leaves out LANs with a loop, because their spanning tree may change."""
+def _compute_bridge_tables(net: Network) -> dict[Bridge, dict[str, str]]:
+    """Returns, for each bridge, the port that leads to each hardware address. Leaves out LANs with
+    a loop, because their spanning tree may change."""
     tables: defaultdict[Bridge, dict[str, str]] = defaultdict(dict)
     switches = {*net.switches}
     for node in {*net.values()} - switches:
         for intf in node.intfList():
-            if ports := _ports_towards(intf, switches):
+            if ports := _find_entry_ports(intf, switches):
                 with channel_of(node) as channel:
                     mac = rtnetlink.link(channel, intf.name).mac
                 for switch, port in ports.items():
@@ -97,8 +101,9 @@ def _ports_by_address(net: Network) -> dict[Bridge, dict[str, str]]:
     return tables
 
 
-def _ports_towards(intf: Any, switches: set[Any]) -> dict[Any, str]:
-    """The port at which a broadcast from an interface enters each switch; empty for a loop."""
+def _find_entry_ports(intf: Any, switches: set[Any]) -> dict[Any, str]:
+    """Returns the port at which a broadcast from an interface enters each switch; empty for a
+    loop."""
     ports: dict[Any, str] = {}
     exits = [intf]
     for near in exits:

@@ -20,22 +20,29 @@ _FIRST_TABLE = 256
 """The kernel's own tables have lower numbers."""
 
 
-def tables(graph: Graph, router: str) -> Iterator[tuple[int, Route]]:
-    """The number and the only route of each further table of a router."""
+def list_tables(graph: Graph, router: str) -> Iterator[tuple[int, Route]]:
+    """Yields the number and the only route of each routing table that a router has besides the main
+    one."""
     for neighbour, link in graph.adjacent(router).items() if graph.static_paths else ():
         via = link.lower_address if router == link.upper else link.upper_address
         yield _FIRST_TABLE + graph.numbers[neighbour], Route(DEFAULT, via, link.device(router))
 
 
-def rules(graph: Graph, avoided: frozenset[Link] = frozenset()) -> defaultdict[str, set[Rule]]:
-    """The rules of each router while the routes go around the links that are `avoided`."""
+def compute_rules(
+    graph: Graph, avoided: frozenset[Link] = frozenset()
+) -> defaultdict[str, set[Rule]]:
+    """Returns the routing rules of each router while the routes go around the `avoided` links."""
     by_router: defaultdict[str, set[Rule]] = defaultdict(set)
     for senders, receivers, routers in graph.static_paths:
         if graph.path(senders[0], receivers[0], avoided) != routers:
             continue
         main = graph.next_hops(avoided)
         shortest = [main.targets[main.target_of[node]].hops for node in receivers]
-        flows = [*product(_prefixes(graph, senders), _prefixes(graph, receivers))]
+        flows = [
+            *product(
+                _find_covering_prefixes(graph, senders), _find_covering_prefixes(graph, receivers)
+            )
+        ]
         incoming = bridge_device(graph.subnet(graph.hosts[senders[0]].subnet))
         for here, there in pairwise(routers):
             hop = graph.numbers[there]
@@ -45,8 +52,8 @@ def rules(graph: Graph, avoided: frozenset[Link] = frozenset()) -> defaultdict[s
     return by_router
 
 
-def _prefixes(graph: Graph, nodes: Sequence[int]) -> list[IPv4Network]:
-    """Covers some nodes of one subnet, and no others."""
+def _find_covering_prefixes(graph: Graph, nodes: Sequence[int]) -> list[IPv4Network]:
+    """Returns prefixes that cover these nodes of one subnet, and no others."""
     subnet = graph.hosts[nodes[0]].subnet
     if len(nodes) == len(graph.span(subnet)):
         return [graph.subnet(subnet).prefix]

@@ -14,13 +14,13 @@ from types import ModuleType
 NAME = "distutils.version"
 
 
-def _strict_version(text: str) -> object:
+def _parse_strict_version(text: str) -> object:
     return import_module(NAME).StrictVersion(text)
 
 
 if NAME not in sys.modules:
     sys.modules[NAME] = ModuleType(NAME)
-    vars(sys.modules[NAME])["StrictVersion"] = _strict_version
+    vars(sys.modules[NAME])["StrictVersion"] = _parse_strict_version
     try:
         import_module("mininet.node")
     finally:

@@ -45,7 +45,7 @@ class Route:
 
 
 def subnets(links: Iterable[Any], switches: Sequence[Any]) -> list[Subnet]:
-    """The subnets of a network, in the order of its links."""
+    """Returns the subnets of a network, in the order of its links."""
     ends = {end: link for link in links for end in (link.intf1, link.intf2)}
     places = {end: place for place, end in enumerate(ends)}
     ports: dict[Any, list[Any]] = {switch: [] for switch in switches}
@@ -93,10 +93,10 @@ def number(found: Sequence[Subnet], base: IPv4Network, routers: Sequence[Any]) -
                 f"ipBase = {base}: has no room for {len(found)} subnets with a length of {length}; "
                 "give a larger block"
             )
-        _address(subnet, subnet.prefix, routers)
+        _assign_subnet_addresses(subnet, subnet.prefix, routers)
 
 
-def _address(subnet: Subnet, prefix: IPv4Network, routers: Sequence[Any]) -> None:
+def _assign_subnet_addresses(subnet: Subnet, prefix: IPv4Network, routers: Sequence[Any]) -> None:
     taken = {own.ip for own in subnet.chosen.values()}
     size = prefix.num_addresses
     upwards = (prefix[place] for place in range(1, size - 1))
@@ -112,7 +112,7 @@ def _address(subnet: Subnet, prefix: IPv4Network, routers: Sequence[Any]) -> Non
 
 
 def routes(found: Sequence[Subnet], routers: Sequence[Any], start: Any) -> Iterator[Route]:
-    """The routes of the router `start`, by Dijkstra's algorithm."""
+    """Yields the routes of the router `start`, by Dijkstra's algorithm."""
     joined: dict[Any, list[tuple[Any, Subnet]]] = {router: [] for router in routers}
     for subnet in found:
         for end in subnet.interfaces:
@@ -149,7 +149,7 @@ def configure(net: Any, addressed: Collection[str]) -> None:
     lans = subnets(net.links, net.switches)
     for subnet in lans:
         for end in subnet.interfaces:
-            if own := _own(end, addressed):
+            if own := _find_chosen_address(end, addressed):
                 subnet.chosen[end] = own
     number(lans, IPv4Network((net.ipBaseNum, net.prefixLen), strict=False), net.routers)
     for subnet in lans:
@@ -162,7 +162,7 @@ def configure(net: Any, addressed: Collection[str]) -> None:
                 end.node.params["ip"] = str(own)
                 if gateway and not end.node.params.get("defaultRoute"):
                     end.node.params["defaultRoute"] = f"via {gateway}"
-                    _add(end, [Route(IPv4Network("0.0.0.0/0"), gateway, end)])
+                    _add_routes(end, [Route(IPv4Network("0.0.0.0/0"), gateway, end)])
     for router in net.routers:
         if isinstance(router, OSPFRouter):
             router.start_routing([each.prefix for each in lans if each.prefix])
@@ -171,11 +171,11 @@ def configure(net: Any, addressed: Collection[str]) -> None:
         for route in routes(lans, net.routers, router):
             by_interface.setdefault(route.interface, []).append(route)
         for end, its_routes in by_interface.items():
-            _add(end, its_routes)
+            _add_routes(end, its_routes)
 
 
-def _own(end: Any, addressed: Collection[str]) -> IPv4Interface | None:
-    """The address that the program has chosen for an interface."""
+def _find_chosen_address(end: Any, addressed: Collection[str]) -> IPv4Interface | None:
+    """Returns the address that the program has chosen for an interface."""
     if end.IP():
         return IPv4Interface(f"{end.IP()}/{end.prefixLen}")
     if end.node.name not in addressed or end is not end.node.defaultIntf():
@@ -186,7 +186,7 @@ def _own(end: Any, addressed: Collection[str]) -> IPv4Interface | None:
     return parse_interface(text, end.node)
 
 
-def _add(end: Any, its_routes: Sequence[Route]) -> None:
+def _add_routes(end: Any, its_routes: Sequence[Route]) -> None:
     """Adds routes through one interface, which restores them when it is set up again."""
     with channel_of(end.node) as channel:
         index = rtnetlink.link(channel, end.name).index

@@ -21,23 +21,23 @@ _ROUNDED = 1e-4
 
 def remove(netns: int, device: str) -> None:
     """Removes all queueing disciplines of a device; does nothing if it has only the kernel's."""
-    if _queues(netns, device).qdiscs:  # asking is much faster than starting `tc`
-        _tc(netns, [f"qdisc del dev {device} root"])
+    if _read_queues(netns, device).qdiscs:  # asking is much faster than starting `tc`
+        _run_tc(netns, [f"qdisc del dev {device} root"])
 
 
 def limit(netns: int, device: str, commands: Sequence[str]) -> None:
-    """Runs the commands of `tc` that limit a device.
+    """Runs the commands of `tc` that limit a device's bandwidth, and reads the limit back.
 
     Raises ShapingError if the kernel refuses one, or holds another limit.
     """
-    if refusal := _tc(netns, commands):
+    if refusal := _run_tc(netns, commands):
         line, _, words = refusal.partition(": ")
         raise ShapingError(
             f"{device}: the kernel refuses `tc {commands[int(line) - 1]}`: {words}; leave this "
             "option out, or load the kernel module of that queueing discipline"
         )
     wanted = next(float(match[1]) for each in commands if (match := _WANTED.search(each)))
-    for held in _held_mbit(netns, device):
+    for held in _read_limits_mbit(netns, device):
         if not math.isclose(wanted, held, rel_tol=_ROUNDED, abs_tol=8e-6):
             raise ShapingError(
                 f"{device}: wanted a bandwidth of {wanted:g} Mbit/s, the kernel says {held:g}; does"
@@ -45,8 +45,9 @@ def limit(netns: int, device: str, commands: Sequence[str]) -> None:
             )
 
 
-def _tc(netns: int, commands: Sequence[str]) -> str:
-    """Number and reason of the command that failed, as `2: Illegal rate`; "" if none did."""
+def _run_tc(netns: int, commands: Sequence[str]) -> str:
+    """Runs commands of `tc`. Returns the number and the error of the one that failed, as `2:
+    Illegal rate`; "" if none did."""
     with namespaces.in_netns(netns):
         try:
             done = subprocess.run(
@@ -62,12 +63,12 @@ def _tc(netns: int, commands: Sequence[str]) -> str:
     return f"{last.rpartition(':')[2]}: {reason}"
 
 
-def _queues(netns: int, device: str) -> qdiscs.Queues:
+def _read_queues(netns: int, device: str) -> qdiscs.Queues:
     with namespaces.in_netns(netns), NetlinkSocket(device) as channel:
         return qdiscs.Queues(channel, device)
 
 
-def _held_mbit(netns: int, device: str) -> list[float]:
-    """The limits of the classes of HTB, and of TBF."""
-    queues = _queues(netns, device)
+def _read_limits_mbit(netns: int, device: str) -> list[float]:
+    """Returns the limits of the classes of HTB, and of TBF."""
+    queues = _read_queues(netns, device)
     return [each.rate_mbit for each in (*queues.qdiscs, *queues.classes.values()) if each.rate_mbit]

@@ -87,16 +87,16 @@ def make(graph: Graph, ipv6: bool = True) -> BuiltNetwork:
     routers: dict[str, _Router] = {}
     try:
         for router in graph.routers:
-            descriptor = _new_namespace(world, router.name)
+            descriptor = _enter_new_namespace(world, router.name)
             sysctls.apply(sysctls.ROUTER, router.name)
             routers[router.name] = _Router(router.name, descriptor, world.indices)
         for link in graph.links:
-            _join(world, link, routers[link.upper], routers[link.lower])
+            _link_routers(world, link, routers[link.upper], routers[link.lower])
         for subnet in graph.subnets:
-            _fill(world, graph, subnet, routers[subnet.router])
+            _build_subnet(world, graph, subnet, routers[subnet.router])
         for made in routers.values():
             made.add_routes(graph)
-        for name, rules in _policy_routing.rules(graph).items():
+        for name, rules in _policy_routing.compute_rules(graph).items():
             routers[name].channel.ask(_routing.add(rules))
         _wait_until_running(list(routers.values()))
     except BaseException:
@@ -123,8 +123,8 @@ class _Router:
         self.devices: dict[str, int] = {}
         self.uplinks: dict[str, End] = {}
 
-    def index(self, device: str) -> int:
-        """A number for a new interface."""
+    def allocate_index(self, device: str) -> int:
+        """Assigns the next free interface index to a device, and returns it."""
         self.devices[device] = index = next(self.indices)
         return index
 
@@ -132,14 +132,14 @@ class _Router:
         """Adds the static routes, and notes for each link the routes that use it."""
         requests = [rtnetlink.refuse(prefix) for prefix in graph.unreachable(self.name)]
         main = [(rtnetlink.MAIN_TABLE, route) for route in graph.routes(self.name)]
-        for table, (prefix, via, device) in (*main, *_policy_routing.tables(graph, self.name)):
+        for table, (prefix, via, device) in (*main, *_policy_routing.list_tables(graph, self.name)):
             request = rtnetlink.route(prefix, via, self.devices[device], device, table)
             requests.append(request)
             self.uplinks[device].setup += (request,)
         self.channel.ask(requests)
 
 
-def _new_namespace(world: BuiltNetwork, name: str) -> int:
+def _enter_new_namespace(world: BuiltNetwork, name: str) -> int:
     """Moves the thread into a new network namespace, and keeps a descriptor of it."""
     try:
         namespaces.unshare(namespaces.CLONE_NEWNET)
@@ -151,15 +151,15 @@ def _new_namespace(world: BuiltNetwork, name: str) -> int:
 
 
 def namespace_problem(name: str, error: OSError) -> str:
-    """The error message if a network namespace could not be made, with the remedy."""
+    """Returns the error message if a network namespace could not be made, with the remedy."""
     return (
         f"{name}: cannot make its network namespace: {error.strerror}; run as root or inside a lab,"
         " and check `ulimit -n` and /proc/sys/user/max_net_namespaces"
     )
 
 
-def _join(world: BuiltNetwork, link: graphs.Link, upper: _Router, lower: _Router) -> None:
-    """A point-to-point link of two routers."""
+def _link_routers(world: BuiltNetwork, link: graphs.Link, upper: _Router, lower: _Router) -> None:
+    """Creates the point-to-point link between two routers."""
     sides: tuple[tuple[_Router, Literal["upper", "lower"], IPv4Address], ...] = (
         (upper, "upper", link.upper_address),
         (lower, "lower", link.lower_address),
@@ -169,7 +169,7 @@ def _join(world: BuiltNetwork, link: graphs.Link, upper: _Router, lower: _Router
         device = graphs.link_device(link, side)
         end = End(router.name, device, graphs.mac_of(own), own, link.prefix.prefixlen)
         router.uplinks[device] = end
-        router.index(device)
+        router.allocate_index(device)
         ends.append(end)
     near, far = ends
     upper.channel.ask(
@@ -200,14 +200,16 @@ def _join(world: BuiltNetwork, link: graphs.Link, upper: _Router, lower: _Router
     world.wires.append((near, far))
 
 
-def _fill(world: BuiltNetwork, graph: Graph, subnet: graphs.Subnet, router: _Router) -> None:
-    """The bridge of a subnet, and its hosts."""
+def _build_subnet(
+    world: BuiltNetwork, graph: Graph, subnet: graphs.Subnet, router: _Router
+) -> None:
+    """Creates the bridge of a subnet, and its hosts."""
     routed = graph.lan == "routed"
     device = graphs.bridge_device(subnet)
     gateway = End(
         router.name, device, graphs.mac_of(subnet.gateway), subnet.gateway, subnet.prefix.prefixlen
     )
-    bridge = router.index(device)
+    bridge = router.allocate_index(device)
     router.channel.ask(
         [
             rtnetlink.bridge(device, bridge, gateway.mac, snooping=False),
@@ -216,15 +218,15 @@ def _fill(world: BuiltNetwork, graph: Graph, subnet: graphs.Subnet, router: _Rou
     )
     world.bridges.append(gateway)
     hosts = graph.hosts_of(subnet.name)
-    switches = _switches(router, bridge, gateway.mac, len(hosts))
+    switches = _allocate_bridges(router, bridge, gateway.mac, len(hosts))
     for host, switch in zip(hosts, switches, strict=False):
-        descriptor = _new_namespace(world, host.name)
+        descriptor = _enter_new_namespace(world, host.name)
         name, port = graphs.host_device(host), graphs.router_port(host)
         near = End(host.name, name, host.mac, host.address, 32 if routed else gateway.length)
         # 06 instead of 02, so that the port's own address, which no packet carries, differs from
         # the host's.
         far = End(router.name, port, "06" + host.mac[2:])
-        index = router.index(port)
+        index = router.allocate_index(port)
         there = [
             rtnetlink.veth(
                 port,
@@ -268,14 +270,14 @@ class _Switch(NamedTuple):
     """The port of the subnet's first bridge that this one is behind; 0 for the first itself."""
 
 
-def _switches(router: _Router, first: int, gateway: str, hosts: int) -> Iterator[_Switch]:
-    """The bridge of each host of a subnet, in order. Further bridges are made on the way."""
+def _allocate_bridges(router: _Router, first: int, gateway: str, hosts: int) -> Iterator[_Switch]:
+    """Yields the bridge of each host of a subnet, in order. Further bridges are made on the way."""
     behind = BRIDGE_PORTS - 1  # one port leads to the first bridge
     further = -(-(hosts - BRIDGE_PORTS) // (behind - 1)) if hosts > BRIDGE_PORTS else 0
     yield from itertools.repeat(_Switch(first, 0), BRIDGE_PORTS - further)
     for _ in range(further):
         name, down, up = (f"{kind}{len(router.devices)}" for kind in ("bridge", "to", "from"))
-        bridge, port, back = (router.index(device) for device in (name, down, up))
+        bridge, port, back = (router.allocate_index(device) for device in (name, down, up))
         router.channel.ask(
             [
                 rtnetlink.bridge(name, bridge, snooping=False),
@@ -290,8 +292,8 @@ def _switches(router: _Router, first: int, gateway: str, hosts: int) -> Iterator
 
 
 def _wait_until_running(routers: list[_Router]) -> None:
-    """Waits for the carriers. They come up a moment after the interfaces, in a work queue of the
-    kernel."""
+    """Waits until the interfaces of all routers have their carriers. They come up a moment after
+    the interfaces, in a work queue of the kernel."""
     deadline = time.monotonic() + _READY_S
     for router in routers:
         while waiting := [

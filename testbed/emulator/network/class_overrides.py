@@ -35,7 +35,7 @@ class _Custom(partial[Any]):
 
 
 def of(kind: Any) -> Any:
-    """The class to use for `kind`, which is often `kind` itself.
+    """Returns the testbed's replacement for a class of Mininet, or else `kind` itself.
 
     It may be a class derived from one of Mininet's, or one with parameters: by `functools.partial`
     or Mininet's `custom`.
@@ -56,12 +56,12 @@ def of(kind: Any) -> Any:
 
 
 def of_link(cls: Any, params: dict[str, Any]) -> tuple[Any, dict[str, Any]]:
-    """The class and the parameters of a link, for what a program asks of `addLink`.
+    """Returns the class and the parameters of a link, for what a program asks of `addLink`.
 
     A plain link becomes a TCLink if an option or an interface of a TCLink is given.
     """
     own = {name: of(params[name]) for name in ("intf", "cls1", "cls2") if params.get(name)}
-    interface = next(filter(_limits, own.values()), None)
+    interface = next(filter(_is_tc_interface, own.values()), None)
     given = {*params, *(params.get("params1") or ()), *(params.get("params2") or ())}
     if cls in (Link, CabledLink, mininet.link.Link) and (interface or given & OPTIONS):
         cls = TCLink
@@ -72,7 +72,7 @@ def of_link(cls: Any, params: dict[str, Any]) -> tuple[Any, dict[str, Any]]:
     return cls, {"cls1": interface or TCIntf, "cls2": interface or TCIntf, **params, **own}
 
 
-def _limits(kind: Any) -> bool:
+def _is_tc_interface(kind: Any) -> bool:
     while isinstance(kind, partial):
         kind = kind.func
     return isinstance(kind, type) and issubclass(kind, TCIntf)

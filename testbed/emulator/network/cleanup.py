@@ -22,7 +22,8 @@ _MARK = "testbed-"
 
 
 def ask(channel: NetlinkSocket, request: Request, staying: Sequence[str] = ()) -> None:
-    """Has the kernel make interfaces, in place of any leftovers.
+    """Sends a request that creates interfaces, and removes leftovers of dead programs if a name is
+    taken.
 
     `staying` are the names of those that would outlive the program, in the namespace of `channel`.
     Raises NetlinkError, also if another running program has such a name.
@@ -30,21 +31,21 @@ def ask(channel: NetlinkSocket, request: Request, staying: Sequence[str] = ()) -
     try:
         channel.ask([request])
     except NetlinkError as error:
-        if error.errno != errno.EEXIST or not _remove():
+        if error.errno != errno.EEXIST or not _remove_leftovers():
             raise
         channel.ask([request])
     if staying:
-        alias = _owner(os.getpid(), os.stat("/proc/thread-self/ns/net").st_ino)
+        alias = _bind_owner_socket(os.getpid(), os.stat("/proc/thread-self/ns/net").st_ino)
         indices = {name: rtnetlink.link(channel, name).index for name in staying}
         channel.ask([rtnetlink.set_alias(indices[name], alias, name) for name in staying])
 
 
-def _remove() -> bool:
-    """Removes all leftovers. Returns whether there were any."""
+def _remove_leftovers() -> bool:
+    """Removes the interfaces that dead programs have left. Returns whether there were any."""
     removed = False
     with NetlinkSocket("leftovers") as channel:
         for link in rtnetlink.links(channel):
-            if link.alias.startswith(_MARK) and not _runs(link.alias):
+            if link.alias.startswith(_MARK) and not _is_owner_alive(link.alias):
                 removed = True
                 try:
                     channel.ask([rtnetlink.delete(link.index, link.name)])
@@ -55,8 +56,9 @@ def _remove() -> bool:
 
 
 @functools.cache
-def _owner(_process: int, _namespace: int) -> str:
-    """The name of a socket that this process, and no forked one, keeps in this namespace."""
+def _bind_owner_socket(_process: int, _namespace: int) -> str:
+    """Returns the name of a socket that this process, and no forked one, keeps in this
+    namespace."""
     name = f"{_MARK}{secrets.token_hex(8)}"
     made = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
     made.bind(f"\0{name}")
@@ -64,7 +66,7 @@ def _owner(_process: int, _namespace: int) -> str:
     return name
 
 
-def _runs(alias: str) -> bool:
+def _is_owner_alive(alias: str) -> bool:
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as probe:
         try:
             probe.bind(f"\0{alias}")

@@ -119,10 +119,11 @@ class Cable:
         _cables[self._index] = self
 
     def get(self, _name: str) -> Cable:
+        """Returns the cable itself, which is its only node for the shaping backends."""
         return self
 
     def side(self, name: str, node: Any) -> int:
-        """The side (0 or 1) that an interface is on."""
+        """Returns the side (0 or 1) that an interface is on."""
         return next(
             side
             for side, plug in enumerate(self._plugs)
@@ -146,7 +147,7 @@ class Cable:
                     raise
 
     def impairment(self, side: int) -> Impairment:
-        """The impairment of what one side sends."""
+        """Returns the impairment of what one side sends."""
         return self._impairments[side]
 
     def set_loss(self, side: int, loss_ratio: float) -> None:
@@ -156,7 +157,7 @@ class Cable:
         )
 
     def counts(self, side: int) -> QueueCounts:
-        """The counts of what one side has sent since `reset_counts`."""
+        """Returns the counts of the frames that one side has sent since `reset_counts`."""
         shaped, zero = self.count_sides()[side], self._zero[side]
         with namespaces.in_netns(self.netns), open("/proc/thread-self/net/dev") as lines:
             devices = {name.strip(): row for name, _, row in (at.partition(":") for at in lines)}
@@ -174,11 +175,11 @@ class Cable:
         self._zero[side] = self.counts(side)
 
     def count_sides(self) -> list[ShapingCounts]:
-        """The backend's counts, by side."""
+        """Returns the backend's counts, by side."""
         counted = self._shaping.counted()
         return [counted.get((self.name, end), ShapingCounts(0, 0, 0)) for end in reversed(_ENDS)]
 
-    def _limited(self, side: int) -> Impairment:
+    def _get_limited_impairment(self, side: int) -> Impairment:
         what = self._impairments[side]
         if what.queue_packets is None and _effects.has(what, "delays", "throttles"):
             return replace(what, queue_packets=self._limits[side])
@@ -186,13 +187,13 @@ class Cable:
 
     @staticmethod
     def draw_seed() -> int:
-        """The seed of a cable's losses. `random.seed` in a script repeats them."""
+        """Returns the seed of a cable's losses. `random.seed` in a script repeats them."""
         return random.getrandbits(32)
 
     def _apply(self) -> None:
         ports = [
             Port(self.name, _ENDS[1 - sender], self._plugs[1 - sender].name, True, each)
-            for sender, each in enumerate(map(self._limited, (0, 1)))
+            for sender, each in enumerate(map(self._get_limited_impairment, (0, 1)))
         ]
         old = self._shaping
         impaired = any(nondefault_fields(each) for each in self._impairments)
@@ -222,7 +223,7 @@ class Cable:
                 wait_until_up(channel, end)
 
     def delete_interfaces(self) -> None:
-        """Deletes the interfaces that it joins, and returns when they are gone."""
+        """Deletes the two interfaces that the cable joins, and returns when they are gone."""
         with namespaces.in_netns(self.netns), NetlinkSocket(self.name) as channel:
             channel.ask([rtnetlink.delete(self._index + number, self.name) for number in (1, 2)])
 
@@ -241,7 +242,7 @@ class Cable:
 
 
 def cable_at(netns: int, interface: str) -> tuple[Cable | None, int]:
-    """The cable of an interface, if it has one, and the interface's side."""
+    """Returns the cable of an interface, if it has one, and the interface's side."""
     try:
         with namespaces.in_netns(netns), NetlinkSocket(interface) as channel:
             peer = rtnetlink.link(channel, interface).peer
@@ -251,6 +252,6 @@ def cable_at(netns: int, interface: str) -> tuple[Cable | None, int]:
 
 
 def interfaces(netns: int) -> list[str]:
-    """The interfaces of a namespace that have a cable."""
+    """Returns the interfaces of a namespace that have a cable."""
     with namespaces.in_netns(netns), NetlinkSocket("cables") as channel:
         return [link.name for link in rtnetlink.links(channel) if link.peer > _BRIDGE_INDEX]

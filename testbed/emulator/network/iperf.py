@@ -40,7 +40,7 @@ def iperf(
     listener = server.popen([*base, "-s"])
     try:
         protocol = "udp" if udp_rate else "tcp"
-        _until(lambda: port in open_ports.opened(listener.pid, protocol), server, port)
+        _wait_until(lambda: port in open_ports.opened(listener.pid, protocol), server, port)
         rate = ["-b", udp_rate] if udp_rate else []
         sent, problem, _ = client.pexec([*base, "-t", str(seconds), "-c", server.IP(), *rate])
         client_rates = _RATE.findall(sent)
@@ -50,14 +50,14 @@ def iperf(
                 " can the two ping each other?"
             )
         heard: list[str] = []
-        _until(lambda: bool(_RATE.findall(_more(listener, heard))), server, port)
+        _wait_until(lambda: bool(_RATE.findall(_read_server_output(listener, heard))), server, port)
         return _RATE.findall("".join(heard))[-1], client_rates[-1]
     finally:
         listener.kill()
         listener.communicate()
 
 
-def _until(done: Callable[[], bool], server: Any, port: int) -> None:
+def _wait_until(done: Callable[[], bool], server: Any, port: int) -> None:
     deadline = time.monotonic() + _PATIENCE_S
     while not done():
         if time.monotonic() > deadline:
@@ -68,7 +68,7 @@ def _until(done: Callable[[], bool], server: Any, port: int) -> None:
         time.sleep(0.01)
 
 
-def _more(listener: Popen[bytes], heard: list[str]) -> str:
+def _read_server_output(listener: Popen[bytes], heard: list[str]) -> str:
     assert listener.stdout
     while select.select([listener.stdout], [], [], 0)[0]:
         data = listener.stdout.read1(4096)  # type: ignore[attr-defined]

@@ -29,7 +29,7 @@ _SETTLED_S = 10.0
 
 @contextmanager
 def channel_of(node: Any) -> Iterator[NetlinkSocket]:
-    """A netlink socket in the namespace of any node."""
+    """Yields a netlink socket in the namespace of any node."""
     descriptor = netns_of(node)
     try:
         with namespaces.in_netns(descriptor):
@@ -75,12 +75,13 @@ class Intf(mininet.link.Intf):
         cls, name: str, node: Any, port: int, mac: str, link: Any, setup: Sequence[Request] = ()
     ) -> Any:
         """Wraps an interface that exists and is up."""
-        intf = cls(name, node, port=port, link=link, mac=mac, moveIntfFn=_stay, up=None)
+        intf = cls(name, node, port=port, link=link, mac=mac, moveIntfFn=_skip_move, up=None)
         intf.setup = setup
         return intf
 
     def config(self, *args: Any, **params: Any) -> Any:
-        """As Mininet's, which ignores the options of a TCLink without a word."""
+        """Configures the interface as Mininet does, but does not silently ignore the options of a
+        TCLink."""
         options = {
             key: params[key] for key in sorted(self._TC_OPTIONS) if params.get(key) is not None
         }
@@ -91,14 +92,14 @@ class Intf(mininet.link.Intf):
         return super().config(*args, **params)
 
     def ifconfig(self, *args: str) -> str:
-        """As Mininet's; `up` and `down` go over netlink."""
+        """Runs ifconfig on the interface; `up` and `down` go over netlink instead."""
         if args in (("up",), ("down",)):
-            self._switch(args == ("up",))
+            self._set_up_or_down(args == ("up",))
             return ""
         output: str = super().ifconfig(*args)
         return output
 
-    def _switch(self, up: bool) -> None:
+    def _set_up_or_down(self, up: bool) -> None:
         with channel_of(self.node) as channel:
             index = rtnetlink.link(channel, self.name).index
             if not up:
@@ -151,7 +152,7 @@ class Intf(mininet.link.Intf):
     def isUp(self, setUp: bool = False) -> bool:
         """True if the interface is up. With `setUp`, it is set up first."""
         if setUp:
-            self._switch(True)
+            self._set_up_or_down(True)
             return True
         with channel_of(self.node) as channel:
             return rtnetlink.link(channel, self.name).up
@@ -170,7 +171,7 @@ class Intf(mininet.link.Intf):
         self.link = None
 
     def status(self) -> str:
-        """OK, or MISSING."""
+        """Returns "OK" if the interface exists, or else "MISSING"."""
         try:
             with channel_of(self.node) as channel:
                 rtnetlink.link(channel, self.name)
@@ -194,7 +195,7 @@ def cut_to_mtu(intf: Any) -> None:
         channel.ask([rtnetlink.segments(index, 1, intf.name)])
 
 
-def _stay(*_args: Any, **_kwargs: Any) -> None:
+def _skip_move(*_args: Any, **_kwargs: Any) -> None:
     """Replaces Mininet's moveIntf, because the interface is already in its namespace."""
 
 
@@ -242,7 +243,8 @@ class Link(mininet.link.Link):
         node2: Any = None,
         deleteIntfs: bool = True,
     ) -> None:
-        """Makes the pair. With `fast=False` it does so like Mininet."""
+        """Creates the veth pair in the namespaces of its nodes. With `fast=False` it does so like
+        Mininet."""
         check_name(intfname1, node1)
         check_name(intfname2, node2)
         if node1 is None or node2 is None:

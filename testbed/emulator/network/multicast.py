@@ -82,12 +82,12 @@ class Multicast:
             if sides is not None:
                 for name, own in sides.items():
                     self._nft[name] = Nft(net.get(name).netns)
-                    self._nft[name].change(_text(graph, name, own))
+                    self._nft[name].change(_format_copy_rules(graph, name, own))
                 return
             for router in graph.routers:
-                self._route(router.name, net.get(router.name).netns)
+                self._configure_router(router.name, net.get(router.name).netns)
             for host in graph.hosts:
-                self._aim(host.node, net.get(host.name))
+                self._add_host_routes(host.node, net.get(host.name))
         except (OSError, NftError) as error:
             self.close()
             raise TestbedError(
@@ -100,77 +100,82 @@ class Multicast:
             nft.close()
 
     def read(self, router: str) -> MulticastCounts:
-        """The counts of a router so far."""
-        fanned = self._counted(router)
-        return replace(fanned, withheld=self._missed(router, fanned))
+        """Returns a router's counts of multicasts and their copies so far."""
+        fanned = self._read_counts(router)
+        return replace(fanned, withheld=self._count_missed_copies(router, fanned))
 
-    def _counted(self, router: str) -> MulticastCounts:
+    def _read_counts(self, router: str) -> MulticastCounts:
         names = devices(self._graph, router)
         inputs = dict(enumerate(names.values(), 1))
         return MulticastCounts(
             {
-                (names[came], _group(to)): packets
-                for (came, to), packets in self._set(router, "arrived").items()
+                (names[came], _parse_group_number(to)): packets
+                for (came, to), packets in self._read_set(router, "arrived").items()
             },
             {
-                (names[came], _group(to)): packets
-                for (came, to), packets in self._set(router, "ended").items()
+                (names[came], _parse_group_number(to)): packets
+                for (came, to), packets in self._read_set(router, "ended").items()
             },
             {
                 (inputs[mark], names[went]): packets
-                for (mark, went), packets in self._set(router, "forwarded").items()
+                for (mark, went), packets in self._read_set(router, "forwarded").items()
             },
         )
 
     def withhold(self, ports: Sequence[Port]) -> None:
-        """Call this before links go down. Copies for them will not be made."""
-        for router, router_ports in _by_router(ports).items():
-            fanned = self._counted(router)
+        """Starts to count the multicast copies that these ports will miss. Call it before their
+        links go down."""
+        for router, router_ports in _group_by_router(ports).items():
+            fanned = self._read_counts(router)
             self._down |= {
-                port: self._due(port, fanned) for port in router_ports if port not in self._down
+                port: self._count_expected_copies(port, fanned)
+                for port in router_ports
+                if port not in self._down
             }
 
     def resume(self, ports: Sequence[Port]) -> None:
-        """Call this when links are up again."""
-        for router, router_ports in _by_router(ports).items():
-            fanned = self._counted(router)
+        """Stops counting the multicast copies that these ports miss. Call it when their links are
+        up again."""
+        for router, router_ports in _group_by_router(ports).items():
+            fanned = self._read_counts(router)
             for port in router_ports:
                 if port in self._down:
-                    missed = self._due(port, fanned) - self._down.pop(port)
+                    missed = self._count_expected_copies(port, fanned) - self._down.pop(port)
                     self._withheld[port[:2]] = self._withheld.get(port[:2], 0) + missed
 
-    def _due(self, port: Port, fanned: MulticastCounts) -> int:
-        """The number of multicasts so far of which a port should get a copy."""
+    def _count_expected_copies(self, port: Port, fanned: MulticastCounts) -> int:
+        """Returns the number of multicasts so far of which a port should get a copy."""
         router, side, _ = port
         if side in (subnet.name for subnet in self._graph.subnets_of(router)):
             return multicast_reach.spread(self._graph, side, fanned)
         return multicast_reach.expected_copies(self._graph, router, side, fanned)
 
-    def _missed(self, router: str, fanned: MulticastCounts) -> dict[str, int]:
-        """The largest number of copies that were not made so far, by side."""
+    def _count_missed_copies(self, router: str, fanned: MulticastCounts) -> dict[str, int]:
+        """Returns an upper bound for the copies that links have missed while down, by the router's
+        side."""
         by_side = dict.fromkeys(multicast_reach.sides(self._graph, router), 0)
         by_side |= {side: missed for (at, side), missed in self._withheld.items() if at == router}
         for port, before in self._down.items():
             if port[0] == router:
-                by_side[port[1]] += self._due(port, fanned) - before
+                by_side[port[1]] += self._count_expected_copies(port, fanned) - before
         return by_side
 
-    def _set(self, router: str, name: str) -> dict[tuple[Any, str], int]:
+    def _read_set(self, router: str, name: str) -> dict[tuple[Any, str], int]:
         listed = self._nft[router].listed(f"set ip {TABLE} {name}")
-        return _parse(listed)
+        return _parse_set_counts(listed)
 
-    def _route(self, router: str, netns: int) -> None:
+    def _configure_router(self, router: str, netns: int) -> None:
         with namespaces.in_netns(netns), NetlinkSocket(router) as channel:
             for subnet in self._graph.subnets_of(router):
                 device = bridge_device(subnet)
                 index = rtnetlink.link(channel, device).index
                 channel.ask([rtnetlink.no_snooping(index, device)])
         nft = self._nft[router] = Nft(netns)
-        nft.change(_text(self._graph, router) + _igmp_text(self._graph, router))
+        nft.change(_format_copy_rules(self._graph, router) + _format_igmp_rule(self._graph, router))
 
-    def _aim(self, node: int, own: WithInterfaces) -> None:
-        """The routes of a host: direct for groups with its own subnet, through the gateway for all
-        others."""
+    def _add_host_routes(self, node: int, own: WithInterfaces) -> None:
+        """Adds a host's multicast routes: direct for groups with its own subnet, through the
+        gateway for all others."""
         host = self._graph.hosts[node]
         subnet = self._graph.subnet(host.subnet)
         near = [groups.ALL, multicast_reach.subnets(self._graph).index(subnet.name) + 1]
@@ -187,15 +192,15 @@ class Multicast:
         interface.setup = (*interface.setup, *requests)  # the kernel forgets routes at `down`
 
 
-def _by_router(ports: Sequence[Port]) -> dict[str, list[Port]]:
+def _group_by_router(ports: Sequence[Port]) -> dict[str, list[Port]]:
     by_router: dict[str, list[Port]] = {}
     for port in ports:
         by_router.setdefault(port[0], []).append(port)
     return by_router
 
 
-def _text(graph: Graph, router: str, names: Mapping[str, str] | None = None) -> str:
-    """The commands for the rules that copy and count multicasts at a router."""
+def _format_copy_rules(graph: Graph, router: str, names: Mapping[str, str] | None = None) -> str:
+    """Returns the commands for the rules that copy and count multicasts at a router."""
     names = names or devices(graph, router)
     marks = multicast_reach.marks(names)
     numbers = {side: marks[device] for device, side in names.items()}
@@ -241,8 +246,8 @@ type filter hook output priority {_PRIORITY};
 """
 
 
-def _igmp_text(graph: Graph, router: str) -> str:
-    """The commands for the rule that drops the IGMP reports of a router's hosts."""
+def _format_igmp_rule(graph: Graph, router: str) -> str:
+    """Returns the commands for the rule that drops the IGMP reports of a router's hosts."""
     family = bridge_hooks.family()
     subnets = graph.subnets_of(router)
     ports = [router_port(host) for subnet in subnets for host in graph.hosts_of(subnet.name)]
@@ -252,12 +257,12 @@ def _igmp_text(graph: Graph, router: str) -> str:
     return f"{table}\ndelete {table}\n{table} {{\n{chains}}}\n"
 
 
-def _group(address: str) -> int:
+def _parse_group_number(address: str) -> int:
     return int(IPv4Address(address)) - groups.BASE
 
 
-def _parse(objects: list[dict[str, Any]]) -> dict[tuple[Any, str], int]:
-    """Packets by the two parts of the key of the set that is listed."""
+def _parse_set_counts(objects: list[dict[str, Any]]) -> dict[tuple[Any, str], int]:
+    """Returns the packets of each element of a listed set, by the two parts of its key."""
     counts = {}
     for each in objects:
         for element in each.get("set", {}).get("elem", []):

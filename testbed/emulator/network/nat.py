@@ -25,16 +25,16 @@ class NAT(Node, mininet.nodelib.NAT):
     _on = False
 
     def config(self, *args: Any, **params: Any) -> Any:
-        """As any node's. It also switches the forwarding and the translation on."""
+        """Configures the node, and switches forwarding and address translation on."""
         results = Node.config(self, *args, **params)
         number, length = netParse(self.subnet)
         inside = f"{ipStr(number)}/{length}"
-        self._change(
+        self._run_nft(
             f"table ip {_TABLE}\ndelete table ip {_TABLE}\ntable ip {_TABLE} {{\n"
             "chain leaving { type nat hook postrouting priority 100;\n"
             f"ip saddr {inside} ip daddr != {inside} masquerade\n}}\n}}\n"
         )
-        self._forwarded("-I")
+        self._change_forward_rules("-I")
         self.cmd("sysctl -w net.ipv4.ip_forward=1")
         self._on = True
         return results
@@ -43,20 +43,21 @@ class NAT(Node, mininet.nodelib.NAT):
         """Removes the rules, and ends the node."""
         if self._on:
             self._on = False
-            self._change(f"delete table ip {_TABLE}\n")
-            self._forwarded("-D")
+            self._run_nft(f"delete table ip {_TABLE}\n")
+            self._change_forward_rules("-D")
             self.cmd(f"sysctl -w net.ipv4.ip_forward={self.forwardState}")
         Node.terminate(self)
 
-    def _change(self, text: str) -> None:
+    def _run_nft(self, text: str) -> None:
         nft = Nft(self.netns)
         try:
             nft.change(text)
         finally:
             nft.close()
 
-    def _forwarded(self, how: str) -> None:
-        """Lets packets pass rules that other programs, such as Docker, have for forwarded ones."""
+    def _change_forward_rules(self, how: str) -> None:
+        """Inserts (`-I`) or deletes (`-D`) iptables rules that let the subnet's packets pass the
+        forwarding rules of other programs, such as Docker."""
         if shutil.which("iptables"):
             for direction in ("-s", "-d"):
                 self.cmd(f"iptables {how} FORWARD {direction} {self.subnet} -j ACCEPT")

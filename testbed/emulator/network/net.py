@@ -68,7 +68,7 @@ class Network(mininet.net.Mininet):
         self.routers: list[Any] = []
         self._addressed: set[str] = set()
         defaults = {"host": Host, "switch": Bridge, "link": Link, "intf": Intf, "controller": None}
-        with _machine_left_alone():
+        with _skip_mininet_init():
             super().__init__(**{**defaults, **params})
 
     def build(self) -> None:
@@ -87,15 +87,15 @@ class Network(mininet.net.Mininet):
             raise
 
     def _build(self, graph: Graph) -> None:
-        _allow_descriptors(len(graph.hosts) + len(graph.routers))
+        _raise_descriptor_limit(len(graph.hosts) + len(graph.routers))
         if self._shaped:
             shaping.choose(graph)  # raises its errors before there is a network
-        self._adopt(bulk_build.make(graph, self._ipv6), graph)
+        self._wrap_built_network(bulk_build.make(graph, self._ipv6), graph)
         self.built = True
         if self._shaped:
             self.shaping = shaping.apply(self, graph)
 
-    def _adopt(self, world: bulk_build.BuiltNetwork, graph: Graph) -> None:
+    def _wrap_built_network(self, world: bulk_build.BuiltNetwork, graph: Graph) -> None:
         """Makes Mininet's objects for the nodes and links that the kernel has."""
         ports: dict[str, int] = {}
         for router in graph.routers:
@@ -111,21 +111,24 @@ class Network(mininet.net.Mininet):
         for name in world.namespaces:
             self.nameToNode[name]._as_built = True
         for end in world.bridges:
-            _address(Intf.existing(*self._place(end, ports), None), end)
+            _copy_address(Intf.existing(*self._allocate_port(end, ports), None), end)
         for wire in world.wires:
-            link = Link.existing([(*self._place(end, ports), end.setup) for end in wire])
+            link = Link.existing([(*self._allocate_port(end, ports), end.setup) for end in wire])
             for intf, end in zip((link.intf1, link.intf2), wire, strict=True):
-                _address(intf, end)
+                _copy_address(intf, end)
             self.links.append(link)
 
-    def _place(self, end: bulk_build.End, ports: dict[str, int]) -> tuple[str, Any, int, str]:
+    def _allocate_port(
+        self, end: bulk_build.End, ports: dict[str, int]
+    ) -> tuple[str, Any, int, str]:
         # Ports are counted here, because Mininet's newPort looks at all ports of a node to find the
         # next number.
         port = ports[end.node] = ports.get(end.node, -1) + 1
         return end.device, self.nameToNode[end.node], port, end.mac
 
     def addHost(self, name: str, cls: Any = None, **params: Any) -> Any:
-        """Like Mininet's, for nodes of any class."""
+        """Adds a host as Mininet does, with the testbed's replacement for its class if there is
+        one."""
         if "ip" in params:
             self._addressed.add(name)
         return super().addHost(name, class_overrides.of(cls or self.host), **params)
@@ -143,13 +146,14 @@ class Network(mininet.net.Mininet):
         return router
 
     def buildFromTopo(self, topo: Any = None) -> None:
-        """Like Mininet's, with the routers of a `Topo`."""
+        """Builds the network of a `Topo` as Mininet does, including its routers."""
         for name in topo.routers() if hasattr(topo, "routers") else ():
             self.addRouter(name, **topo.nodeInfo(name))
         super().buildFromTopo(topo)
 
     def configHosts(self) -> None:
-        """Like Mininet's, with the addresses and routes that routers need."""
+        """Configures the hosts as Mininet does, after assigning addresses and routes if there are
+        routers."""
         if self.routers:
             for router in self.routers:
                 router.configDefault()
@@ -165,7 +169,7 @@ class Network(mininet.net.Mininet):
         cls: Any = None,
         **params: Any,
     ) -> Any:
-        """Like Mininet's, for links of any class. Packets on them are not larger than the MTU.
+        """Adds a link of any class as Mininet does. Packets on it are not larger than the MTU.
 
         `bw`, `loss`, `delay`, `jitter` and `max_queue_size` need no `cls`, see `TCIntf.config`.
         """
@@ -180,8 +184,8 @@ class Network(mininet.net.Mininet):
         return link
 
     def addController(self, name: Any = "c0", controller: Any = None, **params: Any) -> Any:
-        """Like Mininet's. If no class is named, there is no controller, because a `Bridge` needs
-        none."""
+        """Adds a controller as Mininet does. If no class is named, there is no controller, because
+        a `Bridge` needs none."""
         controller = controller or self.controller or NullController
         added = super().addController(name, controller, **params)
         # Mininet calls its default controller c0. A router of that name keeps it, as a host does.
@@ -246,8 +250,8 @@ class Network(mininet.net.Mininet):
         seconds: int = 5,
         port: int = 5001,
     ) -> list[str]:
-        """Like Mininet's: returns the rates of server and client. For UDP, the wanted rate comes
-        first."""
+        """Runs iperf between two hosts, and returns the rates of server and client. For UDP, the
+        wanted rate comes first."""
         client, server = hosts or (self.hosts[0], self.hosts[-1])
         if l4Type not in ("TCP", "UDP"):
             raise UsageError(f"iperf: unknown l4Type {l4Type!r}; give TCP or UDP")
@@ -260,12 +264,12 @@ class Network(mininet.net.Mininet):
         return results
 
     def delNode(self, node: Any, nodes: list[Any] | None = None) -> None:
-        """Like Mininet's, with the routers."""
+        """Deletes a node as Mininet does; it may also be a router."""
         super().delNode(node, self.routers if node in self.routers else nodes)
 
 
 @contextmanager
-def _machine_left_alone() -> Iterator[None]:
+def _skip_mininet_init() -> Iterator[None]:
     """Keeps Mininet from raising limits of the whole machine, and from insisting on uid 0."""
     before = mininet.net.Mininet.inited
     mininet.net.Mininet.inited = True
@@ -275,12 +279,12 @@ def _machine_left_alone() -> Iterator[None]:
         mininet.net.Mininet.inited = before
 
 
-def _address(intf: Any, end: bulk_build.End) -> None:
+def _copy_address(intf: Any, end: bulk_build.End) -> None:
     if end.address is not None:
         intf.ip, intf.prefixLen = str(end.address), end.length
 
 
-def _allow_descriptors(nodes: int) -> None:
+def _raise_descriptor_limit(nodes: int) -> None:
     """Raises this process's own limit of open files, as far as it may."""
     wanted = nodes + _SPARE_DESCRIPTORS
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)

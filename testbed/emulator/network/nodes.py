@@ -61,7 +61,7 @@ class Node(mininet.node.Node):
 
     @classmethod
     def setup(cls) -> None:
-        """Looks for no program, because only a shell needs one: `mnexec`."""
+        """Skips Mininet's check for programs, because only a shell needs one: `mnexec`."""
 
     @property
     def netns(self) -> int:
@@ -72,7 +72,7 @@ class Node(mininet.node.Node):
 
     @contextmanager
     def channel(self) -> Iterator[NetlinkSocket]:
-        """A netlink socket in the node's namespace."""
+        """Yields a netlink socket in the node's namespace."""
         with namespaces.in_netns(self.netns):
             channel = NetlinkSocket(self.name)
         with channel:
@@ -108,7 +108,7 @@ class Node(mininet.node.Node):
                 channel.ask([rtnetlink.switch(rtnetlink.LOOPBACK, True, "lo")])
         return descriptor
 
-    def _started(self) -> bool:
+    def _ensure_shell(self) -> bool:
         if not (self._starting or self._shell or self._netns is None):
             self.startShell()
         return self._shell is not None
@@ -125,29 +125,30 @@ class Node(mininet.node.Node):
                 raise TestbedError(f"{self.name}: no {error.filename}; {remedy}") from error
             return shell
         self._processes = [old for old in self._processes if old.poll() is None]
-        _dropped_entries.before_command(self, cmd)
+        _dropped_entries.save_before_command(self, cmd)
         process: subprocess.Popen[bytes] = super()._popen(cmd, **params)
-        _dropped_entries.after_process(self, process)
+        _dropped_entries.restore_after_process(self, process)
         self._processes.append(process)
         return process
 
     def sendCmd(self, *args: Any, **params: Any) -> None:
-        """As Mininet's."""
-        self._started()
-        _dropped_entries.before_command(self, args)
+        """Sends a command to the node's shell, which is started if necessary, without waiting for
+        it."""
+        self._ensure_shell()
+        _dropped_entries.save_before_command(self, args)
         super().sendCmd(*args, **params)
 
     def monitor(self, *args: Any, **params: Any) -> str:
-        """As Mininet's."""
+        """Returns the next output of the running command, as Mininet does."""
         output: str = super().monitor(*args, **params)
         if not self.waiting:
-            _dropped_entries.after_command(self)
+            _dropped_entries.restore_after_command(self)
         return output
 
     @property
     def shell(self) -> subprocess.Popen[bytes] | None:
         """The node's bash, started on first use; None after the node is stopped."""
-        self._started()
+        self._ensure_shell()
         return self._shell
 
     @shell.setter
@@ -157,7 +158,7 @@ class Node(mininet.node.Node):
     @property
     def pid(self) -> int | None:
         """The process number of the node's bash, which is started on first use."""
-        self._started()
+        self._ensure_shell()
         return self._pid
 
     @pid.setter
@@ -166,7 +167,7 @@ class Node(mininet.node.Node):
 
     @property
     def stdin(self) -> Any:
-        self._started()
+        self._ensure_shell()
         return self._stdin
 
     @stdin.setter
@@ -175,7 +176,7 @@ class Node(mininet.node.Node):
 
     @property
     def stdout(self) -> Any:
-        self._started()
+        self._ensure_shell()
         return self._stdout
 
     @stdout.setter
@@ -184,7 +185,7 @@ class Node(mininet.node.Node):
 
     @property
     def pollOut(self) -> Any:
-        self._started()
+        self._ensure_shell()
         return self._poll
 
     @pollOut.setter
@@ -220,7 +221,8 @@ class Node(mininet.node.Node):
         lo: str = "up",
         **_params: Any,
     ) -> dict[str, Any]:
-        """As Mininet's; lo is up from the start."""
+        """Sets the node's MAC, IP address and default route as Mininet does; lo is up from the
+        start."""
         results: dict[str, Any] = {}
         self.setParam(results, "setMAC", mac=mac)
         self.setParam(results, "setIP", ip=ip)
@@ -250,7 +252,7 @@ class Node(mininet.node.Node):
         return ""
 
     def setDefaultRoute(self, intf: Any = None) -> None:
-        """Like Mininet's: takes an interface, or arguments for `ip route add default`.
+        """Sets the default route, given an interface or the arguments for `ip route add default`.
 
         If nothing leads to the gateway yet, the route waits until the node has an address in its
         network.
@@ -315,7 +317,7 @@ class Host(Node, mininet.node.Host):
 
 
 @functools.cache
-def _warn_of_shares() -> None:
+def _warn_cpu_share_ignored() -> None:
     warn(
         "cpu: hosts are not limited to a share of the processors, because that needs control groups"
         " of version 1; `cores` limits them to some processors\n"
@@ -332,16 +334,17 @@ class CPULimitedHost(Host):
         super().__init__(name, **params)
 
     def config(self, *args: Any, cpu: float = -1, cores: Any = None, **params: Any) -> Any:
-        """As any node's. Raises UsageError for cores that do not exist."""
+        """Configures the host, and restricts it to `cores`. Raises UsageError for cores that do not
+        exist."""
         results = super().config(*args, **params)
         self.setParam(results, "setCPUFrac", cpu=cpu)
         self.setParam(results, "setCPUs", cores=cores if cores is None else {"cores": cores})
         return results
 
     def setCPUFrac(self, f: float, sched: str | None = None) -> None:
-        """Warns, once, that a share over 0 is not applied."""
+        """Warns, once, that a share of the processor above 0 is not applied."""
         if f > 0:
-            _warn_of_shares()
+            _warn_cpu_share_ignored()
 
     def setCPUs(self, cores: int | Sequence[int] | str, mems: int = 0) -> None:
         """Keeps the processes that are started from now on to these cores."""
@@ -370,7 +373,7 @@ class Router(Node):
 
 
 def netns_of(node: Any) -> int:
-    """A new descriptor of a node's network namespace, stock nodes included."""
+    """Returns a new descriptor of a node's network namespace, stock nodes included."""
     if isinstance(node, Node):
         return os.dup(node.netns)
     return os.open(f"/proc/{node.pid}/ns/net", os.O_RDONLY | os.O_CLOEXEC)

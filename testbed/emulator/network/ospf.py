@@ -43,8 +43,8 @@ class OSPFRouter(Router):
             raise TestbedError(f"{self}: there is no {DAEMONS}/ospfd; install the package frr")
         self._prefixes = prefixes
         self.cmd(f"chown frr:frr {_FOLDER}; chmod 1777 /var/tmp")
-        zebra = self._start("zebra", "")
-        self._until(zebra, lambda: "zserv.api" in self.cmd(f"ls {_FOLDER}"))
+        zebra = self._start_daemon("zebra", "")
+        self._wait_until(zebra, lambda: "zserv.api" in self.cmd(f"ls {_FOLDER}"))
         lines = ["router ospf"]
         for intf in self.intfList():
             lines += [f"interface {intf}", "ip ospf area 0", "ip ospf hello-interval 1"]
@@ -54,20 +54,22 @@ class OSPFRouter(Router):
                 lines += [
                     "ip ospf network point-to-point"
                 ]  # needs no election, which takes seconds
-        self._ospfd = self._start("ospfd", "\n".join(lines))
+        self._ospfd = self._start_daemon("ospfd", "\n".join(lines))
 
     def wait_for_routes(self) -> None:
         """Waits until there is a route to every subnet. Raises TestbedError."""
         with self.channel() as channel:
-            self._until(self._ospfd, lambda: all(_leads(channel, each) for each in self._prefixes))
+            self._wait_until(
+                self._ospfd, lambda: all(_has_route(channel, each) for each in self._prefixes)
+            )
 
-    def _start(self, daemon: str, text: str) -> subprocess.Popen[bytes]:
+    def _start_daemon(self, daemon: str, text: str) -> subprocess.Popen[bytes]:
         file = f"{_FOLDER}/{daemon}.conf"
         self.popen(["tee", file], stdin=subprocess.PIPE).communicate(text.encode())
         started: subprocess.Popen[bytes] = self.popen([str(DAEMONS / daemon), "-f", file])
         return started
 
-    def _until(self, daemon: subprocess.Popen[bytes], done: Callable[[], bool]) -> None:
+    def _wait_until(self, daemon: subprocess.Popen[bytes], done: Callable[[], bool]) -> None:
         deadline = time.monotonic() + _PATIENCE_S
         while not done():
             if daemon.poll() is not None:
@@ -83,7 +85,7 @@ class OSPFRouter(Router):
             time.sleep(0.05)
 
 
-def _leads(channel: Any, prefix: IPv4Network) -> bool:
+def _has_route(channel: Any, prefix: IPv4Network) -> bool:
     try:
         return bool(rtnetlink.device_to(channel, prefix[1]))
     except NetlinkError as error:

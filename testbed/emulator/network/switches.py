@@ -51,7 +51,7 @@ class Bridge(Node, mininet.node.Switch):
             bridge = rtnetlink.bridge(self.name, stp=self.stp, priority=self.prio)
             cleanup.ask(channel, bridge, [] if self.inNamespace else [self.name])
         self.running = True
-        for intf in self._ports():
+        for intf in self._list_ports():
             self.attach(intf)
 
     def stop(self, deleteIntfs: bool = True) -> None:
@@ -75,14 +75,15 @@ class Bridge(Node, mininet.node.Switch):
             channel.ask([rtnetlink.join(rtnetlink.link(channel, str(intf)).index, 0, str(intf))])
 
     def addIntf(self, intf: Any, port: int | None = None, **params: Any) -> None:
-        """Like Mininet's. A link that is added to a running switch works at once."""
+        """Adds an interface to the switch. A link that is added to a running switch works at
+        once."""
         super().addIntf(intf, port=port, **params)
         if self.running:
             self.attach(intf)
 
     def connected(self) -> bool:
         """True when every port passes frames."""
-        names = {str(intf) for intf in self._ports()}
+        names = {str(intf) for intf in self._list_ports()}
         with self.channel() as channel:
             return all(link.running for link in rtnetlink.links(channel) if link.name in names)
 
@@ -91,5 +92,5 @@ class Bridge(Node, mininet.node.Switch):
         output: str = self.cmd("brctl", *args)
         return output
 
-    def _ports(self) -> list[Any]:
+    def _list_ports(self) -> list[Any]:
         return [intf for intf in self.intfList() if intf is not self.controlIntf]

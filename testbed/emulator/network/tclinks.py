@@ -51,8 +51,8 @@ class TCIntf(Intf, mininet.link.TCIntf):
         rxo: bool = True,
         **params: Any,
     ) -> Any:
-        """As Mininet's, also while the network runs. Options that are left out are reset, unless
-        all are.
+        """Sets the bandwidth, delay, jitter and loss of the interface as Mininet does, also while
+        the network runs. Options that are left out are reset, unless all are.
 
         `bw` is in Mbit/s, `loss` in percent, `delay` and `jitter` are times like "10ms".
         `max_queue_size` is the number of packets that wait for the bandwidth, or, without `bw`,
@@ -66,7 +66,7 @@ class TCIntf(Intf, mininet.link.TCIntf):
         gro = not params.pop("disable_gro", not gro)
         results = mininet.link.Intf.config(self, **params)
         if (gro, txo, rxo) != (False, True, True):
-            self._offload(gro=gro, tx=txo, rx=rxo)
+            self._set_offloading(gro=gro, tx=txo, rx=rxo)
         if all(each is None for each in (bw, delay, jitter, loss, max_queue_size)):
             return results
         options = {"loss": loss, "delay": delay, "jitter": jitter}
@@ -78,11 +78,13 @@ class TCIntf(Intf, mininet.link.TCIntf):
         except GraphError as error:
             raise UsageError(f"{self}: {error}") from error
         queue = None if max_queue_size is None else int(max_queue_size)
-        parent = self._limit(bw, queue, how)
+        parent = self._limit_bandwidth(bw, queue, how)
         if cable:
             self.reconfigured |= cable.impairment(self._side) not in (PERFECT, impairment)
             cable.impair(self._side, impairment)
-            cable.as_netem[self._side] = _as_netem(parent, impairment, delay is not None, queue)
+            cable.as_netem[self._side] = _format_netem_arguments(
+                parent, impairment, delay is not None, queue
+            )
         elif not impairment.perfect:
             raise ShapingError(
                 f"{self}: its link can neither lose nor delay packets; make it with "
@@ -90,8 +92,9 @@ class TCIntf(Intf, mininet.link.TCIntf):
             )
         return results
 
-    def _limit(self, bw: float | None, queue: int | None, how: dict[str, Any]) -> str:
-        """Returns the place below the limit, in the words of `tc`."""
+    def _limit_bandwidth(self, bw: float | None, queue: int | None, how: dict[str, Any]) -> str:
+        """Replaces the interface's bandwidth limit. Returns where a further queue would attach, in
+        the words of `tc`."""
         netns, parent = netns_of(self.node), "root"
         try:
             bandwidth.remove(netns, self.name)
@@ -105,7 +108,7 @@ class TCIntf(Intf, mininet.link.TCIntf):
             os.close(netns)
         return parent
 
-    def _offload(self, **features: bool) -> None:
+    def _set_offloading(self, **features: bool) -> None:
         words = [word for name, on in features.items() for word in (name, "on" if on else "off")]
         netns = netns_of(self.node)
         try:
@@ -121,8 +124,11 @@ class TCIntf(Intf, mininet.link.TCIntf):
             os.close(netns)
 
 
-def _as_netem(parent: str, what: Impairment, delayed: bool, queue: int | None) -> list[str]:
-    """The netem queue that Mininet's `delayCmds` would make; empty if it would make none."""
+def _format_netem_arguments(
+    parent: str, what: Impairment, delayed: bool, queue: int | None
+) -> list[str]:
+    """Returns the `tc` arguments of the netem queue that Mininet's `delayCmds` would make; empty if
+    it would make none."""
     words = [f"delay {what.delay_ms:.12g}ms"] if delayed or what.jitter_ms else []
     words += [f"{what.jitter_ms:.12g}ms"] if what.jitter_ms else []
     if what.jitter_distribution != PERFECT.jitter_distribution:
@@ -143,7 +149,7 @@ class CabledLink(Link):
         except BaseException:
             if self.cable:
                 self.cable.delete_interfaces()
-                self._cut()
+                self._close_cable()
                 for node in args[:2]:
                     for intf in [each for each in node.intfList() if each.link is self]:
                         node.delIntf(intf)
@@ -170,13 +176,13 @@ class CabledLink(Link):
 
     def stop(self) -> None:
         super().stop()
-        self._cut()
+        self._close_cable()
 
     def delete(self) -> None:
         super().delete()
-        self._cut()
+        self._close_cable()
 
-    def _cut(self) -> None:
+    def _close_cable(self) -> None:
         if self.cable:
             self.cable.close()
 

@@ -47,15 +47,16 @@ def wait_for_teardown(nodes: Sequence[Any]) -> Iterator[None]:
     }
     yield
     if inodes:
-        _report_left_over(inodes)
+        _warn_of_leftover_processes(inodes)
         # A closed netlink socket keeps its namespace for a grace period of RCU. That has passed
         # after the first wait, so the second one also covers such namespaces.
-        _wait()
-        _wait()
+        _wait_for_kernel_cleanup()
+        _wait_for_kernel_cleanup()
 
 
-def _wait() -> None:
-    """Ends one more namespace after the others, and watches the far end of its only link.
+def _wait_for_kernel_cleanup() -> None:
+    """Waits until the kernel has removed ended namespaces, by ending one more and watching the far
+    end of its only link.
 
     The kernel removes namespaces in order, and the interfaces of a batch together, so this one is
     in the last batch. Both ends are in new namespaces, so the caller's namespace is not touched.
@@ -80,9 +81,9 @@ def _wait() -> None:
             time.sleep(0.002)
 
 
-def _report_left_over(inodes: dict[int, str]) -> None:
+def _warn_of_leftover_processes(inodes: dict[int, str]) -> None:
     deadline = time.monotonic() + _DYING_S
-    while (processes := _left_over(inodes)) and time.monotonic() < deadline:
+    while (processes := _find_leftover_processes(inodes)) and time.monotonic() < deadline:
         time.sleep(0.01)
     if processes:
         more = [f"and {len(processes) - _NAMED} more"] if len(processes) > _NAMED else []
@@ -92,7 +93,7 @@ def _report_left_over(inodes: dict[int, str]) -> None:
         )
 
 
-def _left_over(inodes: dict[int, str]) -> list[str]:
+def _find_leftover_processes(inodes: dict[int, str]) -> list[str]:
     processes = []
     for entry in os.listdir("/proc"):
         if not entry.isdecimal():

@@ -34,12 +34,12 @@ class Topo(mininet.topo.Topo):
         ]
 
     def hosts(self, sort: bool = True) -> list[str]:
-        """The names of all hosts, without routers."""
-        return [name for name in super().hosts(sort) if not self._routes(name)]
+        """Returns the names of all hosts, without routers."""
+        return [name for name in super().hosts(sort) if not self._is_router(name)]
 
     def routers(self, sort: bool = True) -> list[str]:
-        """The names of all routers."""
-        return [name for name in self.nodes(sort) if self._routes(name)]
+        """Returns the names of all routers."""
+        return [name for name in self.nodes(sort) if self._is_router(name)]
 
-    def _routes(self, name: str) -> bool:
+    def _is_router(self, name: str) -> bool:
         return bool(self.nodeInfo(name).get("isRouter"))

@@ -17,13 +17,13 @@ def propose_lines(program: Program, base_port: int) -> list[str]:
     lines = [f"# in {program.path.name}", f"base_port = {base_port}"]
     for key in _KEYS:
         words = getattr(program, key)
-        changed = [*_with_placeholders(key, words, base_port)]
+        changed = [*_insert_port_placeholders(key, words, base_port)]
         if changed != [*words]:
             lines.append(f"{key} = {json.dumps(changed, ensure_ascii=False)}")
     return lines
 
 
-def _with_placeholders(key: str, words: Sequence[str], base_port: int) -> Iterator[str]:
+def _insert_port_placeholders(key: str, words: Sequence[str], base_port: int) -> Iterator[str]:
     """Yields the words of a command, with placeholders for the ports that it spells out.
 
     "800{number}" names a port only up to the tenth node. The base port itself is the first node's

@@ -17,7 +17,7 @@ from typing import NamedTuple
 from testbed.emulator.kernel import open_ports, snmp
 from testbed.emulator.programs._base_port_advice import propose_lines
 from testbed.emulator.programs._node import HostProgram
-from testbed.emulator.programs._output_parser import complaint, nearest, printable
+from testbed.emulator.programs._output_parser import find_error_line, find_nearest_line, printable
 from testbed.emulator.programs._packet_watch import Packet
 from testbed.experiment.programs._plain_text import matches
 
@@ -77,10 +77,10 @@ class Evidence:
         self._strays: dict[tuple[str, int, str], tuple[HostProgram, Packet]] = {}
         """By destination, the last packet that no other host took, after its sender."""
 
-    def take(self, number: int, packet: Packet, id: str) -> None:
+    def record_packet(self, number: int, packet: Packet, id: str) -> None:
         """Notes a packet that has arrived at a host. `id` is that of an awaited multicast."""
         node = self._nodes[number]
-        sender = self._host_at(packet.sender, packet.sender_port) or node
+        sender = self._find_host(packet.sender, packet.sender_port) or node
         has_id = bool(id) and id.encode() in packet.data
         self._has_traffic |= bool(id) and sender is not node
         is_gossip = packet.port in self._program_ports and not self._has_client
@@ -88,7 +88,7 @@ class Evidence:
             self._to_itself = f"{node.name} sends to {packet.address}:{packet.port}"
         if number in self.receivers and not has_id:  # spares a look at the host's sockets
             return
-        if sender is not node and self._is_taken(node, packet):
+        if sender is not node and self._is_accepted(node, packet):
             self.receivers.add(number)
             if has_id:
                 self._carriers.add(number)
@@ -101,7 +101,7 @@ class Evidence:
             if len(self._strays) > SAMPLE:
                 del self._strays[next(iter(self._strays))]
 
-    def _host_at(self, address: str, port: int) -> HostProgram | None:
+    def _find_host(self, address: str, port: int) -> HostProgram | None:
         """Returns the node that the programs know by an address and a port, if there is one."""
         if self._ports is None or not _is_loopback(address):
             return self._hosts.get(address)
@@ -112,26 +112,27 @@ class Evidence:
     def _has_client(self) -> bool:
         return bool(self._program.multicast or self._program.ask)
 
-    def _is_taken(self, node: HostProgram, packet: Packet) -> bool:
+    def _is_accepted(self, node: HostProgram, packet: Packet) -> bool:
         if packet.protocol == "tcp":
             return packet.is_connected
-        if (node.number, packet.port) not in self._open and _listens(node, packet):
+        if (node.number, packet.port) not in self._open and _is_listening(node, packet):
             self._open.add((node.number, packet.port))
         return (node.number, packet.port) in self._open
 
-    def of_network(self, id: str = "") -> Cause | None:
-        """The surest reason why the packets of the programs do not arrive."""
+    def find_network_cause(self, id: str = "") -> Cause | None:
+        """Returns the most certain reason why the programs' packets do not arrive, if any is
+        known."""
         causes: list[Cause] = []
         for sender, packet in self._strays.values():
             has_id = bool(id) and id.encode() in packet.data
             if (has_id and not self._carriers) or not self.receivers:
-                causes += self._of_stray(sender, packet, has_id, is_awaited=bool(id))
+                causes += self._diagnose_stray(sender, packet, has_id, is_awaited=bool(id))
         if not self.receivers and self._ports is None:
             is_proven = any(cause.certainty is Certainty.CERTAIN for cause in causes)
-            causes = [*self._of_sockets(is_proven), *causes]
+            causes = [*self._diagnose_sockets(is_proven), *causes]
         return min(causes, key=lambda cause: cause.certainty.value, default=None)
 
-    def _of_sockets(self, is_proven: bool) -> Iterator[Cause]:
+    def _diagnose_sockets(self, is_proven: bool) -> Iterator[Cause]:
         """Yields a cause if the program listens as on one machine: only on loopback, or on another
         port on each host. `is_proven` says whether its packets show that it cannot work."""
         sockets = [each for node in self._nodes[:SAMPLE] for each in node.sockets()]
@@ -144,7 +145,7 @@ class Evidence:
             if all(_is_loopback(address) for address, _ in sockets):
                 is_proven = is_proven or self._seeks_peers_on_loopback(base_port)
                 certainty = Certainty.CERTAIN if is_proven else Certainty.UNLESS_LATE
-            yield self._offer_base_port(text, self._if_isolated(certainty), port)
+            yield self._offer_base_port(text, self._limit_certainty(certainty), port)
         elif base_port is not None and not all(node.up for node in self._nodes):
             text = f"h1 has opened port {base_port}, and h2 port {base_port + 1}; {SAME_PORT}"
             yield self._offer_base_port(text, Certainty.LIKELY, base_port)
@@ -163,7 +164,7 @@ class Evidence:
         return min(fitting, default=None)
 
     def _seeks_peers_on_loopback(self, base_port: int | None) -> bool:
-        """Whether a host has sent to another node's port on its own loopback device."""
+        """Returns whether a host has sent to another node's port on its own loopback device."""
         return base_port is not None and any(
             _is_loopback(packet.address)
             and packet.port - base_port in range(len(self._nodes))
@@ -172,7 +173,8 @@ class Evidence:
         )
 
     def _offer_base_port(self, text: str, certainty: Certainty, port: int) -> Cause:
-        """Returns a cause with a second remedy. `port` is the base if the sockets show none."""
+        """Returns a cause whose text also proposes the key `base_port`. `port` is the base if the
+        sockets show none."""
         base_port = self.find_base_port() or port
         lines = "".join(f"\n    {line}" for line in propose_lines(self._program, base_port))
         remedy = (
@@ -181,24 +183,27 @@ class Evidence:
         )
         return Cause(f"{text}; {remedy}", certainty, f":\n{lines}")
 
-    def _of_stray(
+    def _diagnose_stray(
         self, sender: HostProgram, packet: Packet, has_id: bool, *, is_awaited: bool
     ) -> Iterator[Cause]:
         """Yields the cause for a packet that no other host took. `is_awaited` says whether a source
         has got the command to multicast, and `has_id` whether the packet has that multicast."""
         sends = f"{sender.name} sends {packet.protocol.upper()} to {packet.address}:{packet.port}"
-        target = self._host_at(packet.address, packet.port)
-        certain = self._if_isolated(Certainty.CERTAIN)
+        target = self._find_host(packet.address, packet.port)
+        certain = self._limit_certainty(Certainty.CERTAIN)
         if target is sender or (target is None and _is_loopback(packet.address)):
             is_order = self._has_client or self._program.beside
-            if not (is_order and _listens(sender, packet)) and not _has_sent(sender):
+            if not (is_order and _is_listening(sender, packet)) and not _has_sent(sender):
                 is_gossip = has_id or packet.port in self._program_ports
-                sure = self._if_isolated(Certainty.UNLESS_SLOW) if is_gossip else Certainty.LIKELY
-                if not _listens(sender, packet):  # else it may pass the message on in a later round
+                sure = (
+                    self._limit_certainty(Certainty.UNLESS_SLOW) if is_gossip else Certainty.LIKELY
+                )
+                # If it listens, it may pass the message on in a later round.
+                if not _is_listening(sender, packet):
                     sure = certain if has_id and not is_order else sure
                 elif target is sender:  # it may draw its targets from all hosts
                     sure = Certainty.LIKELY
-                yield self._of_sending_to_itself(sends, sender, packet, sure)
+                yield self._diagnose_sending_to_itself(sends, sender, packet, sure)
             elif has_id and self.receivers and not self._has_client:
                 text = f"{sends}, which is {sender.name} itself, and no other host got the message"
                 yield Cause(f"{text}; {ADVERTISE}", Certainty.LIKELY)
@@ -208,16 +213,16 @@ class Evidence:
                 remedy = lan if packet.address.endswith(".255") else PEERS
                 text = f"{sends}, but no host has that address; {remedy}"
                 yield Cause(text, certain if has_id else Certainty.LIKELY)
-            elif not _listens(sender, packet):
+            elif not _is_listening(sender, packet):
                 text = f"{sends}, but nobody listens; broadcasts need that port open on 0.0.0.0"
                 yield Cause(text, certain if has_id else Certainty.LIKELY)
         elif target.up and not packet.is_returned:
             # This comes first, because the port may open between two readings of the sockets.
             if self._may_be_starting(target, is_awaited):
-                certain = self._if_isolated(Certainty.UNLESS_LATE)
+                certain = self._limit_certainty(Certainty.UNLESS_LATE)
             elif not (has_id or packet.port in self._program_ports):  # it may be a mere probe
-                certain = self._if_isolated(Certainty.UNLESS_SLOW)
-            if not _listens(target, packet):
+                certain = self._limit_certainty(Certainty.UNLESS_SLOW)
+            if not _is_listening(target, packet):
                 yield Cause(f"{sends}, but {self._explain_closed_port(target, packet)}", certain)
 
     def _explain_closed_port(self, target: HostProgram, packet: Packet) -> str:
@@ -227,18 +232,19 @@ class Evidence:
             remedy = BIND_LOOPBACK if self._ports else BIND
             return f"port {packet.port} is open on {same[0]} only; {remedy}"
         remedy = LISTEN if self._ports else "make it send to the port on which it listens"
-        return f"nobody listens there: {target.name} has {target.open_ports_text()}; {remedy}"
+        return f"nobody listens there: {target.name} has {target.describe_open_ports()}; {remedy}"
 
     def _may_be_starting(self, node: HostProgram, is_awaited: bool) -> bool:
-        """Whether a program that listens only on loopback may open its port for peers later. It has
-        started once all nodes are ready, and a source has taken the command to multicast."""
+        """Returns whether a program that listens only on loopback may open its port for peers
+        later. It has started once all nodes are ready, and a source has taken the command to
+        multicast."""
         addresses = {address for address, _ in node.sockets()}
         if self._ports or not addresses or not all(map(_is_loopback, addresses)):
             return False
         is_waiting = any(not each.ready or each.has_unread_order for each in self._nodes)
         return is_waiting or not is_awaited
 
-    def _of_sending_to_itself(
+    def _diagnose_sending_to_itself(
         self, sends: str, sender: HostProgram, packet: Packet, certainty: Certainty
     ) -> Cause:
         """Returns the cause for a host whose packets all stay there. `sends` describes one."""
@@ -247,18 +253,20 @@ class Evidence:
             first, last = self._ports.listening[0], self._ports.listening[-1]
             ports = f"base_port = {first} gives the nodes the ports {first} to {last}"
             return Cause(f"{text}; {ports}; {PEER_PORTS}", certainty)
-        if _listens(sender, packet):
+        if _is_listening(sender, packet):
             return Cause(f"{text}; {PEERS}", certainty)
         lowest = min((port for _, port in self._nodes[0].sockets()), default=self._program.ports[0])
         return self._offer_base_port(f"{text}; {PEERS}", certainty, lowest)
 
-    def _if_isolated(self, certainty: Certainty) -> Certainty:
-        """A cause is only likely if some packets do arrive, or if a host is away."""
+    def _limit_certainty(self, certainty: Certainty) -> Certainty:
+        """Returns `certainty` if all hosts are up and none has received a packet, or else
+        `LIKELY`."""
         is_isolated = not self.receivers and all(node.up for node in self._nodes)
         return certainty if is_isolated else Certainty.LIKELY
 
-    def of_output(self, source: HostProgram, id: str, any_report: bool) -> Cause | None:
-        """Why no line reports a multicast. `any_report` says whether a source's line has."""
+    def find_output_cause(self, source: HostProgram, id: str, any_report: bool) -> Cause | None:
+        """Returns the likely reason why no program has printed the delivery of a multicast.
+        `any_report` says whether a source's line has."""
         pattern = self._program.patterns.get("delivered", "")
         no_line = (
             f"no line matches the pattern delivered = '{pattern}'"
@@ -276,7 +284,7 @@ class Evidence:
             return Cause(f"{text}; check {how}, and {peers}", Certainty.POSSIBLE)
         sure = Certainty.LIKELY if any_report else Certainty.UNLESS_SLOW
         for node in others:
-            if line := nearest([each for each in node.lines() if id in each], pattern):
+            if line := find_nearest_line([each for each in node.lines() if id in each], pattern):
                 found = next(iter(matches(pattern, line)), None) if pattern else None
                 if found and found["id"] != id:
                     no_line = f"the pattern delivered takes {found['id']!r} for the id {id}"
@@ -290,21 +298,21 @@ class Evidence:
             if self._to_itself:
                 return Cause(f"{text}, but {self._to_itself}; {ADVERTISE}", Certainty.LIKELY)
             return Cause(f"{text}; {source.last_words}", Certainty.POSSIBLE)
-        text = _why_silent(others[0], id, pattern)
+        text = _explain_silence(others[0], id, pattern)
         return Cause(text, sure if self._carriers else Certainty.POSSIBLE)
 
 
-def _why_silent(node: HostProgram, id: str, pattern: str) -> str:
-    """Why a host that gets packets prints no id. An error in its output may be unrelated, so it
-    does not replace the usual remedy."""
-    error = complaint(node.lines())
-    if (read := counts(node)) and not (read["InDatagrams"] or read["InSegs"]):
+def _explain_silence(node: HostProgram, id: str, pattern: str) -> str:
+    """Returns why a host that gets packets prints no id. An error in its output may be unrelated,
+    so it does not replace the usual remedy."""
+    error = find_error_line(node.lines())
+    if (read := read_host_counters(node)) and not (read["InDatagrams"] or read["InSegs"]):
         fact = "the program there has read none"
         usual = "it may wait for its standard input, or its socket may take IPv6 only"
     else:
         fact = f"no line there has the id {id}"
         usual = "make it print and flush each delivery, or add the pattern sent for its own ids"
-        line = nearest(node.lines(), pattern or "deliver")
+        line = find_nearest_line(node.lines(), pattern or "deliver")
         if not line:
             fact += "; it has printed nothing"
         elif line != error:
@@ -318,14 +326,14 @@ def _is_loopback(address: str) -> bool:
     return ip_address(address).is_loopback
 
 
-def _listens(node: HostProgram, packet: Packet) -> bool:
+def _is_listening(node: HostProgram, packet: Packet) -> bool:
     fitting = {(each, packet.port) for each in (packet.address, *open_ports.WILDCARDS)}
     return not fitting.isdisjoint(node.sockets(packet.protocol))
 
 
-def counts(node: HostProgram) -> dict[str, int]:
-    """A host's counters of IP, UDP and TCP, and as "lo" its packets on loopback. Empty without a
-    program."""
+def read_host_counters(node: HostProgram) -> dict[str, int]:
+    """Returns a host's counters of IP, UDP and TCP, and as "lo" its packets on loopback. Empty
+    without a program."""
     with suppress(OSError):
         if node.life is not None:
             folder = Path(f"/proc/{node.life.pid}/net")
@@ -336,6 +344,6 @@ def counts(node: HostProgram) -> dict[str, int]:
 
 
 def _has_sent(node: HostProgram) -> bool:
-    """Whether a packet may have left a host, or was kept in by a link that is down."""
-    ip = counts(node)
+    """Returns whether a packet may have left a host, or was kept in by a link that is down."""
+    ip = read_host_counters(node)
     return not ip or ip["OutRequests"] + ip["OutNoRoutes"] > ip["lo"]

@@ -52,7 +52,7 @@ class Commands:
         self._running: dict[int, _Command] = {}
 
     def __len__(self) -> int:
-        """The number of commands that are to end."""
+        """Returns the number of commands that are to end."""
         return sum(command.ends for command in self._running.values())
 
     def run(
@@ -75,11 +75,11 @@ class Commands:
         os.set_blocking(output, False)
         printed = bytearray()
         self._running[pid] = _Command(output, printed, hear or printed.extend, then, hear is None)
-        self._loop.read(output, partial(self._hear, pid))
+        self._loop.read(output, partial(self._on_readable, pid))
         if hear is None and not patient:
-            self._loop.at(monotonic_ns() + PATIENCE_NS, partial(self._give_up, pid))
+            self._loop.at(monotonic_ns() + PATIENCE_NS, partial(self._kill_overdue, pid))
 
-    def ended(self, pid: int, status: int) -> bool:
+    def handle_exit(self, pid: int, status: int) -> bool:
         """Handles the end of a process. Returns whether it was a command."""
         command = self._running.get(pid)
         if command is None:
@@ -100,9 +100,9 @@ class Commands:
             command.hear(data)
         return bool(data)
 
-    def _hear(self, pid: int, _now_ns: int) -> None:
+    def _on_readable(self, pid: int, _now_ns: int) -> None:
         self._read(pid)
 
-    def _give_up(self, pid: int, _due_ns: int) -> None:
+    def _kill_overdue(self, pid: int, _due_ns: int) -> None:
         if pid in self._running:
             os.kill(pid, signal.SIGKILL)

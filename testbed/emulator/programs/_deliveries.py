@@ -40,7 +40,8 @@ class Multicast(NamedTuple):
 
     @property
     def id(self) -> str:
-        """Only letters and digits. No id is a part of another."""
+        """The multicast's id in the programs' messages. Only letters and digits. No id is a part of
+        another."""
         return f"m{self.run}s{self.source}n{self.sequence}e"
 
 
@@ -122,13 +123,13 @@ class Runs:
                 yield each
 
     def tell(self, multicast: Multicast, now_ns: int) -> None:
-        """Records that a source was told to send."""
+        """Records when a source was told to send a multicast."""
         run = self.active.get(multicast.run)
         if run is not None:
             run.told[multicast.id] = now_ns
 
     def accept(self, multicast: Multicast, now_ns: int) -> None:
-        """Records that the order has reached the source."""
+        """Records when the command to send a multicast reached its source."""
         if run := self.active.get(multicast.run):
             run.accepted[multicast.id] = now_ns
 
@@ -136,16 +137,16 @@ class Runs:
         """Records that the source will print an id of its own for a multicast."""
         self._unnamed.setdefault(multicast.source, []).append(multicast)
 
-    def unnamed(self, node: int) -> list[Multicast]:
-        """The multicasts of current runs for which a source has printed no id so far."""
+    def list_unnamed(self, node: int) -> list[Multicast]:
+        """Returns the multicasts of current runs for which a source has printed no id so far."""
         return [each for each in self._unnamed.get(node, ()) if each.run in self.active]
 
-    def take_id(self, node: int, id: str, now_ns: int) -> None:
+    def assign_id(self, node: int, id: str, now_ns: int) -> None:
         """Gives an id that a node has printed to its oldest multicast without one, unless the node
         only sends a message again or passes it on."""
         printed = self._printed.setdefault(node, set())
-        if id not in printed and self._names.get(id) not in self._known and self.unnamed(node):
-            oldest, *self._unnamed[node] = self.unnamed(node)
+        if id not in printed and self._names.get(id) not in self._known and self.list_unnamed(node):
+            oldest, *self._unnamed[node] = self.list_unnamed(node)
             self.rename(oldest, id, now_ns)
         printed.add(id)
 
@@ -159,8 +160,8 @@ class Runs:
         """Whether any multicast has got an id from the system."""
         return bool(self._names)
 
-    def id_of(self, multicast: Multicast) -> str:
-        """The id by which the programs know a multicast."""
+    def get_program_id(self, multicast: Multicast) -> str:
+        """Returns the id by which the programs know a multicast."""
         return next((id for id, ours in self._names.items() if ours == multicast.id), multicast.id)
 
     def rename(self, multicast: Multicast, id: str, now_ns: int) -> None:
@@ -220,7 +221,7 @@ class Runs:
         if not run.witnessed:  # the run may be over before the next timer fires
             self.tick(*self._latest, now_ns)
         if id in run.told:
-            self._sent(run, multicast, now_ns)
+            self._record_sent(run, multicast, now_ns)
         name = {"origin": multicast.source, "sequence": multicast.sequence}
         self._pages[node].write(Event.deliver, run.number, now_ns, value=float(lag_ns), **name)
         if len(had) == run.total:
@@ -228,7 +229,8 @@ class Runs:
             self._report({"is": kind, "run": run.number, "node": node, "at_ns": now_ns})
 
     def note(self, node: int, name: str, value: float, now_ns: int, run: int | None = None) -> None:
-        """Records a number for one run, or for all current runs."""
+        """Writes a named measurement of a node to the trace, for one run or for all current
+        runs."""
         for number in self.active if run is None else [run]:
             self._pages[node].note(number, now_ns, name, value)
 
@@ -249,21 +251,21 @@ class Runs:
         for number in numbers:
             run = self.active.pop(number, None)
             if run is not None:
-                self._undelivered(run)
+                self._record_undelivered(run)
                 self._known = {id: m for id, m in self._known.items() if m.run != number}
             self._report({"is": "stopped", "node": None, "run": number})
 
-    def _undelivered(self, run: ProgramRun) -> None:
+    def _record_undelivered(self, run: ProgramRun) -> None:
         if run.told and not run.has:
             self.note(0, UNREPORTED, 1.0, run.at_ns, run.number)
         for id, told_ns in [*run.told.items()]:
-            self._sent(run, multicast := self._known[id], told_ns)
+            self._record_sent(run, multicast := self._known[id], told_ns)
             if id in run.accepted and not self.sources_report:
                 name = {"origin": multicast.source, "sequence": multicast.sequence}
                 page = self._pages[multicast.source]
                 page.write(Event.deliver, run.number, told_ns, value=0.0, **name)
 
-    def _sent(self, run: ProgramRun, multicast: Multicast, at_ns: int) -> None:
+    def _record_sent(self, run: ProgramRun, multicast: Multicast, at_ns: int) -> None:
         self._write_sent(run, multicast, min(at_ns, run.accepted.get(multicast.id, at_ns)), 0)
 
     def _write_sent(self, run: ProgramRun, multicast: Multicast, at_ns: int, value: int) -> None:
@@ -296,11 +298,11 @@ class MaelstromRuns(Runs):
             run = self.active[multicast.run]
             self._pages[multicast.source].note(run.number, now_ns, ACKNOWLEDGED, 1.0)
             if id in run.told:
-                self._sent(run, multicast, now_ns)
+                self._record_sent(run, multicast, now_ns)
 
-    def _undelivered(self, run: ProgramRun) -> None:
-        """A broadcast that never became known need not arrive."""
+    def _record_undelivered(self, run: ProgramRun) -> None:
+        """Records nothing. A broadcast that never became known need not arrive."""
 
-    def _sent(self, run: ProgramRun, multicast: Multicast, at_ns: int) -> None:
+    def _record_sent(self, run: ProgramRun, multicast: Multicast, at_ns: int) -> None:
         told_ns = run.told[multicast.id]
         self._write_sent(run, multicast, told_ns, at_ns - told_ns)

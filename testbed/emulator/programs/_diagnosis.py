@@ -24,7 +24,7 @@ from testbed.emulator.programs._causes import (
     Cause,
     Certainty,
     Evidence,
-    counts,
+    read_host_counters,
 )
 from testbed.emulator.programs._deliveries import Multicast, ProgramRun, Runs
 from testbed.emulator.programs._node import HostProgram
@@ -78,7 +78,8 @@ class Diagnosis:
         self._awaited = self._awaited or multicast
 
     def note_unready(self, node: HostProgram) -> None:
-        """Reports if the pattern for which a host has waited in vain matches on no host."""
+        """Reports if a host has timed out while getting ready, and the awaited pattern has matched
+        on no host."""
         if node.up:
             is_unmatched = not any(each.known or each.steps for each in self._nodes)
         else:
@@ -86,14 +87,15 @@ class Diagnosis:
         if is_unmatched:
             self._send("unready", "unready")
 
-    def why_unready(self, node: HostProgram, others: int) -> str:
-        """What a program lacks, and the likely cause if the programs cannot reach each other."""
-        cause = self._evidence.of_network() if self._is_needed else None
-        return node.missing(others) + (f" (likely cause: {cause.text})" if cause else "")
+    def explain_unready(self, node: HostProgram, others: int) -> str:
+        """Says why a program is not ready, with the likely cause if the programs cannot reach each
+        other."""
+        cause = self._evidence.find_network_cause() if self._is_needed else None
+        return node.explain_not_ready(others) + (f" (likely cause: {cause.text})" if cause else "")
 
     def note_answer(self, id: str) -> None:
         if self._is_needed and self._awaited:
-            self._is_answered |= id == self._runs.id_of(self._awaited)
+            self._is_answered |= id == self._runs.get_program_id(self._awaited)
 
     def note_delivery(self, node: HostProgram) -> None:
         self._deliveries += 1
@@ -107,11 +109,12 @@ class Diagnosis:
             self._warn("newlines", f"{node.name} {_terminal.LATE_NEWLINES}")
 
     def look(self, now_ns: int) -> None:
-        """Does a little of the work. The driver calls it many times a second."""
+        """Samples some packets, and checks for problems once a second. The driver calls it many
+        times a second."""
         if self._is_needed:
-            id = self._runs.id_of(self._awaited) if self._awaited else ""
+            id = self._runs.get_program_id(self._awaited) if self._awaited else ""
             for number, packet in self._watch.sample():
-                self._evidence.take(number, packet, id)
+                self._evidence.record_packet(number, packet, id)
         else:
             self._watch.close_some()
         if now_ns - self._checked_ns < CHECK_NS:
@@ -150,10 +153,10 @@ class Diagnosis:
             return
         # A description that names no port lets no host come up, wherever the programs listen.
         has_evidence = any(each.up for each in started) or self._evidence.find_base_port()
-        if has_evidence and (cause := self._evidence.of_network()):
+        if has_evidence and (cause := self._evidence.find_network_cause()):
             self._report_cause(cause, now_ns)
         if "start" not in self._said:
-            why = node.missing(len(self._nodes) - 1)
+            why = node.explain_not_ready(len(self._nodes) - 1)
             self._warn("start", f"still waiting for {node.name} to be ready: {why}")
 
     def _check_run(self, run: ProgramRun, now_ns: int, *, is_over: bool) -> None:
@@ -161,7 +164,7 @@ class Diagnosis:
             return
         awaited = self._awaited
         if awaited is None:  # a failure detector
-            if cause := self._evidence.of_network():
+            if cause := self._evidence.find_network_cause():
                 self._report_cause(cause, now_ns, is_over)
             return
         source, waited_ns = self._nodes[awaited.source], now_ns - awaited.due_ns
@@ -169,8 +172,8 @@ class Diagnosis:
         has_pause = any(node.state.is_paused for node in self._nodes)
         if awaited.run != run.number or not is_due or not source.ready or has_pause:
             return
-        id = self._runs.id_of(awaited)
-        cause = self._evidence.of_network(id)
+        id = self._runs.get_program_id(awaited)
+        cause = self._evidence.find_network_cause(id)
         if not cause and source.has_unread_order:
             has_read = self._runs.sources_report or self._runs.has_names
             sure = Certainty.LIKELY if has_read else Certainty.UNLESS_SLOW
@@ -178,11 +181,11 @@ class Diagnosis:
             only_members = reports_members and not self._program.promises_deliveries
             hint = f"; {ONLY_MEMBERS}" if only_members else ""
             cause = Cause(f"{source.name} {UNREAD}{hint}", sure)
-        if not cause and awaited in self._runs.unnamed(source.number):
+        if not cause and awaited in self._runs.list_unnamed(source.number):
             sure = Certainty.LIKELY if self._runs.has_names else Certainty.UNLESS_SLOW
-            cause = Cause(f"{source.name} {source.without_id()}", sure)
+            cause = Cause(f"{source.name} {source.describe_missing_id()}", sure)
         any_report = self._runs.sources_report or self._is_answered
-        cause = cause or self._evidence.of_output(source, id, any_report)
+        cause = cause or self._evidence.find_output_cause(source, id, any_report)
         if cause and (is_over or waited_ns > SLOW_NS or cause.certainty is not Certainty.POSSIBLE):
             self._report_cause(cause, now_ns, is_over)
 
@@ -193,7 +196,9 @@ class Diagnosis:
         first, ids = next(iter(run.has.items()))
         beyond = [node for node, each in self._subnets.items() if each != self._subnets[first]]
         self._crosses_routers = any(ids.intersection(run.has.get(node, ())) for node in beyond)
-        sent = counts(self._nodes[first]) if beyond and not self._crosses_routers else {}
+        sent = (
+            read_host_counters(self._nodes[first]) if beyond and not self._crosses_routers else {}
+        )
         if sent.get("OutBcastPkts") or sent.get("OutMcastPkts"):
             kind = "broadcasts" if sent["OutBcastPkts"] else "IP multicasts"
             self._warn(
@@ -221,7 +226,7 @@ class Diagnosis:
         self._send("warning", certainty, f"nothing has spread so far: {whole_text}")
 
     def _has_had_time_to_start(self, now_ns: int) -> bool:
-        """Whether the time to get ready is over on every host."""
+        """Returns whether the time to get ready is over on every host."""
         last_start_ns = max(node.since_ns for node in self._nodes)
         return now_ns - last_start_ns > self._program.ready_limit_s(len(self._nodes)) * 1e9
 

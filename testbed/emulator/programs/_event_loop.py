@@ -36,10 +36,12 @@ class EventLoop:
             self._epoll.unregister(source)
 
     def at(self, due_ns: int, work: Work) -> None:
+        """Schedules `work` for a time on the monotonic clock."""
         heappush(self._timers, (due_ns, next(self._serials), work))
 
     def turn(self) -> None:
-        """Does what is due, waits until there is more to do, and reads."""
+        """Runs the timers that are due, then waits for the next one and handles ready
+        descriptors."""
         while self._timers[0][0] <= monotonic_ns():
             due_ns, _, work = heappop(self._timers)
             work(due_ns)

@@ -111,7 +111,7 @@ def start(
         ns.unshare(ns.CLONE_NEWPID)  # of the next child
         pid = os.fork()
         if pid == 0:
-            _live(place, words, env, stop, (stdin, stdout, stderr, status))
+            _run_init(place, words, env, stop, (stdin, stdout, stderr, status))
         ns.setns(home, ns.CLONE_NEWPID)
     finally:
         for descriptor in {home, stdin, stdout, stderr, status}:
@@ -135,13 +135,13 @@ def run(
         status = NOT_STARTED
         try:
             signal.set_wakeup_fd(-1)  # the driver's, which is closed here
-            _only((os.open(os.devnull, os.O_RDONLY), written, written))
+            _keep_only_descriptors((os.open(os.devnull, os.O_RDONLY), written, written))
             host = ns.pidfd_open(first)
             ns.setns(host, OWN | ns.CLONE_NEWNET | ns.CLONE_NEWPID)
             inner = os.fork()
             if inner == 0:
-                _become(place, words, env)
-            status = _shell_status(os.waitstatus_to_exitcode(os.waitpid(inner, 0)[1]))
+                _exec_command(place, words, env)
+            status = _convert_to_shell_status(os.waitstatus_to_exitcode(os.waitpid(inner, 0)[1]))
         except BaseException as error:  # the host may have ended meanwhile
             os.write(2, f"{type(error).__name__}: {error}\n".encode())
         finally:
@@ -150,33 +150,34 @@ def run(
     return pid, output
 
 
-def _shell_status(status: int) -> int:
+def _convert_to_shell_status(status: int) -> int:
     return status if status >= 0 else 128 - status
 
 
-def _live(
+def _run_init(
     place: HostSandbox,
     words: Sequence[str],
     env: Mapping[str, str],
     stop: int,
     descriptors: Sequence[int],
 ) -> NoReturn:
-    """The first process of a host: sets up the host, starts the program, and waits for its end."""
+    """Runs as the first process of a host: sets up the host, starts the program, and waits for its
+    end."""
     status = NOT_STARTED
     try:
         signal.set_wakeup_fd(-1)
         ns.die_with_parent(signal.SIGKILL)
         heard = {signal.SIGCHLD, PAUSE, GO_ON, END}
         signal.pthread_sigmask(signal.SIG_BLOCK, heard)
-        _only(descriptors)
+        _keep_only_descriptors(descriptors)
         ns.unshare(OWN)
-        _make_world(place)
+        _mount_host_files(place)
         program = os.fork()
         if program == 0:
             os.close(3)
-            _become(place, words, env)
+            _exec_command(place, words, env)
         os.close(0)  # so that the driver notices if the program closes its input
-        ending = _wait(program, stop, heard)
+        ending = _supervise_program(program, stop, heard)
         os.write(3, json.dumps(ending).encode())
         status = 0
     except BaseException as error:
@@ -185,7 +186,7 @@ def _live(
         os._exit(status)
 
 
-def _wait(program: int, stop: int, heard: set[signal.Signals]) -> Ending:
+def _supervise_program(program: int, stop: int, heard: set[signal.Signals]) -> Ending:
     """Obeys the driver's signals until the program ends.
 
     If the driver told it to end, its other processes may finish, too: a news feed reports its
@@ -222,7 +223,7 @@ def _kill(pid: int, number: int) -> None:
         pass
 
 
-def _only(descriptors: Sequence[int]) -> None:
+def _keep_only_descriptors(descriptors: Sequence[int]) -> None:
     """Closes all descriptors except these, which become 0, 1, 2 and so on. Others would hold pipes
     open."""
     last = len(descriptors)
@@ -232,13 +233,13 @@ def _only(descriptors: Sequence[int]) -> None:
     os.closerange(last, os.sysconf("SC_OPEN_MAX"))
 
 
-def _make_world(place: HostSandbox) -> None:
+def _mount_host_files(place: HostSandbox) -> None:
     """Mounts the host's own files over those of the machine, visible only on this host."""
     socket.sethostname(place.hostname or place.name)
     ns.mount("proc", "/proc", "proc")
     init_process.mount_sys()
     for name in ("hosts", "resolv.conf"):
-        _cover(Path("/etc", name), place.control / name)
+        _bind_over_file(Path("/etc", name), place.control / name)
     own = os.open(place.folder, os.O_PATH | os.O_DIRECTORY)
     log = os.open(place.control / place.name, os.O_PATH | os.O_DIRECTORY)
     ns.mount("tmpfs", "/run", "tmpfs", ns.MS_NOSUID | ns.MS_NODEV, "mode=755")
@@ -248,7 +249,7 @@ def _make_world(place: HostSandbox) -> None:
     _make_devices()
 
 
-def _cover(target: Path, source: Path) -> None:
+def _bind_over_file(target: Path, source: Path) -> None:
     # The file may be a link into /run, which is empty here. Then there is nothing to cover.
     if target.exists():
         ns.mount(str(source), str(target.resolve()), "", ns.MS_BIND)
@@ -274,7 +275,7 @@ def _make_devices() -> None:
     os.symlink(f"/run/testbed/{LOG}", "/dev/log")
 
 
-def _become(place: HostSandbox, words: Sequence[str], env: Mapping[str, str]) -> NoReturn:
+def _exec_command(place: HostSandbox, words: Sequence[str], env: Mapping[str, str]) -> NoReturn:
     """Replaces this process by the command. If that fails, the reason goes to its output."""
     try:
         os.setsid()

@@ -20,7 +20,7 @@ class HostLog:
         """The source that has not ended its line yet, if there is one."""
 
     def keep(self, source: str, data: bytes) -> None:
-        """Adds a piece of output, which may end within a line."""
+        """Appends a piece of output to the log; it may end within a line."""
         if not data:
             return
         if self._within not in ("", source):

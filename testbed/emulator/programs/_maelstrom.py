@@ -54,7 +54,7 @@ class Cluster:
         self.numbers = {name: number for number, name in enumerate(self.names)}
         self.wires = WIRES[wires]
         self.topology = {
-            name: [self.names[other] for other in neighbours(shape, number, len(addresses))]
+            name: [self.names[other] for other in list_neighbours(shape, number, len(addresses))]
             for name, number in self.numbers.items()
         }
         self.ids: dict[object, str] = {}
@@ -65,8 +65,8 @@ class Cluster:
         """When the timed messages that have not arrived were sent, by their hash."""
 
 
-def neighbours(shape: str, node: int, nodes: int) -> list[int]:
-    """A node's neighbours in one of Maelstrom's topologies, in Maelstrom's order."""
+def list_neighbours(shape: str, node: int, nodes: int) -> list[int]:
+    """Returns a node's neighbours in one of Maelstrom's topologies, in Maelstrom's order."""
     if shape == "grid":
         side = ceil(sqrt(nodes))
         in_row = [other for other in (node + 1, node - 1) if other // side == node // side]
@@ -102,15 +102,15 @@ class MaelstromNode(HostProgram):
         self._bridge = Bridge(self._cluster, self.number, self.life.stdin, self.records, self.log)
 
     def sources(self) -> Mapping[int, Callable[[int], Iterator[ProgramEvent]]]:
-        return {**super().sources(), self._bridge.fileno(): self._carry}
+        return {**super().sources(), self._bridge.fileno(): self._deliver_messages}
 
     def hear(self, now_ns: int) -> Iterator[ProgramEvent]:
         assert self.life is not None
-        self._route(_terminal.read(self.life.stdout), now_ns)
+        self._route_output(_terminal.read(self.life.stdout), now_ns)
         if not self.up and "init" in self._bridge.client.done:
             yield ProgramEvent("ready", "")
 
-    def _route(self, data: bytes, now_ns: int) -> None:
+    def _route_output(self, data: bytes, now_ns: int) -> None:
         if self.why:
             return
         lines = self._messages.take(data)
@@ -120,7 +120,7 @@ class MaelstromNode(HostProgram):
             return
         if data:
             self._line_is_open = len(lines) > data.count(b"\n")
-        if self._is_too_much(len(lines), len(data), now_ns):
+        if self._check_output_flood(len(lines), len(data), now_ns):
             return
         try:
             for line in filter(None, map(str.strip, lines)):
@@ -133,14 +133,14 @@ class MaelstromNode(HostProgram):
         return ""
 
     def ask(self, now_ns: int, all_up: bool) -> None:
-        """Asks the node which multicasts it has. Before, it is given its neighbours as soon as all
-        nodes are up."""
+        """Asks the node which multicasts it has, if a read is due. It first gets its neighbours,
+        once all nodes are up."""
         if all_up and not self._bridge.introduced:
-            self._bridge.introduce()
+            self._bridge.send_topology()
         self._bridge.client.read(now_ns)
 
     def count(self) -> int:
-        """The messages to other nodes since the last call."""
+        """Returns how many messages the node has sent to other nodes since the last call."""
         sent, self._bridge.sent = self._bridge.sent, 0
         return sent
 
@@ -148,7 +148,7 @@ class MaelstromNode(HostProgram):
         self.ready = self.up and "topology" in self._bridge.client.done
         return self.ready
 
-    def missing(self, others: int) -> str:
+    def explain_not_ready(self, others: int) -> str:
         request = "topology" if self.up else "init"
         return f"it has not answered `{request}` (set in_reply_to, and flush standard output)"
 
@@ -159,22 +159,22 @@ class MaelstromNode(HostProgram):
     def end(self) -> tuple[list[ProgramEvent], str]:
         assert self.life is not None
         while data := _terminal.read(self.life.stdout):
-            self._route(data, monotonic_ns())
+            self._route_output(data, monotonic_ns())
         if lines := [line[:LINE_LETTERS] for line in (*self._printed, *self._messages.end())]:
             self.log("\n".join(["the last lines of its standard output:", *lines]))
         self._bridge.close()
         return super().end()
 
-    def _carry(self, now_ns: int) -> Iterator[ProgramEvent]:
-        self._bridge.carry(now_ns)
+    def _deliver_messages(self, now_ns: int) -> Iterator[ProgramEvent]:
+        self._bridge.deliver_messages(now_ns)
         return iter(())
 
 
 class Bridge:
     """Connects one running node with the network and with the driver.
 
-    It must be made in the network namespace of the node's host. `fileno` is readable when `carry`
-    has something to do.
+    It must be made in the network namespace of the node's host. `fileno` is readable when
+    `deliver_messages` has something to do.
     """
 
     def __init__(
@@ -201,21 +201,21 @@ class Bridge:
         self._waits = False
         self._full_ns = 0
         """When the node's standard input was last full. A wait for that is not our lateness."""
-        self.client = Client(number, runs, cluster.ids, self._request, log)
+        self.client = Client(number, runs, cluster.ids, self._send_request, log)
         self.client.set_up("init", node_id=self._name, node_ids=cluster.names)
 
     def fileno(self) -> int:
         return self._epoll.fileno()
 
-    def carry(self, now_ns: int) -> None:
-        """Gives the node what has arrived for it, unless its standard input is full."""
+    def deliver_messages(self, now_ns: int) -> None:
+        """Passes the messages that have arrived to the node, unless its standard input is full."""
         for source, _ in self._epoll.poll(0):
             if source == self._stdin:
                 self._full_ns = now_ns
-                self._write()
+                self._flush_stdin()
             elif not self._unsaid:
                 for message in self._wires.receive():
-                    self._give(message)
+                    self._queue_for_stdin(message)
                     self.client.note_input(now_ns)
                     if (sent_ns := self._cluster.sent_ns.pop(hash(message), 0)) > self._full_ns:
                         self._runs.note(self._number, TRANSIT, (now_ns - sent_ns) / 1e9, now_ns)
@@ -239,14 +239,14 @@ class Bridge:
                 "print to standard error instead"
             ) from None
         if to == CLIENT:
-            self.client.reply(body, now_ns)
+            self.client.handle_reply(body, now_ns)
         elif to == self._name:
-            self._give(self._numbered(message, line))
+            self._queue_for_stdin(self._encode_with_id(message, line))
             self.client.note_input(now_ns)
         elif to in self._cluster.numbers:
             self.sent += 1
             self.client.has_sent = True
-            data = self._numbered(message, line)
+            data = self._encode_with_id(message, line)
             if next(self._cluster.carried) % TIMED == 0:
                 self._cluster.sent_ns[hash(data)] = now_ns
             try:
@@ -261,7 +261,7 @@ class Bridge:
                 f"sent a message to {to!r}, but there are only the nodes {names[0]} to {names[-1]}"
             )
 
-    def introduce(self) -> None:
+    def send_topology(self) -> None:
         """Gives the node its neighbours. From now on it may send, so all nodes must be up."""
         self.introduced = True
         self.client.set_up("topology", topology=self._cluster.topology)
@@ -270,24 +270,26 @@ class Bridge:
         self._wires.close()
         self._epoll.close()
 
-    def _request(self, body: dict[str, object]) -> None:
-        self._give(self._numbered({"src": CLIENT, "dest": self._name, "body": body}))
+    def _send_request(self, body: dict[str, object]) -> None:
+        self._queue_for_stdin(
+            self._encode_with_id({"src": CLIENT, "dest": self._name, "body": body})
+        )
 
-    def _numbered(self, message: dict[str, Any], line: str = "") -> bytes:
-        """A message with a new `id`, as Maelstrom hands it to a node. With the message's `line`,
-        it need not be encoded again."""
+    def _encode_with_id(self, message: dict[str, Any], line: str = "") -> bytes:
+        """Encodes a message with a new `id`, as Maelstrom hands it to a node. With the message's
+        `line`, it need not be encoded again."""
         id = next(self._cluster.message_ids)
         if line and "id" not in message:
             return f'{{"id":{id},{line[1:]}'.encode()
         return json.dumps({**message, "id": id}).encode()
 
-    def _give(self, message: bytes) -> None:
+    def _queue_for_stdin(self, message: bytes) -> None:
         waits = bool(self._unsaid)
         self._unsaid += message + b"\n"
         if not waits:
-            self._write()
+            self._flush_stdin()
 
-    def _write(self) -> None:
+    def _flush_stdin(self) -> None:
         """Writes as much as the node's standard input has room for. The rest waits, and so do the
         messages on the network, as they would if the node read them itself."""
         waited = self._waits

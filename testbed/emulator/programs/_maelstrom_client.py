@@ -68,12 +68,12 @@ class Client:
 
     def set_up(self, kind: str, **fields: object) -> None:
         """Sends `init` or `topology`."""
-        self._set_up[self._request(kind, **fields)] = kind
+        self._set_up[self._send_request(kind, **fields)] = kind
 
     def broadcast(self, id: str, now_ns: int) -> None:
         value = len(self._ids)  # nodes in typed languages expect small numbers
         self._ids[value] = id
-        self._broadcasts[self._request("broadcast", message=value)] = id, now_ns
+        self._broadcasts[self._send_request("broadcast", message=value)] = id, now_ns
         self.note_input(now_ns)
 
     def note_input(self, now_ns: int) -> None:
@@ -83,39 +83,44 @@ class Client:
 
     def read(self, now_ns: int) -> None:
         """Sends a `read` if one is due."""
-        self._give_up(now_ns - TIMEOUT_NS, now_ns)
+        self._expire_reads(now_ns - TIMEOUT_NS, now_ns)
         idle = self._inputs == self._answered.inputs and not self.has_sent
         pauses = len(self._reads) or idle
         if "topology" in self.done and now_ns - self._sent.sent_ns >= pauses * IDLE_NS:
             self.has_sent = False
             self._sent = _Read(now_ns, self._inputs, self._inputs_ns)
-            self._reads[self._request("read")] = self._sent
+            self._reads[self._send_request("read")] = self._sent
 
-    def reply(self, body: dict[str, Any], now_ns: int) -> None:
-        """Takes the body of a reply. Raises `ProtocolError`."""
+    def handle_reply(self, body: dict[str, Any], now_ns: int) -> None:
+        """Records the result of the request that a reply answers. Raises `ProtocolError`."""
         number = body.get("in_reply_to")
         if not isinstance(number, int):
-            self._log(f"a reply has no number in_reply_to: {_quoted(body)}")
+            self._log(f"a reply has no number in_reply_to: {_quote_reply(body)}")
         elif kind := self._set_up.pop(number, ""):
             declined = (kind, body.get("code")) == ("topology", NOT_SUPPORTED)
             if body.get("type") != f"{kind}_ok" and not declined:
-                raise ProtocolError(f"answered {kind} with {_quoted(body)} instead of {kind}_ok")
+                raise ProtocolError(
+                    f"answered {kind} with {_quote_reply(body)} instead of {kind}_ok"
+                )
             self.done.add(kind)
         elif number in self._broadcasts:
             id, sent_ns = self._broadcasts.pop(number)
             if body.get("type") != "broadcast_ok" or body.keys() - ACKNOWLEDGEMENT:
-                self._log(f"a broadcast failed: {_quoted(body)} instead of a bare broadcast_ok")
+                self._log(
+                    f"a broadcast failed: {_quote_reply(body)} instead of a bare broadcast_ok"
+                )
             elif now_ns - sent_ns <= TIMEOUT_NS:
                 self._runs.acknowledge(id, now_ns)
         elif read := self._reads.pop(number, None):
-            self._give_up(read.sent_ns, now_ns)
+            self._expire_reads(read.sent_ns, now_ns)
             if body.get("type") == "read_ok" and "messages" in body:
-                self._compare(body["messages"] or (), read, now_ns)  # Go writes [] as null
+                # Go writes [] as null.
+                self._record_read_values(body["messages"] or (), read, now_ns)
             else:
-                self._log(f"a read failed: {_quoted(body)} instead of read_ok with messages")
+                self._log(f"a read failed: {_quote_reply(body)} instead of read_ok with messages")
                 self._runs.note(self._node, FAILED_READS, 1, now_ns)
 
-    def _compare(self, values: Any, read: _Read, now_ns: int) -> None:
+    def _record_read_values(self, values: Any, read: _Read, now_ns: int) -> None:
         """Records the values that are new, and the number of those that are gone. Each reply lists
         all values so far, and a loop over them would keep the driver busy."""
         try:
@@ -134,13 +139,13 @@ class Client:
             lag_ns = now_ns - readable_ns
             self._runs.deliver(self._node, self._ids[value], now_ns, asked=True, lag_ns=lag_ns)
 
-    def _give_up(self, before_ns: int, now_ns: int) -> None:
+    def _expire_reads(self, before_ns: int, now_ns: int) -> None:
         """Stops waiting for the reads that were sent before a time."""
         for number in [number for number, read in self._reads.items() if read.sent_ns < before_ns]:
             del self._reads[number]
             self._runs.note(self._node, UNANSWERED_READS, 1, now_ns)
 
-    def _request(self, kind: str, **fields: object) -> int:
+    def _send_request(self, kind: str, **fields: object) -> int:
         self._requests += 1
         self._send({"type": kind, "msg_id": self._requests, **fields})
         return self._requests
@@ -153,7 +158,7 @@ def _estimate_readable_ns(missed: _Read, current: _Read) -> int:
     return (current.inputs_ns - missed.inputs_ns) // inputs if inputs else current.sent_ns
 
 
-def _quoted(body: dict[str, Any]) -> str:
+def _quote_reply(body: dict[str, Any]) -> str:
     if body.get("type") == "error":
         return printable(f"the error {body.get('code')}: {body.get('text', '')}")
     return printable(json.dumps(body))

@@ -25,13 +25,13 @@ from testbed.emulator.programs._output_parser import (
     Lines,
     OutputParser,
     ProgramEvent,
-    error_line,
-    nearest,
+    find_nearest_line,
+    find_uncaught_error,
     printable,
 )
 from testbed.emulator.programs._polling import Answers
 from testbed.emulator.programs._sent_bytes import SentBytes
-from testbed.emulator.programs._usage import children
+from testbed.emulator.programs._usage import list_children
 from testbed.experiment.programs._plain_text import matches
 from testbed.experiment.programs.description import Program
 
@@ -101,7 +101,7 @@ class Group:
         owners = (self.ports.owner(int(port)) for port in _PORT.findall(word))
         return next((owner for owner in owners if owner is not None), None)
 
-    def table(self) -> str:
+    def format_hosts_file(self) -> str:
         """Returns the text of /etc/hosts."""
         rows = ([seen, *row[1:]] for seen, row in zip(self.seen_addresses, self._rows, strict=True))
         return "\n".join([f"{LOOPBACK} localhost", *map(" ".join, rows), ""])
@@ -121,7 +121,7 @@ class HostProgram:
         self.place = HostSandbox(
             self.name, control / "own" / self.name, control, program.user, group.hostnames[number]
         )
-        self.values = _values(program, group, number, self.place.folder, seed)
+        self.values = _compute_placeholders(program, group, number, self.place.folder, seed)
         self.state = NodeState()
         self.life: RunningProgram | None = None
         self.up = False
@@ -185,7 +185,7 @@ class HostProgram:
             path.write_text(text.format_map(self.values))
         roles = chain.from_iterable(self.program.on(self.program.roles, self.number))
         words = self.program.filled(self.program.start, self.values)
-        words += self._words_for_peers() if self.program.each_peer else ()
+        words += self._fill_peer_arguments() if self.program.each_peer else ()
         words += self.program.filled([*roles, *(self.program.join if first else ())], self.values)
         stop = signal.Signals[self.program.stop]
         self.sent_bytes.resume()
@@ -209,11 +209,11 @@ class HostProgram:
         self.unsent.clear()
         if answers := self.program.first_input.format_map(self.values):
             self.unsent += answers.removesuffix("\n").encode() + b"\n"
-            self.feed()
+            self.flush_stdin()
         self.why = self.gone = ""
         self.since_ns = now_ns
 
-    def _words_for_peers(self) -> Iterator[str]:
+    def _fill_peer_arguments(self) -> Iterator[str]:
         for other, address in enumerate(self.group.seen_addresses):
             if other != self.number:
                 port = self.program.port_of(other)
@@ -229,12 +229,13 @@ class HostProgram:
     @property
     def runs(self) -> bool:
         """Whether the host is set up, and its program has been started."""
-        return self.life is not None and bool(children(self.life.pid))
+        return self.life is not None and bool(list_children(self.life.pid))
 
     def sources(self) -> Mapping[int, Callable[[int], Iterator[ProgramEvent]]]:
-        """The descriptors to watch while the program runs. Each has the method that reads it."""
+        """Returns the descriptors to watch while the program runs. Each has the method that reads
+        it."""
         assert self.life is not None
-        return {self.life.stdout: self.hear, self.life.stderr: self._hear_errors}
+        return {self.life.stdout: self.hear, self.life.stderr: self._read_stderr}
 
     def tell(self, values: Mapping[str, object]) -> str:
         """Has the program multicast by a line to its standard input. `values` are those of its
@@ -243,10 +244,11 @@ class HostProgram:
             return FULL
         self._command, self._echo_pieces = self.program.tell.format_map(values).encode(), 0
         self.unsent += self._command + b"\n"
-        return "" if self.feed() else CLOSED
+        return "" if self.flush_stdin() else CLOSED
 
-    def feed(self) -> bool:
-        """Writes as much of `unsent` as the standard input takes. Returns whether that is open."""
+    def flush_stdin(self) -> bool:
+        """Writes as much of `unsent` as the program's standard input takes. Returns whether that
+        input is still open."""
         assert self.life is not None
         try:
             del self.unsent[: os.write(self.life.stdin, self.unsent)]
@@ -258,8 +260,8 @@ class HostProgram:
         return True
 
     def environment(self) -> dict[str, str]:
-        """The environment of the program: the runner's own, with `TESTBED_NAME` and so on. Its
-        home is the host's folder."""
+        """Returns the environment of the program: the runner's own, with `TESTBED_NAME` and so on.
+        Its home is the host's folder."""
         folder = str(self.place.folder)
         variables = {f"TESTBED_{key.upper()}": str(value) for key, value in self.values.items()}
         variables |= {"HOME": folder, "TMPDIR": folder, "PATH": self.program.search_path}
@@ -271,7 +273,7 @@ class HostProgram:
         return {**USUAL, **os.environ, **variables}
 
     def hear(self, now_ns: int) -> Iterator[ProgramEvent]:
-        """Reads the program's output so far."""
+        """Reads the program's standard output so far, and yields the events in it."""
         assert self.life is not None
         data = _terminal.read(self.life.stdout)
         if self.wants_terminal and _terminal.is_echo(data, self._command):
@@ -280,41 +282,41 @@ class HostProgram:
         is_late = now_ns - self._heard_ns > _terminal.LATE_NEWLINE_NS
         waiting = self._lines.unfinished(RECENT_LETTERS) if is_late and data else ""
         self.ends_late = bool(waiting) and any(
-            event.kind == "delivered" for event in self._ear.understand(waiting)
+            event.kind == "delivered" for event in self._ear.parse_line(waiting)
         )
         self._heard_ns = now_ns if data else self._heard_ns
-        yield from self._understand(self._lines.take(data), data, now_ns)
+        yield from self._parse_output(self._lines.take(data), data, now_ns)
 
-    def _hear_errors(self, now_ns: int) -> Iterator[ProgramEvent]:
+    def _read_stderr(self, now_ns: int) -> Iterator[ProgramEvent]:
         assert self.life is not None
         data = _terminal.read(self.life.stderr)
         if self.wants_terminal:  # a terminal is slower, so earlier lines may still wait there
             yield from self.hear(now_ns)
-        yield from self._understand(self._errors.take(data), data, now_ns, "errors")
+        yield from self._parse_output(self._errors.take(data), data, now_ns, "errors")
 
-    def hear_beside(self, data: bytes, now_ns: int) -> Iterator[ProgramEvent]:
-        """Reads the output of the command that runs beside the program."""
-        yield from self._understand(self._beside.take(data), data, now_ns, "beside")
+    def parse_beside_output(self, data: bytes, now_ns: int) -> Iterator[ProgramEvent]:
+        """Yields the events in output of the command that runs beside the program."""
+        yield from self._parse_output(self._beside.take(data), data, now_ns, "beside")
 
-    def hear_answer(self, answer: str) -> list[ProgramEvent]:
+    def parse_answer(self, answer: str) -> list[ProgramEvent]:
         """Reads what the program has answered to `ask`, and returns what is new in it. The log has
         the first answer, so that patterns can be compared with it."""
         if self.answers.none:
             self._log.keep("answer", f"(first answer)\n{answer}\n".encode())
-        return self.answers.news(
-            event for line in answer.split("\n") for event in self._ear.understand(line)
+        return self.answers.find_new_events(
+            event for line in answer.split("\n") for event in self._ear.parse_line(line)
         )
 
     def log(self, text: str) -> None:
         """Adds a remark of the testbed to the host's log."""
         self._log.keep("testbed", f"(testbed) {text}\n".encode())
 
-    def id_in(self, output: str) -> str:
-        """The id that the system has given to a multicast, in the output of the command that sent
-        it, or ""."""
+    def find_sent_id(self, output: str) -> str:
+        """Returns the id that the system has given to a multicast, in the output of the command
+        that sent it, or ""."""
         return next((match["id"] for match in matches(self.program.patterns["sent"], output)), "")
 
-    def hear_syslog(self, now_ns: int) -> Iterator[ProgramEvent]:
+    def read_syslog(self, now_ns: int) -> Iterator[ProgramEvent]:
         """Reads what the program has sent to syslog(3) so far, or the first `AT_ONCE` lines."""
         for _ in range(AT_ONCE):
             try:
@@ -323,7 +325,7 @@ class HostProgram:
                 return
             line = data.rstrip(b"\0\n").partition(b">")[2] or data
             text = line.decode(errors="replace")
-            yield from self._understand([text], line + b"\n", now_ns, "syslog")
+            yield from self._parse_output([text], line + b"\n", now_ns, "syslog")
 
     def end(self) -> tuple[list[ProgramEvent], str]:
         """Closes the pipes of a program that has ended. Returns its last output and how it
@@ -335,8 +337,8 @@ class HostProgram:
             (self.life.stderr, self._errors, "errors"),
         ):
             while data := _terminal.read(source):
-                events += self._understand(lines.take(data), data, 0, name)
-            events += self._understand(lines.end(), b"", 0)
+                events += self._parse_output(lines.take(data), data, 0, name)
+            events += self._parse_output(lines.end(), b"", 0)
         try:
             report = os.read(self.life.status, 1000)
         except BlockingIOError:
@@ -348,10 +350,11 @@ class HostProgram:
             os.close(descriptor)
         self.life = None
         self.up = self.ready = False
-        return events, self._worded(ending)
+        return events, self._describe_ending(ending)
 
     @property
     def last_words(self) -> str:
+        """A phrase that quotes the program's last line of output, for an error message."""
         last = next(filter(None, map(printable, reversed(self.recent))), "")
         return f"its last output: {last!r}" if last else "it had printed nothing"
 
@@ -369,25 +372,31 @@ class HostProgram:
         """Whether the program reports which hosts it knows."""
         return "joined" in self.program.patterns
 
-    def missing(self, others: int) -> str:
+    def explain_not_ready(self, others: int) -> str:
         """Says why a program is not ready. `others` is the number of hosts that it should know."""
         if self.up and self.steps:
             words = f"{self.steps[0][0]} {self.stumbled}" if self.stumbled else "others were not up"
             return f"its step once_up is not done: {words}"
         if self.up:
             if not (self.known or self.unknown_name):
-                return f"it knows 0 of {others} others (pattern joined; {self._nearest('joined')})"
+                return (
+                    f"it knows 0 of {others} others "
+                    f"(pattern joined; {self._quote_nearest_line('joined')})"
+                )
             hint = f" ({self.unknown_name!r} is no host's name or address; see hostnames)"
             known = f"it knows {len(self.known)} of {others} others"
             return known + hint if self.unknown_name else known
         if "ready" in self.program.patterns:
-            return f"no line of its output matches the pattern ready ({self._nearest('ready')})"
+            return (
+                "no line of its output matches the pattern ready "
+                f"({self._quote_nearest_line('ready')})"
+            )
         closed = ", ".join(map(str, self.closed_ports()))
         opened, hint = {port for _, port in self.sockets()}, "see ports"
         if self.group.ports:
             first = self.program.port_of(0)
             hint = f"see base_port, which needs consecutive ports: {first}, {first + 1} and so on"
-        instead = f", but has {self.open_ports_text()} ({hint})" if opened else ""
+        instead = f", but has {self.describe_open_ports()} ({hint})" if opened else ""
         prompt = printable(self._lines.unfinished(RECENT_LETTERS))
         may_wait = prompt and opened <= {*self.needed_ports()}  # else a port is wrong
         asks = f" (if {prompt!r} is a prompt, see first_input)" if may_wait else ""
@@ -401,27 +410,29 @@ class HostProgram:
             return False
         return _terminal.has_unread(self.life.stdin)
 
-    def without_id(self) -> str:
+    def describe_missing_id(self) -> str:
         """Says that the program has printed no id for a multicast."""
-        return f"printed no new id that matches the pattern sent; {self._nearest('sent')}"
+        return (
+            f"printed no new id that matches the pattern sent; {self._quote_nearest_line('sent')}"
+        )
 
     def lines(self) -> list[str]:
-        """The latest lines of its output, also those without an end."""
+        """Returns the latest lines of the program's output, including unfinished ones."""
         rests = (each.unfinished(RECENT_LETTERS) for each in (self._lines, self._errors))
         return [*self.recent, *filter(str.strip, rests)]
 
-    def _nearest(self, pattern: str) -> str:
-        line = nearest(self.lines(), self.program.patterns[pattern])
+    def _quote_nearest_line(self, pattern: str) -> str:
+        line = find_nearest_line(self.lines(), self.program.patterns[pattern])
         return f"the nearest line: {printable(line)!r}" if line else "it has printed nothing"
 
     def sockets(self, protocol: str = "") -> set[tuple[str, int]]:
-        """The addresses and ports that are open on its host: for "udp", "tcp" or both."""
+        """Returns the addresses and ports that are open on its host: for "udp", "tcp" or both."""
         if not protocol:
             return self.sockets("udp") | self.sockets("tcp")
         return open_ports.sockets(self.life.pid, protocol) if self.life else set()
 
-    def open_ports_text(self) -> str:
-        """The lowest open ports, for a message."""
+    def describe_open_ports(self) -> str:
+        """Returns the lowest open ports, for a message."""
         ports = sorted({(port, each) for each in ("udp", "tcp") for _, port in self.sockets(each)})
         named = ", ".join(f"{protocol.upper()} port {port}" for port, protocol in ports[:4])
         return f"{named or 'no port'} open"
@@ -435,7 +446,7 @@ class HostProgram:
         shared = self.program.shared_ports(len(self.group.names))
         return [*dict.fromkeys([self.program.port_of(self.number), *shared])]
 
-    def member(self, word: str) -> int | None:
+    def resolve_member(self, word: str) -> int | None:
         """Returns the number of the host that the program names, or None if there is none."""
         number = self.group.number(word)
         if number is None and word and not self.unknown_name:
@@ -443,20 +454,21 @@ class HostProgram:
             self.log(f"{self.unknown_name!r} is no host's name or address")
         return number
 
-    def _understand(
+    def _parse_output(
         self, lines: Sequence[str], data: bytes, now_ns: int, source: str = "output"
     ) -> Iterator[ProgramEvent]:
         self._log.keep(source, data)
         self.in_block = _terminal.is_block(data)
-        if self._is_too_much(len(lines), len(data), now_ns):
+        if self._check_output_flood(len(lines), len(data), now_ns):
             return
         for line in lines:
             if line.strip():
                 self.recent.append(line[:RECENT_LETTERS])
-                yield from self._ear.understand(line)
+                yield from self._ear.parse_line(line)
 
-    def _is_too_much(self, lines: int, data: int, now_ns: int) -> bool:
-        """Counts the output of each second, and notes in `why` if it is too long."""
+    def _check_output_flood(self, lines: int, data: int, now_ns: int) -> bool:
+        """Counts the program's output in this second. Returns whether it is over the limit, and
+        then notes that in `why`."""
         if now_ns // 1_000_000_000 != self._second:
             self._second, self._count, self._bytes = now_ns // 1_000_000_000, 0, 0
         self._count += lines
@@ -467,7 +479,7 @@ class HostProgram:
             return True
         return False
 
-    def _worded(self, ending: Ending | None) -> str:
+    def _describe_ending(self, ending: Ending | None) -> str:
         who = f"{self.program.name} on {self.name}"
         if self.why:
             return f"{who} {self.why}, and was ended; {self.last_words}"
@@ -480,7 +492,7 @@ class HostProgram:
                 f"foreground; {self.last_words}"
             )
         how = f"exit status {status}" if status >= 0 else signal.Signals(-status).name
-        if status and (error := error_line(self.recent)) and error != self.recent[-1]:
+        if status and (error := find_uncaught_error(self.recent)) and error != self.recent[-1]:
             how += f", after {printable(error)!r}"
         return f"{who} ended ({how}); {self.last_words}"
 
@@ -494,7 +506,7 @@ class HostProgram:
         return syslog
 
 
-def _values(
+def _compute_placeholders(
     program: Program, group: Group, number: int, folder: Path, seed: int
 ) -> dict[str, object]:
     """Returns the value of each of `description.PLACEHOLDERS` on one host."""

@@ -29,7 +29,7 @@ class NodePorts:
         return range(self.base, self.base + self.nodes)
 
     def ephemeral(self, node: int) -> range:
-        """The block of ephemeral ports that only this node uses."""
+        """Returns the block of ephemeral ports that only this node uses."""
         size = len(self._all_ephemeral) // self.nodes
         return self._all_ephemeral[node * size : (node + 1) * size]
 

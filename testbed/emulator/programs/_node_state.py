@@ -93,5 +93,5 @@ class NodeState:
 
     @property
     def may_start(self) -> bool:
-        """Whether it waits for nothing but its turn."""
+        """Whether the program is queued for its start, and not paused."""
         return self.phase is Phase.QUEUED and not self.is_paused

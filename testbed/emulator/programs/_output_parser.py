@@ -49,9 +49,8 @@ class Lines:
         self._rest = bytearray()
 
     def take(self, data: bytes) -> list[str]:
-        """Returns the lines that are complete with this piece. A JSON object needs no newline: a
-        program may forget the newline, or print it only with its next line.
-        """
+        """Adds a piece of output, and returns the lines that it completes. A JSON object needs no
+        newline: a program may forget the newline, or print it only with its next line."""
         self._rest += data
         *lines, rest = self._rest.split(b"\n") if b"\n" in data else [self._rest]
         whole = rest.startswith(b"{") and data.rstrip().endswith(b"}") and _is_json(rest)
@@ -62,7 +61,7 @@ class Lines:
         return [line.decode(errors="replace") for line in lines]
 
     def unfinished(self, most: int) -> str:
-        """The first bytes of the line that has no newline yet."""
+        """Returns the first bytes of the line that has no newline yet."""
         return self._rest[:most].decode(errors="replace")
 
     def end(self) -> list[str]:
@@ -77,17 +76,21 @@ class OutputParser:
     def __init__(self, patterns: Mapping[str, str]) -> None:
         self._patterns = {kind: re.compile(pattern) for kind, pattern in patterns.items()}
 
-    def understand(self, line: str) -> Iterator[ProgramEvent]:
+    def parse_line(self, line: str) -> Iterator[ProgramEvent]:
         """Yields the facts that a line reports, if any. A pattern takes precedence over the JSON
         key that means the same."""
         for reading in readings(line):
-            if events := [event for part in reading.split("\n") for event in self._facts(part)]:
+            if events := [
+                event for part in reading.split("\n") for event in self._match_events(part)
+            ]:
                 yield from events
                 return
 
-    def _facts(self, line: str) -> Iterator[ProgramEvent]:
+    def _match_events(self, line: str) -> Iterator[ProgramEvent]:
         if line.startswith("{"):
-            yield from (event for event in _from_json(line) if event.kind not in self._patterns)
+            yield from (
+                event for event in _parse_json_events(line) if event.kind not in self._patterns
+            )
         for kind, pattern in self._patterns.items():
             for match in pattern.finditer(line):
                 groups = match.groupdict()
@@ -102,8 +105,9 @@ def printable(line: str, most: int = 200) -> str:
     return shown if len(shown) <= most else f"{shown[: most - 3]}..."
 
 
-def nearest(lines: Sequence[str], pattern: str) -> str:
-    """The latest of the lines that share the most groups of three letters with a pattern, or ""."""
+def find_nearest_line(lines: Sequence[str], pattern: str) -> str:
+    """Returns the latest of the lines that share the most groups of three letters with a pattern,
+    or ""."""
     words = re.sub(r"\(\?P<\w+>|\\\w", " ", pattern).lower()
     groups = set(re.findall(r"(?=(\w{3}))", words))
     return max(
@@ -111,19 +115,20 @@ def nearest(lines: Sequence[str], pattern: str) -> str:
     )
 
 
-def error_line(lines: Sequence[str]) -> str:
-    """The latest line that reports an uncaught error, or "". In JavaScript, Java, Go, Ruby and
-    Rust, a stack trace or a note follows that line."""
+def find_uncaught_error(lines: Sequence[str]) -> str:
+    """Returns the latest line that reports an uncaught error, or "". In JavaScript, Java, Go, Ruby
+    and Rust, a stack trace or a note follows that line."""
     return next((line for line in reversed(lines) if _ERROR.match(plain(line))), "")
 
 
-def complaint(lines: Sequence[str]) -> str:
-    """The latest uncaught error, or else the latest line that reads like an error, or ""."""
+def find_error_line(lines: Sequence[str]) -> str:
+    """Returns the latest uncaught error, or else the latest line that reads like an error, or
+    ""."""
     complaints = (line for line in reversed(lines) if _COMPLAINT.search(plain(line)))
-    return error_line(lines) or next(complaints, "")
+    return find_uncaught_error(lines) or next(complaints, "")
 
 
-def _from_json(line: str) -> Iterator[ProgramEvent]:
+def _parse_json_events(line: str) -> Iterator[ProgramEvent]:
     try:
         document = json.loads(line)
     except (ValueError, RecursionError):

@@ -44,7 +44,8 @@ class PacketWatch:
         self._watched: set[int] = set()
 
     def add(self, node: int) -> None:
-        """The caller must be in the host's network namespace."""
+        """Opens the raw sockets that watch a host, unless it has them. The caller must be in the
+        host's network namespace."""
         if node in self._watched:
             return
         self._watched.add(node)
@@ -55,28 +56,28 @@ class PacketWatch:
                 self._epoll.register(raw, EPOLLIN)
 
     def sample(self) -> Iterator[tuple[int, Packet]]:
-        """Some new packets, each after the host at which it arrived."""
+        """Yields some newly captured packets, each as (receiving host, packet)."""
         for descriptor, _ in self._epoll.poll(0, SOCKETS):
             node, raw = self._sockets[descriptor]
             with suppress(OSError, struct.error):  # none is left, or it is cut short
                 for _ in range(PACKETS):
-                    if packet := _parse(raw.recv(2048)):
+                    if packet := _parse_packet(raw.recv(2048)):
                         yield node, packet
 
     def close_some(self) -> None:
-        """All at once would delay the lines of the programs."""
+        """Closes a few of the raw sockets. Closing all at once would delay the programs' output."""
         for _ in range(min(SOCKETS, len(self._sockets))):
             _, (_, raw) = self._sockets.popitem()
             raw.close()
 
 
-def _parse(data: bytes, is_returned: bool = False) -> Packet | None:
+def _parse_packet(data: bytes, is_returned: bool = False) -> Packet | None:
     first, number, sender, address = struct.unpack_from("!B8xB2x4s4s", data)
     body = data[(first & 0x0F) * 4 :]
     kind, code, port = struct.unpack_from("!BBH", body)
     if number not in PROTOCOLS:
         lost = kind == _TIME_EXCEEDED or (kind == _UNREACHABLE and code in (_NO_NETWORK, _NO_HOST))
-        return _parse(body[8:], True) if lost and not is_returned else None
+        return _parse_packet(body[8:], True) if lost and not is_returned else None
     packet = Packet(socket.inet_ntoa(sender), socket.inet_ntoa(address), port, PROTOCOLS[number])
     packet = packet._replace(sender_port=int.from_bytes(body[:2]))
     if is_returned or packet.protocol == "udp":

@@ -23,8 +23,8 @@ class Answers:
     def __init__(self) -> None:
         self._before: frozenset[ProgramEvent] | None = None
 
-    def news(self, said: Iterable[ProgramEvent]) -> list[ProgramEvent]:
-        """The facts of an answer that the one before did not have, in their order."""
+    def find_new_events(self, said: Iterable[ProgramEvent]) -> list[ProgramEvent]:
+        """Returns the events of an answer that the previous answer did not have, in their order."""
         now = list(dict.fromkeys(said))
         before, self._before = self._before or frozenset(), frozenset(now)
         return [each for each in now if each not in before]

@@ -15,12 +15,14 @@ class SentBytes:
         self._offset = 0
 
     def resume(self) -> None:
-        """The caller must be in the host's network namespace."""
+        """Starts or continues to count the host's bytes. The caller must be in the host's network
+        namespace."""
         self._devices = os.open("/proc/thread-self/net/dev", os.O_RDONLY | os.O_CLOEXEC)
         self._offset -= self._read()
 
     def suspend(self) -> None:
-        """Without its program, a host's kernel still answers that the port is closed."""
+        """Stops counting the host's bytes. Without its program, a host's kernel still answers that
+        the port is closed."""
         assert self._devices is not None
         self._offset += self._read()
         os.close(self._devices)

@@ -30,27 +30,29 @@ class StartOrder:
         """When each host was last seen with a closed port."""
 
     def check_ports(self, now_ns: int) -> None:
-        """Call this regularly while programs wait for their start."""
-        for node in self._not_up():
+        """Notes when each starting program was last seen with a closed port. Call this regularly
+        while programs wait for their start."""
+        for node in self._list_not_up():
             if "ready" not in node.program.patterns or node.closed_ports():
                 self._closed_ns[node.number] = now_ns
 
     def has_room(self, now_ns: int) -> bool:
-        starting = self._starting(now_ns)
+        """Returns whether another program may start now."""
+        starting = self._list_starting(now_ns)
         return len(starting) < self._at_once and self._nodes[0] not in starting
 
-    def first(self, now_ns: int) -> HostProgram | None:
+    def choose_node_to_join(self, now_ns: int) -> HostProgram | None:
         """Returns the node to join, if there is one. After a fault, that may be any host."""
-        starting = self._starting(now_ns)
+        starting = self._list_starting(now_ns)
         started = (node for node in self._nodes if node.life and node not in starting)
         return min(started, key=lambda node: not node.up, default=None)
 
-    def _not_up(self) -> list[HostProgram]:
+    def _list_not_up(self) -> list[HostProgram]:
         return [node for node in self._nodes if node.life and not node.up]
 
-    def _starting(self, now_ns: int) -> list[HostProgram]:
-        """The programs that hold the next ones back."""
-        nodes = self._not_up()
+    def _list_starting(self, now_ns: int) -> list[HostProgram]:
+        """Returns the starting programs that delay the start of further ones."""
+        nodes = self._list_not_up()
         if any(self._waits_for_peers(node, now_ns) for node in nodes):
             return [node for node in nodes if now_ns - node.since_ns < SHORT_NS]
         return nodes

@@ -62,7 +62,8 @@ for (const name of ["readline", "readline/promises"]) {
 
 
 def open_output(terminal: bool) -> tuple[int, int]:
-    """The ends to read and to write. They are a pipe's if the machine has no terminal left."""
+    """Returns the read end and the write end for a program's output: a terminal's if `terminal`, or
+    else a pipe's. They are a pipe's if the machine has no terminal left."""
     if terminal:
         with suppress(OSError):
             ours, theirs = os.openpty()
@@ -72,18 +73,20 @@ def open_output(terminal: bool) -> tuple[int, int]:
 
 
 def open_input(terminal: bool) -> tuple[int, int]:
-    """The same for standard input. A raw terminal has no echo, and takes lines of any length."""
+    """Returns the read end and the write end of a terminal or a pipe for a program's standard
+    input. A raw terminal has no echo, and takes lines of any length."""
     first, second = open_output(terminal)
     return (second, first) if os.isatty(first) else (first, second)
 
 
 def has_unread(written: int) -> bool:
-    """Whether bytes wait in the pipe with this end (pipe(7)). A terminal does not tell."""
+    """Returns whether bytes wait in the pipe with this end (pipe(7)). A terminal does not tell."""
     return not os.isatty(written) and any(fcntl.ioctl(written, termios.FIONREAD, bytes(4)))
 
 
 def read(source: int) -> bytes:
-    """The output that waits, up to `READ_BYTES`. A terminal gives only 4 kB at a time."""
+    """Reads a program's pending output, up to `READ_BYTES`. A terminal gives only 4 kB at a
+    time."""
     data = b""
     try:
         while piece := os.read(source, READ_BYTES - len(data)):
@@ -97,12 +100,13 @@ def read(source: int) -> bytes:
 
 
 def is_echo(data: bytes, command: bytes) -> bool:
-    """Whether a piece of output is a few letters of a command. A full buffer has 1 kB or more."""
+    """Returns whether a piece of output is a few letters of a command. A full buffer has 1 kB or
+    more."""
     return 0 < len(data) < 1000 and b"\n" not in data and data in command
 
 
 def is_block(data: bytes) -> bool:
-    """Whether a piece of output looks like a full buffer. C and Go fill theirs to the last byte.
-    Others write whole lines, but have 4 kB or more."""
+    """Returns whether a piece of output looks like a full buffer. C and Go fill theirs to the last
+    byte. Others write whole lines, but have 4 kB or more."""
     lines = data.count(b"\n")
     return (lines >= 4 and len(data) % 512 == 0) or (lines >= 20 and len(data) >= 3900)

@@ -117,7 +117,7 @@ class TcpTransport:
             elif number in self._incoming:
                 yield from self._read(number)
             elif event & (EPOLLERR | EPOLLHUP):
-                self._drop(self._by_number[number])
+                self._close_connection(self._by_number[number])
             else:
                 self._flush(self._by_number[number])
 
@@ -176,11 +176,11 @@ class TcpTransport:
         except BlockingIOError:
             pass
         except OSError:
-            self._drop(to)
+            self._close_connection(to)
             return
         self._epoll.modify(link.socket, EPOLLOUT if link.waiting else 0)
 
-    def _drop(self, to: int) -> None:
+    def _close_connection(self, to: int) -> None:
         """Closes a broken connection. Its waiting messages are lost, and the next one opens
         another."""
         link = self._outgoing.pop(to)

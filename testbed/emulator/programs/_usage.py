@@ -49,7 +49,7 @@ def measure(first: int) -> Usage:
     """
     pids: list[int] = []
     pages = ticks = 0
-    waiting = children(first)
+    waiting = list_children(first)
     while waiting:
         pid = waiting.pop()
         try:
@@ -59,11 +59,11 @@ def measure(first: int) -> Usage:
         pids.append(pid)
         pages += int(fields[21])
         ticks += sum(map(int, fields[11:15]))
-        waiting += children(pid)
+        waiting += list_children(pid)
     return Usage(pages * PAGE / MIB, ticks / TICKS, tuple(pids), time.monotonic())
 
 
-def children(pid: int) -> list[int]:
+def list_children(pid: int) -> list[int]:
     """Returns the child processes of all threads of a process."""
     pids: list[int] = []
     try:

@@ -159,8 +159,8 @@ class Driver:
                 self._report({"is": "ready", "node": node.number})
             elif due_ns - node.since_ns > limit_s * 1e9:
                 self._diagnosis.note_unready(node)
-                why = self._diagnosis.why_unready(node, others)
-                self._end(node, f"was not ready after {limit_s:.0f} s: {why}")
+                why = self._diagnosis.explain_unready(node, others)
+                self._kill_host(node, f"was not ready after {limit_s:.0f} s: {why}")
             elif node.up and node.steps:
                 self._run_step(node)
             elif self.program.rejoin and node.up:
@@ -180,12 +180,12 @@ class Driver:
         for node in self._list_queued():
             if not self._start_order.has_room(monotonic_ns()):
                 return
-            first = self._start_order.first(monotonic_ns())
+            first = self._start_order.choose_node_to_join(monotonic_ns())
             node.state.apply(Change.START)
             with self._enter_and_close(node.state.namespace):
                 # A host without a namespace of its own shares its connections with others.
                 if not os.path.sameopenfile(node.state.namespace, self._home):
-                    _closed_connections.forget(node.name, node.needed_ports())
+                    _closed_connections.free_ports(node.name, node.needed_ports())
                 self._diagnosis.add(node)
                 node.start(monotonic_ns(), first)
             for source, hear in node.sources().items():
@@ -243,16 +243,16 @@ class Driver:
             self._loop.at(monotonic_ns() + LOOK_NS, partial(self._run_beside, node, life=life))
             return
 
-        def hear(data: bytes) -> None:
-            self._read_output(node, partial(node.hear_beside, data), monotonic_ns())
+        def handle_output(data: bytes) -> None:
+            self._read_output(node, partial(node.parse_beside_output, data), monotonic_ns())
 
-        def ended(_result: Result) -> None:
+        def schedule_restart(_result: Result) -> None:
             self._loop.at(monotonic_ns() + AGAIN_NS, partial(self._run_beside, node, life=life))
 
         words = self.program.filled(self.program.beside, node.values)
-        self._commands.run(node, words, ended, hear)
+        self._commands.run(node, words, schedule_restart, handle_output)
 
-    def _end(self, node: HostProgram, why: str = "") -> None:
+    def _kill_host(self, node: HostProgram, why: str = "") -> None:
         """Kills all processes of a host. `why` is the driver's own reason, if it has one."""
         if node.life is not None:
             node.why = node.why or why
@@ -269,7 +269,10 @@ class Driver:
                 return
             if pid == 0:
                 return
-            if not self._commands.ended(pid, os.waitstatus_to_exitcode(status)) and pid in by_pid:
+            if (
+                not self._commands.handle_exit(pid, os.waitstatus_to_exitcode(status))
+                and pid in by_pid
+            ):
                 self._handle_exit(by_pid[pid], now_ns)
 
     def _handle_exit(self, node: HostProgram, now_ns: int) -> None:
@@ -301,10 +304,10 @@ class Driver:
         for event in hear(now_ns):
             self._record_event(node, event, now_ns)
         if node.why:
-            self._end(node)
+            self._kill_host(node)
 
     def _read_syslog(self, node: HostProgram, now_ns: int) -> None:
-        for event in node.hear_syslog(now_ns):
+        for event in node.read_syslog(now_ns):
             self._record_event(node, event, now_ns)
 
     def _record_event(self, node: HostProgram, event: ProgramEvent, now_ns: int) -> None:
@@ -315,7 +318,7 @@ class Driver:
             self._runs.deliver(node.number, event.what, now_ns)
             self._diagnosis.note_delivery(node)
         elif event.kind == "sent":
-            self._runs.take_id(node.number, event.what, now_ns)
+            self._runs.assign_id(node.number, event.what, now_ns)
         elif event.kind in self.program.events:
             self._runs.note(node.number, event.kind, 1.0, now_ns)
         else:
@@ -323,7 +326,7 @@ class Driver:
 
     def _record_member(self, node: HostProgram, report: ProgramEvent, now_ns: int) -> None:
         """Records that a host has joined, left or failed."""
-        other = node.member(report.what)
+        other = node.resolve_member(report.what)
         if other is None and report.kind == FAILED:
             self._runs.note(node.number, UNKNOWN_HOST, 1.0, now_ns)
         if other is None or other == node.number:
@@ -389,7 +392,7 @@ class Driver:
         self._asked_ns[node.number] = asked_ns
         if node.life is None or not answer:
             return
-        for event in node.hear_answer(answer):
+        for event in node.parse_answer(answer):
             if event.kind == "delivered":
                 self._runs.deliver(node.number, event.what, now_ns, asked=True, wait_s=wait_s)
                 self._diagnosis.note_answer(event.what)
@@ -424,7 +427,7 @@ class Driver:
             return
         if usage.resident_mb > self.program.memory_mb:
             limit = f"memory_mb = {self.program.memory_mb:g}"
-            self._end(node, f"took {usage.resident_mb:.0f} MB of memory, above {limit}")
+            self._kill_host(node, f"took {usage.resident_mb:.0f} MB of memory, above {limit}")
         now_ns = monotonic_ns()
         self._runs.note(node.number, MEMORY, usage.proportional_mb(), now_ns)
         if before and usage.processor_s >= before.processor_s:  # otherwise it was restarted
@@ -442,7 +445,7 @@ class Driver:
         for name in WAITS.values() if is_new and self.program.ask else ():
             self._runs.note(0, name, 0.0, at_ns, run)
         if is_new and order["settle"]:
-            self._loop.at(at_ns, partial(self._count_bytes, run))
+            self._loop.at(at_ns, partial(self._record_initial_bytes, run))
         for node in self.nodes:
             if node.gone:
                 self._report({"is": "error", "node": node.number, "run": run, "text": node.gone})
@@ -450,7 +453,7 @@ class Driver:
             for other in sorted(node.convicted) if is_new and not order["messages"] else ():
                 self._runs.note(node.number, FAILED, other, at_ns - 1, run)
 
-    def _count_bytes(self, run: int, _due_ns: int) -> None:
+    def _record_initial_bytes(self, run: int, _due_ns: int) -> None:
         self._sent_before[run] = [node.sent_bytes.total() for node in self.nodes]
 
     def _end_run(self, run: int) -> None:
@@ -469,14 +472,15 @@ class Driver:
 
     def _check_commands(self, node: HostProgram, run: int, now_ns: int) -> None:
         """Voids a run whose source has not taken all its commands."""
-        unnamed = self._runs.unnamed(node.number)
+        unnamed = self._runs.list_unnamed(node.number)
         if node.unsent:
             self._void_run(node, run, FULL)
         elif any(each.run == run and now_ns - each.due_ns > AGAIN_NS for each in unnamed):
-            self._void_run(node, run, node.without_id())
+            self._void_run(node, run, node.describe_missing_id())
 
     def _needs_deliveries(self, number: int) -> bool:
-        """A stream needs none from a failure detector that shows no sign of multicasting."""
+        """Returns whether the programs are expected to report deliveries in a run. A stream needs
+        none from a failure detector that shows no sign of multicasting."""
         run = self._runs.active.get(number)
         if run is None or not run.settles:
             return True
@@ -510,7 +514,7 @@ class Driver:
         """Writes more of the commands that did not fit into a program's standard input."""
         assert node.life is not None
         is_needed = run in self._runs.active and node.state.phase is Phase.RUNNING
-        if not node.feed() and is_needed:
+        if not node.flush_stdin() and is_needed:
             self._void_run(node, run, CLOSED)
         if not node.unsent:
             self._loop.forget(node.life.stdin)
@@ -524,7 +528,7 @@ class Driver:
             node.log(f"{command} could not multicast:\n{result.said}")
             self._void_run(node, multicast.run, f"could not multicast: {command} {result}")
         elif "sent" in self.program.patterns:
-            if id := node.id_in(result.said):
+            if id := node.find_sent_id(result.said):
                 self._runs.rename(multicast, id, monotonic_ns())
             else:
                 node.log(f"{command} printed:\n{result.said}")
@@ -570,7 +574,7 @@ class Driver:
         do = command["do"]
         if do == "spawn":
             for node, namespace in zip(addressed, descriptors, strict=True):
-                self._queue(node, namespace)
+                self._queue_start(node, namespace)
         elif do == "signal":
             for node in addressed:
                 self._send_signal(node, command["number"])
@@ -588,7 +592,7 @@ class Driver:
         elif do == "exit":
             self._shut_down()
 
-    def _queue(self, node: HostProgram, namespace: int) -> None:
+    def _queue_start(self, node: HostProgram, namespace: int) -> None:
         """Queues a program for its start in a network namespace, unless it is queued or runs."""
         if node.state.apply(Change.SPAWN) is node.state.phase:
             os.close(namespace)
@@ -611,7 +615,7 @@ class Driver:
         if phase_before is Phase.QUEUED:
             os.close(node.state.namespace)
         if node.life is not None:
-            self._end(node)
+            self._kill_host(node)
         elif phase_before in (Phase.QUEUED, Phase.LEFT) or node.gone:
             self._report_kill(node)
 
@@ -628,15 +632,15 @@ class Driver:
             else:
                 self._report({"is": "exited", "node": node.number})
         self.over = not living
-        self._loop.at(monotonic_ns() + STOP_NS, self._end_all)
+        self._loop.at(monotonic_ns() + STOP_NS, self._kill_all_hosts)
 
-    def _end_all(self, _due_ns: int = 0) -> None:
+    def _kill_all_hosts(self, _due_ns: int = 0) -> None:
         for node in self.nodes:
-            self._end(node)
+            self._kill_host(node)
 
     def close(self) -> None:
         """Kills all remaining programs, and sends the last reports."""
-        self._end_all()
+        self._kill_all_hosts()
         self._channel.settimeout(1.0)
         self._send_reports()
 
@@ -680,7 +684,7 @@ def main(arguments: list[str]) -> int:
     hostnames = [program.hostname(node) for node in range(len(hosts))]
     names = [f"h{node + 1}" for node in range(len(hosts))]
     group = Group(names, addresses, hostnames, program.base_port)
-    (options.control / "hosts").write_text(group.table())
+    (options.control / "hosts").write_text(group.format_hosts_file())
     (options.control / "resolv.conf").write_text("")
     make: Callable[..., HostProgram] = HostProgram
     if program.speaks:

@@ -45,6 +45,7 @@ def apply(net: Nodes, graph: Graph) -> Shaper:
 
 
 def is_random(graph: Graph) -> bool:
-    """Whether this kernel would lose datagrams of a graph by chance, and not by their tickets."""
+    """Returns whether this kernel would lose datagrams of a graph by chance, and not by their
+    tickets."""
     is_lossy = any(0 < each.loss_ratio < 1 for each in graph.impairments())
     return is_lossy and probed(_BACKEND) is not None

@@ -110,17 +110,17 @@ class Paths(Lateness):
         header = packet[2]
         sender, receiver = self.hosts.get(header[12:16]), self.hosts.get(header[16:20])
         if sender is None or receiver is None:
-            self._travel(sent_ns, iter(()), packet)
+            self._schedule_next_step(sent_ns, iter(()), packet)
             return
         route = receiver.routes.get(sender.router)
         if route is None:
             hops = pairwise(self.graph.path(sender.node, receiver.node))
             route = receiver.routes[sender.router] = tuple(self.links[f"{a}>{b}"] for a, b in hops)
-        self._travel(sent_ns, iter((sender.send, *route, receiver.receive)), packet)
+        self._schedule_next_step(sent_ns, iter((sender.send, *route, receiver.receive)), packet)
 
-    def _travel(self, at_ns: int, links: Iterator[Link], packet: nfqueue.Held) -> None:
-        """Adds up constant delays as far as the next link with a model. A model must meet its
-        packets in the order of time."""
+    def _schedule_next_step(self, at_ns: int, links: Iterator[Link], packet: nfqueue.Held) -> None:
+        """Moves a packet over the links with constant delays, and queues it for the next link with
+        a model or for its receiver. A model must meet its packets in the order of time."""
         for link in links:
             if link.model is not None:
                 heappush(self.waiting, (at_ns, next(self.serials), link, links, packet))
@@ -147,7 +147,7 @@ class Paths(Lateness):
             assert link.model is not None
             if copies := link.model.meet(at_ns, header[2] << 8 | header[3]):
                 link.passed += 1
-                self._travel(copies[0].release_ns, links, packet)
+                self._schedule_next_step(copies[0].release_ns, links, packet)
             else:
                 link.lost += 1
                 link.lost_udp += header[9] == UDP
@@ -158,7 +158,7 @@ class Paths(Lateness):
         for at_ns in due:
             self.note_late(left_ns - at_ns)
 
-    def answer(self, order: dict[str, Any]) -> dict[str, Any]:
+    def handle_command(self, order: dict[str, Any]) -> dict[str, Any]:
         if order["do"] == "redraw":
             for model in filter(None, (link.model for link in self.links.values())):
                 model.redraw_state()
@@ -197,11 +197,11 @@ def serve(channel: socket.socket) -> None:
             for number, descriptor in enumerate(descriptors):
                 queues[descriptor] = nfqueue.HeaderQueue(socket.socket(fileno=descriptor), number)
                 poller.register(descriptor, select.EPOLLIN)
-            channel.send(json.dumps(paths.answer(json.loads(data))).encode())
-        _wait(poller, now_ns + TICK_NS, paths.waiting[0][0] if paths.waiting else None)
+            channel.send(json.dumps(paths.handle_command(json.loads(data))).encode())
+        _wait_for_work(poller, now_ns + TICK_NS, paths.waiting[0][0] if paths.waiting else None)
 
 
-def _wait(poller: select.epoll, tick_ns: int, due_ns: int | None) -> None:
+def _wait_for_work(poller: select.epoll, tick_ns: int, due_ns: int | None) -> None:
     """Waits for the next tick, and then until a packet is due or there is something to read."""
     if (left_ns := tick_ns - time.monotonic_ns()) > 0:
         time.sleep(left_ns / 1e9)

@@ -25,7 +25,7 @@ from testbed.emulator.kernel.nft import Nft, NftError
 from testbed.emulator.shaping._path_queue_process import LOST_MARK
 from testbed.emulator.shaping.backend import Backend, Nodes, Port, ShapingCounts
 from testbed.emulator.shaping.backend_choice import probed, unsupported_field
-from testbed.emulator.shaping.nfqueue import AT_ONCE, MOST_HELD, Nfqueue, QueueProcess, _name
+from testbed.emulator.shaping.nfqueue import AT_ONCE, MOST_HELD, Nfqueue, QueueProcess, _name_link
 from testbed.emulator.shaping.nftables import Nftables
 from testbed.errors import ShapingError
 from topologies.graph import PERFECT, Graph, Impairment, bridge_device
@@ -49,33 +49,33 @@ _nftables = Nftables()
 
 
 def supports(graph: Graph, ports: Sequence[Port]) -> bool:
-    """Whether a single wait gives all impairments of these ports."""
+    """Returns whether one wait for the whole path can emulate all impairments of these ports."""
     # A packet that nftables drops would be missing in the queues of the links before that place.
-    fits_earlier = _is_stateless if _early_losses(ports) else _is_supported
+    fits_earlier = _is_stateless if _list_early_losses(ports) else _is_supported
 
-    def fits(port: Port) -> bool:
-        fitting = _is_supported if _is_last(port) else fits_earlier
+    def is_port_supported(port: Port) -> bool:
+        fitting = _is_supported if _is_receiver_link(port) else fits_earlier
         return fitting(port.impairment) and not port.later
 
-    return graph.lan == "routed" and all(map(fits, ports))
+    return graph.lan == "routed" and all(map(is_port_supported, ports))
 
 
 def kernel_supports(ports: Sequence[Port]) -> bool:
-    """Whether nftables can give the losses that it would have to."""
-    early = _early_losses(ports)
+    """Returns whether nftables can apply the losses on the links before the receiver's."""
+    early = _list_early_losses(ports)
     return not early or not (unsupported_field(_nftables, early) or probed(_nftables))
 
 
-def _is_last(port: Port) -> bool:
+def _is_receiver_link(port: Port) -> bool:
     return port.bridged and not port.inward
 
 
-def _early_losses(ports: Iterable[Port]) -> list[Port]:
-    """The ports that lose packets before the receiver's link, each with only its loss."""
+def _list_early_losses(ports: Iterable[Port]) -> list[Port]:
+    """Returns the ports that lose packets before the receiver's link, each with only its loss."""
     return [
         replace(port, impairment=Impairment(loss_ratio=port.impairment.loss_ratio))
         for port in ports
-        if port.impairment.loss_ratio and not _is_last(port)
+        if port.impairment.loss_ratio and not _is_receiver_link(port)
     ]
 
 
@@ -98,9 +98,9 @@ class PathQueues(Nfqueue):
 
     def apply_all(self, nodes: Nodes, ports: Mapping[str, Sequence[Port]], seed: int) -> None:
         for router, own in ports.items():
-            named = {_name(Nfqueue.place(self, port)): port for port in own}
+            named = {_name_link(Nfqueue.place(self, port)): port for port in own}
             self._ports[nodes.get(router).netns] = named
-            if early := _early_losses(own):
+            if early := _list_early_losses(own):
                 _nftables.apply(nodes, router, early, seed)
                 self._with_early_loss.add(nodes.get(router).netns)
         edges = dict.fromkeys(subnet.router for subnet in self._graph.subnets)
@@ -114,14 +114,18 @@ class PathQueues(Nfqueue):
             file.seek(0)
             self._processes[0].ask({"do": "load", "seed": seed}, [file.fileno()])
         with ThreadPoolExecutor(AT_ONCE) as pool:
-            list(pool.map(lambda router: self._queue(router, nodes.get(router).netns), edges))
+            list(
+                pool.map(
+                    lambda router: self._install_queues(router, nodes.get(router).netns), edges
+                )
+            )
 
-    def _queue(self, router: str, netns: int) -> None:
+    def _install_queues(self, router: str, netns: int) -> None:
         """Hands the packets that a router forwards to its hosts to the process."""
         bridges = map(bridge_device, self._graph.subnets_of(router))
         rules = [nfqueue.Queued(nfqueue.FORWARD, bridge) for bridge in bridges]
         try:
-            if text := self._other_rules(router):
+            if text := self._format_extra_rules(router):
                 with closing(Nft(netns)) as nft:
                     nft.change(text)
             with in_netns(netns), closing(nfqueue.Rules()) as table, ExitStack() as stack:
@@ -138,9 +142,9 @@ class PathQueues(Nfqueue):
         except (nfqueue.QueueingError, NftError, OSError) as error:
             raise ShapingError(f"{router}: {error}") from error
 
-    def _other_rules(self, router: str) -> str:
-        """Rules that drop lost packets after the counters of the bridges, and that let packets
-        within an unimpaired subnet skip the queue."""
+    def _format_extra_rules(self, router: str) -> str:
+        """Returns nft rules that drop lost packets after the counters of the bridges, and that let
+        packets within an unimpaired subnet skip the queue."""
         rules = []
         ports: list[str] = []
         for subnet in self._graph.subnets_of(router):
@@ -158,17 +162,19 @@ class PathQueues(Nfqueue):
         )
 
     def read_back(self, netns: int) -> dict[str, Impairment]:
-        """The kernel holds only the early losses, and the rules that `_queue` has read back."""
+        """Returns the impairments of a router's ports, by `Port.way`. The kernel holds only the
+        early losses, and the rules that `_install_queues` has read back."""
         lost = _nftables.read_back(netns) if netns in self._with_early_loss else {}
         return {
             port.way: port.impairment
-            if _is_last(port)
+            if _is_receiver_link(port)
             else replace(port.impairment, loss_ratio=lost.get(port.way, PERFECT).loss_ratio)
             for port in self._ports[netns].values()
         }
 
     def counted(self, netns: int) -> dict[str, ShapingCounts]:
-        """A link that only delays does not count the packets that nftables drops behind it."""
+        """Returns the packets passed and dropped at a router's ports, by `Port.way`. A link that
+        only delays does not count the packets that nftables drops behind it."""
         ports = self._ports[netns]
         names, counts = list(ports), {}
         for first in range(0, len(names), LINKS_AN_ORDER):

@@ -46,6 +46,7 @@ class Port:
 
     @property
     def words(self) -> str:
+        """The port as a phrase for messages, such as `r1 p3 (towards h4)`."""
         return f"{self.router} {self.device} ({'from' if self.inward else 'towards'} {self.to})"
 
 
@@ -79,6 +80,7 @@ class ShapingCounts:
 
     @property
     def offered(self) -> int:
+        """The number of packets that have reached the port, without the copies made there."""
         ended = self.passed + self.dropped + self.full + self.stranded
         return ended + self.held - self.copies
 
@@ -102,29 +104,29 @@ class Backend(abc.ABC):
 
     @abc.abstractmethod
     def probe(self, netns: int) -> str | None:
-        """Why it does not work on this kernel, with the remedy; None if it works.
+        """Returns why the backend does not work on this kernel, with the remedy; None if it works.
 
         This tries it out in a new namespace.
         """
 
     @abc.abstractmethod
     def refusal(self, impairment: Impairment) -> str | None:
-        """Why the value of a supported field is impossible, with the remedy; None if it is
-        possible."""
+        """Returns why the backend cannot apply the value of a supported field, with the remedy;
+        None if it can."""
 
     def inexact_fields(self, impairment: Impairment, changes: bool) -> set[str]:
-        """The fields of an impairment whose effect would differ from the simulator's. `changes`
-        says whether its port changes during a run."""
+        """Returns the fields of an impairment whose effect would differ from the simulator's.
+        `changes` says whether its port changes during a run."""
         return {name for name in self.inexact if getattr(impairment, name)}
 
     def place(self, port: Port) -> Port:
-        """The port where this backend applies the impairment: the port itself, or another one that
-        the same packets pass."""
+        """Returns the port where this backend applies the impairment: the port itself, or another
+        one that the same packets pass."""
         return port
 
     def fresh(self) -> Backend:
-        """The backend for one network. It is the same object unless it has state for each
-        network."""
+        """Returns an instance of the backend for one network. It is the same object unless it has
+        state for each network."""
         return self
 
     @abc.abstractmethod
@@ -135,17 +137,17 @@ class Backend(abc.ABC):
         """
 
     def apply_all(self, nodes: Nodes, ports: Mapping[str, Sequence[Port]], seed: int) -> None:
-        """`apply` for every node, by its name."""
+        """Applies the impairments of every node; `ports` has them by the node's name."""
         for node, its_ports in ports.items():
             self.apply(nodes, node, its_ports, seed)
 
     @abc.abstractmethod
     def read_back(self, netns: int) -> dict[str, Impairment]:
-        """The present impairments by `Port.way`. Ports without one are not listed."""
+        """Returns the present impairments by `Port.way`. Ports without one are not listed."""
 
     @abc.abstractmethod
     def counted(self, netns: int) -> dict[str, ShapingCounts]:
-        """Packets passed and dropped by `Port.way`; exact once traffic has stopped."""
+        """Returns the packets passed and dropped by `Port.way`; exact once traffic has stopped."""
 
     def change(self, netns: int, port: Port) -> None:
         """Changes the impairment of a port. Packets that are being delayed keep their times. Raises
@@ -162,20 +164,20 @@ class Backend(abc.ABC):
         self.apply(_OneNode(netns), "shaping", (), seed=0)
 
     def going_down(self, netns: int, way: str) -> AbstractContextManager[None]:
-        """A link goes down inside this context. A backend needs it if it then loses packets without
-        counting them."""
+        """Returns the context in which a link must be set down. A backend needs it if it then loses
+        packets without counting them."""
         return nullcontext()
 
     def held(self, netns: int) -> int:
-        """The number of packets that are being delayed in a node's namespace."""
+        """Returns the number of packets that are being delayed in a node's namespace."""
         return sum(shaped.held for shaped in self.counted(netns).values())
 
     def dropped(self) -> dict[str, int]:
-        """The number of packets that it was too slow for, by node."""
+        """Returns the number of packets dropped because the backend was too slow, by node."""
         return {}
 
     def late_ms(self) -> float:
-        """How late packets left: the p99 of all packets since the last call.
+        """Returns the p99 of how late packets were released since the last call.
 
         0 if no packet was delayed, or if the kernel releases them and does not report it.
         """
@@ -183,11 +185,11 @@ class Backend(abc.ABC):
 
     @property
     def pids(self) -> list[int]:
-        """The processes that work for it."""
+        """The ids of the backend's helper processes."""
         return []
 
     def dead(self) -> str | None:
-        """How the backend ended before the network did; None while it runs."""
+        """Returns an error message if the backend has ended early; None while it runs."""
         return None
 
     def close(self) -> None:  # noqa: B027 - most have nothing to let go of
@@ -218,7 +220,7 @@ class _OneNode:
 
 
 def nondefault_fields(impairment: Impairment) -> dict[str, float | str]:
-    """The fields of an impairment that differ from their defaults, by name."""
+    """Returns the fields of an impairment that differ from their defaults, by name."""
     return {
         field.name: getattr(impairment, field.name)
         for field in dataclasses.fields(impairment)
@@ -231,7 +233,7 @@ Later = Mapping[tuple[str, str], Sequence[Impairment]]
 
 
 def ports(graph: Graph, later: Later | None = None) -> Iterator[Port]:
-    """Every port of the graph that has an impairment, now or later."""
+    """Yields every port of the graph that has an impairment, now or later."""
     later = later or {}
     for port in all_ports(graph):
         changes = tuple(later.get((port.router, port.way), ()))
@@ -251,7 +253,7 @@ def by_router(found: Sequence[Port]) -> Mapping[str, list[Port]]:
 
 
 def all_ports(graph: Graph) -> Iterator[Port]:
-    """Both directions of every link, impaired or not."""
+    """Yields a port for both directions of every link, impaired or not."""
     router_of = {subnet.name: subnet.router for subnet in graph.subnets}
     for host in graph.hosts:
         router, device = router_of[host.subnet], router_port(host)

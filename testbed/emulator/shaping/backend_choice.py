@@ -27,7 +27,7 @@ FOR_CABLES: tuple[Backend, ...] = (Nftables(), Netem(), Relay())
 
 
 def choose(graph: Graph, only: str | None = None, later: Later | None = None) -> Backend | None:
-    """The backend that supports the impairments of `graph`; None if it has none.
+    """Returns the backend that supports the impairments of `graph`; None if it has none.
 
     The kernel is probed in new namespaces, so nothing is changed. `only` names the only backend to
     consider. Raises ShapingError with the reason of each backend, and UsageError for an unknown
@@ -42,24 +42,27 @@ def choose(graph: Graph, only: str | None = None, later: Later | None = None) ->
 
 
 def choose_for(wanted: list[Port], candidates: Sequence[Backend]) -> Backend:
-    """The first candidate that supports the impairments of all ports. Raises ShapingError."""
+    """Returns the first candidate that supports the impairments of all ports. Raises
+    ShapingError."""
     reasons = []
     for backend in sorted(candidates, key=lambda each: bool(_inexact_fields(each, wanted))):
         reason = unsupported_field(backend, wanted) or probed(backend)
         if reason is None:
             return backend
         reasons.append(f"{backend.name}: {reason}")
-    raise ShapingError(f"{_first(wanted)}: no backend supports it here; {'; '.join(reasons)}")
+    raise ShapingError(
+        f"{_describe_hardest_impairment(wanted)}: no backend supports it here; {'; '.join(reasons)}"
+    )
 
 
 def usable_backends() -> list[str]:
-    """The names of the backends that work on this kernel."""
+    """Returns the names of the backends that work on this kernel."""
     return [backend.name for backend in BACKENDS if probed(backend) is None]
 
 
 def unsupported_field(backend: Backend, wanted: list[Port]) -> str | None:
-    """The first wanted field that the backend does not support on any kernel."""
-    for port, impairment in _impairments(wanted):
+    """Returns the first wanted field that the backend does not support on any kernel."""
+    for port, impairment in _list_impairments(wanted):
         if port.later and not backend.changes:
             return f"cannot change {port.to}'s link during a run"
         for field in nondefault_fields(impairment):
@@ -67,20 +70,20 @@ def unsupported_field(backend: Backend, wanted: list[Port]) -> str | None:
                 return f"gives {', '.join(sorted(backend.can))} only, not {port.to}'s {field}"
         refusal = backend.refusal(impairment)
         if refusal is not None:
-            return f"{port.to}: {_worded(impairment)}: {refusal}"
+            return f"{port.to}: {_format_impairment(impairment)}: {refusal}"
     return None
 
 
 def _inexact_fields(backend: Backend, wanted: list[Port]) -> set[str]:
     return {
         name
-        for port, impairment in _impairments(wanted)
+        for port, impairment in _list_impairments(wanted)
         for name in backend.inexact_fields(impairment, bool(port.later))
     }
 
 
-def _impairments(wanted: list[Port]) -> Iterator[tuple[Port, Impairment]]:
-    """All impairments that ports have or may get, each once."""
+def _list_impairments(wanted: list[Port]) -> Iterator[tuple[Port, Impairment]]:
+    """Yields all impairments that ports have or may get, each with a port."""
     known: set[int] = set()
     for port in wanted:
         yield port, port.impairment
@@ -94,7 +97,8 @@ _working: set[Backend] = set()
 
 
 def probed(backend: Backend) -> str | None:
-    """Calls `backend.probe` in a new network namespace."""
+    """Returns why a backend does not work on this kernel; None if it works. It is tried in a new
+    network namespace."""
     if backend in _working:
         return None
     try:
@@ -110,13 +114,15 @@ def probed(backend: Backend) -> str | None:
     return problem
 
 
-def _first(wanted: list[Port]) -> str:
+def _describe_hardest_impairment(wanted: list[Port]) -> str:
     # The impairment with the most fields tells the reader most.
-    port, impairment = max(_impairments(wanted), key=lambda each: len(nondefault_fields(each[1])))
-    return f"{port.to}: {_worded(impairment)}"
+    port, impairment = max(
+        _list_impairments(wanted), key=lambda each: len(nondefault_fields(each[1]))
+    )
+    return f"{port.to}: {_format_impairment(impairment)}"
 
 
-def _worded(impairment: Impairment) -> str:
+def _format_impairment(impairment: Impairment) -> str:
     return ", ".join(
         f"{field} = {value if isinstance(value, str) else format(value, 'g')}"
         for field, value in nondefault_fields(impairment).items()

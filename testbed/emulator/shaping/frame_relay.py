@@ -43,7 +43,8 @@ class Relay(Nfqueue):
         return port
 
     def apply(self, nodes: Nodes, node: str, ports: Sequence[Port], seed: int) -> None:
-        """`ports` are the two of the cable, in both orders."""
+        """Makes a queue process relay the frames of a cable, in place of its bridge. `ports` are
+        the two of the cable, in both orders."""
         netns = nodes.get(node).netns
         entries = [{"1": "2", "2": "1"}[port.device] for port in ports]
         links = [
@@ -52,13 +53,13 @@ class Relay(Nfqueue):
         ]
         taps = []
         try:
-            _bridged(netns, False)
+            _set_bridged(netns, False)
             with in_netns(netns):
                 taps = [raw_sockets.tap(entry) for entry in entries]
             # Two networks may have links of the same name.
             key = f"{node} {netns}"
             order = {"do": "relay", "node": key, "seed": seed, "links": links}
-            self._process_of(key).ask(order, [tap.fileno() for tap in taps])
+            self._get_process(key).ask(order, [tap.fileno() for tap in taps])
         except (NetlinkError, OSError) as error:
             raise ShapingError(f"{node}: {error}") from error
         finally:
@@ -70,31 +71,31 @@ class Relay(Nfqueue):
     def read_back(self, netns: int) -> dict[str, Impairment]:
         return {
             direction: Impairment(**each["impairment"])
-            for direction, each in self._count(netns).items()
+            for direction, each in self._fetch_counts(netns).items()
         }
 
     def clear(self, netns: int) -> None:
         self.close()
-        _bridged(netns, True)
+        _set_bridged(netns, True)
 
     def close(self) -> None:
         for process in self._processes:
             if not process.dead():
                 for node in self._names.values():
                     process.ask({"do": "forget", "node": node})
-            _give_back(process)
+            _return_process(process)
         self._processes.clear()
         self._names.clear()
 
     def dropped(self) -> dict[str, int]:
         return {
-            key.split()[0]: sum(each["overflowed"] for each in self._count(netns).values())
+            key.split()[0]: sum(each["overflowed"] for each in self._fetch_counts(netns).values())
             for netns, key in self._names.items()
         }
 
-    def _process_of(self, node: str) -> QueueProcess:
+    def _get_process(self, node: str) -> QueueProcess:
         if not self._processes:
-            self._processes.append(_borrow())
+            self._processes.append(_borrow_process())
         return self._processes[0]
 
 
@@ -102,7 +103,7 @@ _lent: Counter[QueueProcess] = Counter()
 """The number of cables that use each queue process."""
 
 
-def _borrow() -> QueueProcess:
+def _borrow_process() -> QueueProcess:
     if len(_lent) < len(os.sched_getaffinity(0)):
         process = QueueProcess()
     else:
@@ -111,7 +112,7 @@ def _borrow() -> QueueProcess:
     return process
 
 
-def _give_back(process: QueueProcess) -> None:
+def _return_process(process: QueueProcess) -> None:
     _lent[process] -= 1
     if not _lent[process]:
         del _lent[process]
@@ -122,7 +123,7 @@ def _give_back(process: QueueProcess) -> None:
 os.register_at_fork(after_in_child=_lent.clear)
 
 
-def _bridged(netns: int, bridged: bool) -> None:
+def _set_bridged(netns: int, bridged: bool) -> None:
     """Joins the ends of a cable by the bridge of the kernel, or parts them."""
     with in_netns(netns), NetlinkSocket(BRIDGE) as channel:
         bridge = rtnetlink.link(channel, BRIDGE).index if bridged else 0

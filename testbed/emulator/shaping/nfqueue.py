@@ -86,7 +86,8 @@ class Nfqueue(Backend):
         return None
 
     def place(self, port: Port) -> Port:
-        """Links of hosts are shaped in the host's namespace."""
+        """Returns the port at which nfqueue applies an impairment. Links of hosts are shaped in the
+        host's namespace."""
         if not port.bridged:
             return port
         inward = not port.inward
@@ -101,18 +102,18 @@ class Nfqueue(Backend):
         # For each rule the kernel waits some 30 ms until no processor uses the old ones. The waits
         # of several namespaces overlap.
         for node in ports:
-            self._process_of(node)
+            self._get_process(node)
         with ThreadPoolExecutor(AT_ONCE) as pool:
             for done in [pool.submit(self.apply, nodes, *each, seed) for each in ports.items()]:
                 done.result()
 
     def apply(self, nodes: Nodes, node: str, ports: Sequence[Port], seed: int) -> None:
         netns = nodes.get(node).netns
-        whole = any(map(_needs_whole, ports))
-        rules = {nfqueue.Queued(_hook(port), port.device): port.way for port in ports}
+        whole = any(map(_needs_whole_packets, ports))
+        rules = {nfqueue.Queued(_choose_hook(port), port.device): port.way for port in ports}
         descriptors: list[socket.socket] = []
         try:
-            links = _links(netns, node)
+            links = _read_links(netns, node)
             with in_netns(netns):
                 table = nfqueue.Rules()
                 table.queue([*rules])
@@ -123,11 +124,11 @@ class Nfqueue(Backend):
             for port in ports:
                 if port.device not in links:
                     raise ShapingError(f"{node} {port.device}: no such device; is the network up?")
-                about.append(_about(port, links[port.device]))
+                about.append(_describe_port(port, links[port.device]))
                 if whole:
-                    descriptors.append(_copies(nodes, port))
+                    descriptors.append(_open_copy_socket(nodes, port))
             order = {"do": "shape", "node": node, "seed": seed, "links": about}
-            self._process_of(node).ask(order, [each.fileno() for each in descriptors])
+            self._get_process(node).ask(order, [each.fileno() for each in descriptors])
             self._owners[netns] = queue.getsockname()[0]
         except (nfqueue.QueueingError, NetlinkError, OSError) as error:
             raise ShapingError(f"{node}: {error}") from error
@@ -145,7 +146,7 @@ class Nfqueue(Backend):
             owner = nfqueue.owners().get(0)
         if owner != self._owners[netns]:
             return {}
-        held = self._count(netns)
+        held = self._fetch_counts(netns)
         return {
             direction: Impairment(**held[direction]["impairment"])
             for rule, direction in self._rules[netns].items()
@@ -167,7 +168,7 @@ class Nfqueue(Backend):
                 stranded_udp=each["stranded_udp"],
                 held_bytes=each["held_bytes"],
             )
-            for direction, each in self._count(netns).items()
+            for direction, each in self._fetch_counts(netns).items()
         }
 
     def change(self, netns: int, port: Port) -> None:
@@ -180,7 +181,7 @@ class Nfqueue(Backend):
             )
         impairment = plain(port.impairment)
         order = {"do": "change", "node": node, "way": port.way, "impairment": impairment}
-        self._process_of(node).ask(order)
+        self._get_process(node).ask(order)
 
     def redraw_states(self, ports: Sequence[tuple[int, Port]]) -> None:
         for process in self._processes:
@@ -200,7 +201,8 @@ class Nfqueue(Backend):
         return drops
 
     def late_ms(self) -> float:
-        """The p99 of lateness. If that is larger than the counted range, the largest lateness."""
+        """Returns the p99 of how late packets were released since the last call. If that is larger
+        than the counted range, the largest lateness."""
         answers = [process.ask({"do": "late"}) for process in self._processes]
         if not answers:
             return 0.0
@@ -237,17 +239,18 @@ class Nfqueue(Backend):
         for process in self._processes:
             process.close()
 
-    def _process_of(self, node: str) -> QueueProcess:
-        """There is one process for each processor. Nodes are assigned to them in turn."""
+    def _get_process(self, node: str) -> QueueProcess:
+        """Returns the queue process for a node, and starts it if necessary. There is one process
+        for each processor. Nodes are assigned to them in turn."""
         if node not in self._dealt:
             if len(self._processes) < len(os.sched_getaffinity(0)):
                 self._processes.append(QueueProcess())
             self._dealt[node] = self._processes[len(self._dealt) % len(self._processes)]
         return self._dealt[node]
 
-    def _count(self, netns: int) -> dict[str, Any]:
+    def _fetch_counts(self, netns: int) -> dict[str, Any]:
         node = self._names[netns]
-        return self._process_of(node).ask({"do": "count", "node": node})
+        return self._get_process(node).ask({"do": "count", "node": node})
 
 
 class QueueProcess:
@@ -262,6 +265,8 @@ class QueueProcess:
         self._turn = Lock()
 
     def ask(self, order: dict[str, Any], descriptors: Sequence[int] = ()) -> dict[str, Any]:
+        """Sends the process a command, and returns its answer. Raises ShapingError if it has
+        ended."""
         try:
             with self._turn:
                 socket.send_fds(self._socket, [json.dumps(order).encode()], list(descriptors))
@@ -275,6 +280,7 @@ class QueueProcess:
         return answer
 
     def dead(self) -> str | None:
+        """Returns an error message if the process has ended; None while it runs."""
         status = self._process.poll()
         if status is None:
             return None
@@ -288,44 +294,46 @@ class QueueProcess:
         self._process.wait()
 
 
-def _hook(port: Port) -> int:
+def _choose_hook(port: Port) -> int:
     return nfqueue.PREROUTING if port.inward else nfqueue.POSTROUTING
 
 
-def _needs_whole(port: Port) -> bool:
-    """Whether the process must see all of a packet, because it copies, damages or resends it."""
+def _needs_whole_packets(port: Port) -> bool:
+    """Returns whether the process must see all of a packet, because it copies, damages or resends
+    it."""
     may_be = (port.impairment, *port.later)
     of_host = port.inward or bool(port.far)
     return of_host or _effects.any_has(may_be, "copies", "corrupts")
 
 
 def plain(impairment: Impairment) -> dict[str, Any]:
-    """The fields of an impairment, as the queue process takes them."""
+    """Returns the fields of an impairment, as the queue process takes them."""
     return {name: getattr(impairment, name) for name in Impairment.__slots__}
 
 
-def _name(port: Port) -> str:
-    """The name of the same link's random source in the simulator."""
+def _name_link(port: Port) -> str:
+    """Returns the name of the random source that the simulator has for a port's link."""
     if not port.far:
         return f"{port.router}>{port.to}"
     return port.router if port.inward else f"{port.router}>"
 
 
-def _about(port: Port, link: rtnetlink.LinkInfo) -> dict[str, Any]:
-    """The description of a port for the process."""
+def _describe_port(port: Port, link: rtnetlink.LinkInfo) -> dict[str, Any]:
+    """Returns the description of a port that the queue process needs."""
     return {
         "way": port.way,
-        "hook": _hook(port),
+        "hook": _choose_hook(port),
         "device": link.index,
-        "name": _name(port),
+        "name": _name_link(port),
         "impairment": plain(port.impairment),
         "mac": link.mac.replace(":", "") if port.inward else None,
         "from_host": bool(port.far) and not port.inward,
     }
 
 
-def _copies(nodes: Nodes, port: Port) -> socket.socket:
-    """A socket for a port's copies. Packets that are sent through it do not pass the port again."""
+def _open_copy_socket(nodes: Nodes, port: Port) -> socket.socket:
+    """Returns a socket for a port's copies. Packets that are sent through it do not pass the port
+    again."""
     if port.inward:
         # From the other end of the host's link, with an address that the rule ignores.
         with in_netns(nodes.get(port.to).netns):
@@ -343,6 +351,6 @@ def _copies(nodes: Nodes, port: Port) -> socket.socket:
     return raw
 
 
-def _links(netns: int, node: str) -> dict[str, rtnetlink.LinkInfo]:
+def _read_links(netns: int, node: str) -> dict[str, rtnetlink.LinkInfo]:
     with in_netns(netns), NetlinkSocket(node) as channel:
         return {link.name: link for link in rtnetlink.links(channel)}

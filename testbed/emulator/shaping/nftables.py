@@ -53,6 +53,7 @@ class Place(NamedTuple):
     priority: int
 
     def holds(self, port: Port) -> bool:
+        """Returns whether the loss rule of a port belongs into this table."""
         return (port.bridged, port.inward) == (self.family != "ip", self.table == TABLE_IN)
 
 
@@ -65,8 +66,8 @@ PLACES = (
 )
 
 
-def _places() -> list[Place]:
-    """`PLACES`, with the family in which this kernel hooks rules to bridge ports."""
+def _list_places() -> list[Place]:
+    """Returns `PLACES`, with the family in which this kernel hooks rules to bridge ports."""
     family = bridge_hooks.family()
     return [each if each.family == "ip" else each._replace(family=family) for each in PLACES]
 
@@ -82,7 +83,9 @@ class Nftables(Backend):
         link = Port("probe", "probe0", "probe", False, Impairment(loss_ratio=0.5))
         host = Port("probe", "lo", "probe", True, Impairment(loss_ratio=0.5))
         try:
-            _replace(netns, "probe", [link, host, replace(host, inward=True)], self._hashes_tickets)
+            _replace_tables(
+                netns, "probe", [link, host, replace(host, inward=True)], self._hashes_tickets
+            )
         except (NftError, ShapingError) as error:
             return (
                 f"{error}; it needs the package libnftables1 and the kernel modules nf_tables "
@@ -98,38 +101,38 @@ class Nftables(Backend):
         return f"nftables counts in steps of {1 / MODULUS:.2g}; use 0, 1 or a value between"
 
     def apply(self, nodes: Nodes, node: str, ports: Sequence[Port], seed: int) -> None:
-        _replace(nodes.get(node).netns, node, ports, self._hashes_tickets)
+        _replace_tables(nodes.get(node).netns, node, ports, self._hashes_tickets)
 
     def read_back(self, netns: int) -> dict[str, Impairment]:
         return {
             direction: Impairment(loss_ratio=ratio)
-            for place, objects in self._tables(netns)
+            for place, objects in self._list_tables(netns)
             for direction, ratio in parse_ratios(objects, place).items()
         }
 
     def counted(self, netns: int) -> dict[str, ShapingCounts]:
         return {
             direction: shaped
-            for place, objects in self._tables(netns)
+            for place, objects in self._list_tables(netns)
             for direction, shaped in parse_counts(objects, place).items()
         }
 
     def clear(self, netns: int) -> None:
-        _replace(netns, "shaping", [])
+        _replace_tables(netns, "shaping", [])
 
-    def _tables(self, netns: int) -> Iterator[tuple[Place, list[dict[str, Any]]]]:
+    def _list_tables(self, netns: int) -> Iterator[tuple[Place, list[dict[str, Any]]]]:
         nft = Nft(netns)
         try:
-            for place in _places():
+            for place in _list_places():
                 yield place, nft.listed(f"table {place.family} {place.table}")
         finally:
             nft.close()
 
 
-def _replace(netns: int, node: str, ports: Sequence[Port], hashed: bool = False) -> None:
+def _replace_tables(netns: int, node: str, ports: Sequence[Port], hashed: bool = False) -> None:
     text = "".join(
-        _table_text(place, [port for port in ports if place.holds(port)], hashed)
-        for place in _places()
+        _format_table(place, [port for port in ports if place.holds(port)], hashed)
+        for place in _list_places()
     )
     nft = Nft(netns)
     try:
@@ -141,7 +144,7 @@ def _replace(netns: int, node: str, ports: Sequence[Port], hashed: bool = False)
 
 
 def threshold(loss_ratio: float) -> int:
-    """The x of `numgen random mod 2^31 < x`: threshold(0.3) = 644245094"""
+    """Returns the x of `numgen random mod 2^31 < x`: threshold(0.3) = 644245094"""
     return round(loss_ratio * MODULUS)
 
 
@@ -159,7 +162,7 @@ class _Draw(NamedTuple):
             return cls(below, 0)
         name = f"{port.router}>{port.to}"
         if port.bridged:
-            name = _tickets.FROM_HOST if port.inward else _tickets.to_host(_node_of(port))
+            name = _tickets.FROM_HOST if port.inward else _tickets.to_host(_get_node_number(port))
         return cls(below, _tickets.loss_seed(name))
 
     @property
@@ -167,21 +170,21 @@ class _Draw(NamedTuple):
         return f"hash_{self.threshold}_{self.seed}" if self.seed else f"loss_{self.threshold}"
 
 
-def _node_of(port: Port) -> int:
+def _get_node_number(port: Port) -> int:
     """Returns the node behind a bridge's port, see `topologies.parts.elements.router_port`."""
     return int(port.device[1:]) if port.device != "lo" else 0  # "lo" is the probe's
 
 
 def table_text(place: Place, ports: Sequence[Port]) -> str:
-    """The commands that replace a table by one with these ports.
+    """Returns the commands that replace a table by one with these ports.
 
     Each element of a set counts the packets that match it. So losses are known for each device,
     without a dynamic set that could fill up.
     """
-    return _table_text(place, ports, hashed=False)
+    return _format_table(place, ports, hashed=False)
 
 
-def _table_text(place: Place, ports: Sequence[Port], hashed: bool) -> str:
+def _format_table(place: Place, ports: Sequence[Port], hashed: bool) -> str:
     # `table` first, so that `delete` has something to delete on the first call.
     table, key = f"table {place.family} {place.table}", place.key
     start = f"{table}\ndelete {table}\n{table} {{\n"
@@ -220,7 +223,7 @@ def _table_text(place: Place, ports: Sequence[Port], hashed: bool) -> str:
 
 
 def parse_ratios(objects: Sequence[dict[str, Any]], place: Place) -> dict[str, float]:
-    """Loss ratios by `Port.way`, read from the rules.
+    """Returns the loss ratios by `Port.way`, read from the listed rules.
 
     Only a complete chain hook -> map -> condition -> drop counts as loss.
     """
@@ -237,16 +240,16 @@ def parse_ratios(objects: Sequence[dict[str, Any]], place: Place) -> dict[str, f
     if not looked_up or not any({"drop": None} in rule for rule in rules.get("lost", [])):
         return {}
     ratios = {}
-    for device, chain, _ in _ports_of(objects):
+    for device, chain, _ in _parse_port_map(objects):
         first = 1 if chain.startswith("hash_") else 0  # after the rule for packets without tickets
-        ratio = _ratio_of(rules.get(chain, [])[first:])
+        ratio = _parse_loss_ratio(rules.get(chain, [])[first:])
         if ratio is not None:
-            ratios[_way(device, place)] = ratio
+            ratios[_name_direction(device, place)] = ratio
     return ratios
 
 
 def parse_counts(objects: Sequence[dict[str, Any]], place: Place) -> dict[str, ShapingCounts]:
-    """Passed and dropped packets by `Port.way`."""
+    """Returns the passed and dropped packets by `Port.way`, read from a listed table."""
     lost: dict[str, dict[str, int]] = {"lost_udp": {}, "lost_other": {}}
     for each in objects:
         nft_set = each.get("set", {})
@@ -255,18 +258,20 @@ def parse_counts(objects: Sequence[dict[str, Any]], place: Place) -> dict[str, S
                 body = element["elem"]
                 lost[nft_set["name"]][body["val"]] = body["counter"]["packets"]
     counts = {}
-    for device, _, offered in _ports_of(objects):
+    for device, _, offered in _parse_port_map(objects):
         udp, other = lost["lost_udp"][device], lost["lost_other"][device]
-        counts[_way(device, place)] = ShapingCounts(offered - udp - other, udp + other, udp)
+        counts[_name_direction(device, place)] = ShapingCounts(
+            offered - udp - other, udp + other, udp
+        )
     return counts
 
 
-def _way(device: str, place: Place) -> str:
+def _name_direction(device: str, place: Place) -> str:
     return f"{device} in" if place.table == TABLE_IN else device
 
 
-def _ports_of(objects: Sequence[dict[str, Any]]) -> Iterator[tuple[str, str, int]]:
-    """(device, chain, packets) of each element of the verdict map."""
+def _parse_port_map(objects: Sequence[dict[str, Any]]) -> Iterator[tuple[str, str, int]]:
+    """Yields (device, chain, packets) for each element of the verdict map."""
     for each in objects:
         if each.get("map", {}).get("name") == "ports":
             for key, verdict in each["map"].get("elem", []):
@@ -274,7 +279,7 @@ def _ports_of(objects: Sequence[dict[str, Any]]) -> Iterator[tuple[str, str, int
                 yield element["val"], verdict["goto"]["target"], element["counter"]["packets"]
 
 
-def _ratio_of(rules: Sequence[Sequence[dict[str, Any]]]) -> float | None:
+def _parse_loss_ratio(rules: Sequence[Sequence[dict[str, Any]]]) -> float | None:
     if len(rules) != 1 or rules[0][-1:] != [{"goto": {"target": "lost"}}]:
         return None
     if len(rules[0]) == 1:

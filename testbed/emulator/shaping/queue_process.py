@@ -94,12 +94,14 @@ class Link:
         )
 
     def note(self, what: str, udp: bool) -> None:
+        """Counts one event of `NOTED` for a packet, and again if the packet is UDP."""
         self.counts[what] += 1
         if udp:
             self.counts[f"{what}_udp"] += 1
 
     def overflows(self) -> int:
-        """The packets that arrived faster than they were read, where the kernel has no count."""
+        """Returns how many packets were dropped because they arrived faster than they were read,
+        where the kernel keeps no total."""
         return 0
 
     def send(self, payload: bytes) -> None:
@@ -115,11 +117,11 @@ class Link:
                 raise
             # The kernel queues whole datagrams: before it cuts them into fragments, or after it has
             # joined them.
-            for part in fragments(payload, self._mtu()):
+            for part in fragments(payload, self._read_mtu()):
                 self._send(part)
 
-    def _mtu(self) -> int:
-        """The most bytes of a packet that the device for copies takes."""
+    def _read_mtu(self) -> int:
+        """Returns the most bytes of a packet that the device for copies takes."""
         assert self.copies is not None
         if self.frame is None:
             name = self.copies.getsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, 16)
@@ -241,6 +243,7 @@ class Queues(Lateness):
                 self.meet(link, packet)
 
     def meet(self, link: Link, packet: nfqueue.Packet) -> None:
+        """Applies a link's model to a queued packet: drops, delays, copies or corrupts it."""
         came_ns, now_ns = arrival(packet.came_ns)  # its delay began then, even if it is read late
         data = packet.data
         udp = data[9] == UDP
@@ -294,6 +297,7 @@ class Queues(Lateness):
     def hold(
         self, link: Link, release_ns: int, now_ns: int, udp: bool, id: bytes, payload: bytes | None
     ) -> None:
+        """Holds a packet until `release_ns`, or releases it at once if that time has come."""
         if release_ns <= now_ns:
             if release_ns < now_ns:
                 self.note_late(now_ns - release_ns)
@@ -335,7 +339,7 @@ class Queues(Lateness):
             link.counts["passed"] -= 1
             link.note("stranded", bool(ticket % 2))
 
-    def _held_bytes(self, link: Link) -> int:
+    def _count_held_bytes(self, link: Link) -> int:
         if not (link.held and isinstance(link, Relayed)):
             return 0
         frames = (frame for _, _, owner, _, _, frame in self.waiting if owner is link and frame)
@@ -344,6 +348,7 @@ class Queues(Lateness):
     # Orders
 
     def obey(self, order: dict[str, Any], descriptors: list[int]) -> dict[str, Any]:
+        """Carries out a command of the runner, and returns the answer."""
         if order["do"] == "shape":
             node = self.nodes[order["node"]] = QueuedNamespace(
                 socket.socket(fileno=descriptors.pop(0))
@@ -382,7 +387,7 @@ class Queues(Lateness):
                 direction: {
                     **link.counts,
                     "held": link.held,
-                    "held_bytes": self._held_bytes(link),
+                    "held_bytes": self._count_held_bytes(link),
                     "impairment": as_dict(link),
                     "overflowed": link.overflows(),
                 }
@@ -396,8 +401,8 @@ class Queues(Lateness):
 
 
 def arrival(stamp_ns: int) -> tuple[int, int]:
-    """The monotonic times of a packet's arrival and of now. The kernel stamps packets by the wall
-    clock; a packet without a stamp (0) arrives now.
+    """Returns the monotonic times of a packet's arrival and of now. The kernel stamps packets by
+    the wall clock; a packet without a stamp (0) arrives now.
 
     The process may lose its processor between the readings of the two clocks. Then it reads them
     again. The wall clock is read first, so a pause never shortens a delay.
@@ -413,13 +418,14 @@ def arrival(stamp_ns: int) -> tuple[int, int]:
 
 
 def as_dict(link: Link) -> dict[str, Any]:
+    """Returns the fields of a link's impairment."""
     impairment = link.medium.impairment
     return {name: getattr(impairment, name) for name in impairment.__slots__}
 
 
 def ask_for_short_slices() -> None:
-    """Uses sched_setattr(2). That needs no privileges, and does no harm on kernels that ignore
-    it."""
+    """Asks the scheduler for short time slices, by sched_setattr(2). That needs no privileges, and
+    does no harm on kernels that ignore it."""
     nice = os.getpriority(os.PRIO_PROCESS, 0)
     attributes = struct.pack("=IIQiIQQQ", 48, 0, 0, nice, 0, SLICE_NS, 0, 0)
     libc.syscall(_SYS_SCHED_SETATTR, 0, attributes, 0)

@@ -57,7 +57,7 @@ class Shaper:
         }
         # Most ports have one of a few impairments.
         courses = {id(port.later): port.later for port in wanted}
-        self._later_ms = max(map(_longest_ms, courses.values()), default=0.0)
+        self._later_ms = max(map(_compute_max_delay_ms, courses.values()), default=0.0)
         self._changed: set[tuple[str, str]] = set()
         self._forgiven: dict[str, int] = {}
         self._net, self._seed = net, seed
@@ -95,7 +95,7 @@ class Shaper:
             self._backend.redraw_states(stateful)
 
     def inexact_fields(self) -> set[str]:
-        """The wanted fields whose effect differs from the simulator's."""
+        """Returns the wanted fields whose effect differs from the simulator's."""
         return _inexact_fields(self._backend, [*self._wanted.values()]) if self._backend else set()
 
     @contextmanager
@@ -117,7 +117,8 @@ class Shaper:
                 compare(self._backend, its_ports, held)
 
     def counted(self) -> dict[tuple[str, str], ShapingCounts]:
-        """Packets passed and dropped by (router, `Port.way`); exact once traffic has stopped.
+        """Returns the packets passed and dropped by (router, `Port.way`); exact once traffic has
+        stopped.
 
         Empty if the backend has ended.
         """
@@ -130,18 +131,18 @@ class Shaper:
     def longest_s(self) -> float:
         """The longest time that a packet may spend on all links together, in any weather, if no
         link has a rate."""
-        now = _longest_ms(port.impairment for port in self._wanted.values())
+        now = _compute_max_delay_ms(port.impairment for port in self._wanted.values())
         return max(now, self._later_ms) / 1e3 * MOST_LINKS
 
     def held(self) -> int:
-        """The number of packets that are being delayed."""
+        """Returns the number of packets that are being delayed."""
         if self._backend is None or self._backend.dead():
             return 0
         return sum(self._backend.held(netns) for netns in self._netns.values())
 
     def complaints(self) -> list[str]:
-        """Why the impairments of this network cannot be trusted: the backend was overloaded, or it
-        ended."""
+        """Returns why the impairments of this network cannot be trusted: the backend was
+        overloaded, or it ended."""
         if self._backend is None:
             return []
         if dead := self._backend.dead():
@@ -159,7 +160,8 @@ class Shaper:
             self._forgiven = self._backend.dropped()
 
     def late_ms(self) -> float:
-        """`Backend.late_ms`; 0 without a backend, or after its end."""
+        """Returns the p99 of how late packets were released since the last call; 0 without a
+        backend, or after its end."""
         if self._backend is None or self._backend.dead():
             return 0.0
         return self._backend.late_ms()
@@ -170,7 +172,7 @@ class Shaper:
         return [] if self._backend is None else self._backend.pids
 
     def dead(self) -> str | None:
-        """How the backend ended before the network did; None while it works."""
+        """Returns an error message if the backend has ended early; None while it works."""
         return None if self._backend is None else self._backend.dead()
 
     def close(self) -> None:
@@ -189,13 +191,15 @@ class Shaper:
             self._backend = None
 
     def dropped(self) -> dict[tuple[str, str], int]:
+        """Returns the number of packets lost at each port, by (router, `Port.way`)."""
         return {port: shaped.dropped for port, shaped in self.counted().items()}
 
     def passed(self) -> dict[tuple[str, str], int]:
+        """Returns the number of packets that have passed each port, by (router, `Port.way`)."""
         return {port: shaped.passed for port, shaped in self.counted().items()}
 
     def facts(self) -> dict[str, Any]:
-        """The facts for the manifest."""
+        """Returns the backend's name and its counts of lost packets, for the manifest."""
         return {
             "backend": self.backend,
             **({"whole_paths": True} if isinstance(self._backend, _path_queues.PathQueues) else {}),
@@ -208,7 +212,7 @@ class Shaper:
         }
 
     def by_ratio(self, *, independent: bool = False) -> dict[float, tuple[int, int]]:
-        """Packets (dropped, offered) by loss ratio, over all ports with that ratio.
+        """Returns the packets (dropped, offered) by loss ratio, over all ports with that ratio.
 
         Ports that were changed are left out, because their counts belong to several ratios. So are
         ports that lost packets without counting them. With `independent`, ports are also left out
@@ -218,7 +222,11 @@ class Shaper:
         sums: dict[float, tuple[int, int]] = {}
         for key, shaped in self.counted().items():
             what = self._wanted[key].impairment
-            if key in self._changed or shaped.emptied or (independent and not _independent(what)):
+            if (
+                key in self._changed
+                or shaped.emptied
+                or (independent and not _has_independent_loss(what))
+            ):
                 continue
             ratio = what.loss_ratio
             dropped, offered = sums.get(ratio, (0, 0))
@@ -273,7 +281,8 @@ def apply(
 
 
 def compare(backend: Backend, wanted: Sequence[Port], held: Mapping[str, Impairment]) -> None:
-    """Raises ShapingError for the first device whose settings differ."""
+    """Raises ShapingError for the first device whose impairment in the kernel differs from the
+    wanted one."""
     for port in wanted:
         got = held.get(port.way, Impairment())
         burst = port.impairment.burst_packets is not None
@@ -284,7 +293,7 @@ def compare(backend: Backend, wanted: Sequence[Port], held: Mapping[str, Impairm
             exact = field.name.endswith("_ratio") and not burst
             if field.name in backend.unlisted:
                 continue
-            if not _same(want, have, backend.resolution, 0 if exact else NEARLY):
+            if not _is_close(want, have, backend.resolution, 0 if exact else NEARLY):
                 raise ShapingError(
                     f"{port.words}: wanted {field.name} = {want}, the kernel says {have}; does "
                     f"something else change {backend.name} there?"
@@ -296,17 +305,17 @@ def compare(backend: Backend, wanted: Sequence[Port], held: Mapping[str, Impairm
         )
 
 
-def _longest_ms(impairments: Iterable[Impairment]) -> float:
+def _compute_max_delay_ms(impairments: Iterable[Impairment]) -> float:
     longest = (_effects.delay_ms(each) + (CUT - 1) * each.jitter_ms for each in impairments)
     return max(longest, default=0.0)
 
 
-def _independent(what: Impairment) -> bool:
-    """Whether packets are lost independently, and only losses are counted as such."""
+def _has_independent_loss(what: Impairment) -> bool:
+    """Returns whether packets are lost independently, and only losses are counted as such."""
     return what.burst_packets is None and not _effects.has(what, "copies", "overflows")
 
 
-def _same(
+def _is_close(
     want: float | str | None, have: float | str | None, resolution: float, share: float
 ) -> bool:
     if not isinstance(want, int | float) or not isinstance(have, int | float):

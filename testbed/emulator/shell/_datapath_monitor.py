@@ -71,7 +71,8 @@ class DatapathMonitor:
             self.check(final=False)
 
     def check(self, *, final: bool = True) -> None:
-        """Reports the news. Unless `final`, drops wait until they cease, to make one line."""
+        """Reports new packet drops and ineffective settings of Open vSwitch. Unless `final`, drops
+        wait until they cease, to make one line."""
         with self._lock, suppress(FileNotFoundError):  # the script has removed the daemon's files
             before = self._dropped.total()
             self._check_sockets()
@@ -81,18 +82,19 @@ class DatapathMonitor:
             self._check_database()
 
     def enlarge_buffers(self) -> None:
-        """For new ports, whose first burst may come before the next check."""
+        """Enlarges the buffers of the daemon's sockets at once, because the first burst on a new
+        port may come before the next check."""
         with self._lock:
             self._check_sockets()
 
     def _check_sockets(self) -> None:
         try:
-            for port in _packet_sockets(int((self._folder / "ovs-vswitchd.pid").read_text())):
-                _enlarge(port)
+            for port in _copy_packet_sockets(int((self._folder / "ovs-vswitchd.pid").read_text())):
+                _enlarge_socket(port)
                 if dropped := raw_sockets.overflowed(port):
                     self._dropped[port.getsockname()[0]] += dropped
         except OSError as error:
-            self._say_once(
+            self._warn_once(
                 f"Open vSwitch may drop packets of bursts uncounted ({error.filename}: "
                 f"{error.strerror}); limit the links with TCLink's bw"
             )
@@ -111,7 +113,7 @@ class DatapathMonitor:
             news = log.read()
         self._log_bytes += len(news)
         for port in _SEND_BUFFER_FULL.findall(news.decode(errors="replace")):
-            self._say_once(
+            self._warn_once(
                 f"Open vSwitch dropped packets for {port}, because the queues of its ports share "
                 "one send buffer; lower max_queue_size"
             )
@@ -125,9 +127,9 @@ class DatapathMonitor:
             command = f"ovs-vsctl --timeout=5 --bare --columns={query}".split()
             found = subprocess.run(command, capture_output=True, text=True, check=False).stdout
             for name in sorted(found.split()):
-                self._say_once(message.format(name))
+                self._warn_once(message.format(name))
 
-    def _say_once(self, message: str) -> None:
+    def _warn_once(self, message: str) -> None:
         if message not in self._said:
             self._said.add(message)
             self._say(message)
@@ -150,7 +152,7 @@ def _open_send_socket() -> None:
         lab.ask([rtnetlink.delete(rtnetlink.link(lab, "spare1").index, "spare1")])
 
 
-def _enlarge(port: socket.socket) -> None:
+def _enlarge_socket(port: socket.socket) -> None:
     for privileged, limited in _BUFFER_OPTIONS.items():
         try:
             port.setsockopt(socket.SOL_SOCKET, privileged, _BUFFER_BYTES)
@@ -158,8 +160,8 @@ def _enlarge(port: socket.socket) -> None:
             port.setsockopt(socket.SOL_SOCKET, limited, _BUFFER_BYTES)
 
 
-def _packet_sockets(pid: int) -> Iterator[socket.socket]:
-    """Copies of the packet sockets of a process. Each is closed at once, or it would go on
+def _copy_packet_sockets(pid: int) -> Iterator[socket.socket]:
+    """Yields copies of the packet sockets of a process. Each is closed at once, or it would go on
     receiving after its port is removed."""
     rows = Path(f"/proc/{pid}/net/packet").read_text().splitlines()[1:]
     wanted = {f"socket:[{row.split()[-1]}]" for row in rows}

@@ -33,14 +33,18 @@ _upper_layers: dict[Path, Path] = {}
 
 
 def begin(script: Path) -> None:
-    """From now on, changes to files end with the lab. The lab must not have opened a file yet."""
-    here, places = Path.cwd(), _mount_points()
+    """Makes all later changes to files temporary, so that they end with the lab. The lab must not
+    have opened a file yet."""
+    here, places = Path.cwd(), _read_mount_points()
     mounts = {*places.values()}
-    folders = [*_without_mounts(Path("/"), mounts), *_without_mounts(Path("/dev/shm"), mounts)]
+    folders = [
+        *_find_mount_free_folders(Path("/"), mounts),
+        *_find_mount_free_folders(Path("/dev/shm"), mounts),
+    ]
     for usual in (here, script.parent, os.environ.get("HOME"), tempfile.gettempdir(), "/var/tmp"):
         with suppress(OSError):
-            if usual and _is_behind_others(folder := Path(usual).resolve(), folders):
-                folders += _without_mounts(folder, mounts)
+            if usual and _needs_own_overlay(folder := Path(usual).resolve(), folders):
+                folders += _find_mount_free_folders(folder, mounts)
     # The folders are opened first, because an overlay hides the folders below it.
     lower = {}
     for folder in sorted({*folders}):
@@ -50,18 +54,18 @@ def begin(script: Path) -> None:
         if _has_files(place):
             _make_read_only(mount, place)
     for number, (folder, descriptor) in enumerate(lower.items()):
-        _overlay(folder, descriptor, _LAYERS / str(number))
+        _mount_overlay(folder, descriptor, _LAYERS / str(number))
         os.close(descriptor)
     if any(_TMP in mount.parents for mount in mounts):
-        _rebuild(_TMP, _LAYERS / "tmp")
+        _cover_with_writable_copy(_TMP, _LAYERS / "tmp")
     with suppress(OSError):  # the old working directory stays read-only
         os.chdir(here)
     if not os.access(tempfile.gettempdir(), os.W_OK):
         tempfile.tempdir = os.environ["TMPDIR"] = tempfile.mkdtemp(dir="/run")
 
 
-def changed() -> list[str]:
-    """The files that were written or deleted so far, but for temporary ones."""
+def list_changed_files() -> list[str]:
+    """Returns the files that were written or deleted so far, but for temporary ones."""
     here, temporary = Path.cwd(), Path(tempfile.gettempdir())
     files = sorted(
         folder / Path(parent, name).relative_to(upper)
@@ -77,8 +81,8 @@ def changed() -> list[str]:
     ]
 
 
-def _mount_points() -> dict[bytes, Path]:
-    """The place of each mount, by its number."""
+def _read_mount_points() -> dict[bytes, Path]:
+    """Returns the place of each mount, by its number."""
     mounts = {}
     for line in Path("/proc/self/mountinfo").read_bytes().splitlines():
         number, _, _, _, escaped, *_ = line.split()
@@ -100,13 +104,15 @@ def _make_read_only(number: bytes, place: Path) -> None:
 
 
 def _has_files(path: Path) -> bool:
-    """False for the kernel's interfaces, and for the lab's own /run."""
+    """Returns whether a path holds ordinary files. False for the kernel's interfaces, and for the
+    lab's own /run."""
     of_kernel = path.parts[1:2] in (("proc",), ("sys",), ("dev",))
     return path.is_relative_to("/dev/shm") or not (of_kernel or path == Path("/run"))
 
 
-def _without_mounts(folder: Path, mounts: Collection[Path]) -> Iterator[Path]:
-    """The largest folders in this one that have no mount below them. Only they can be a layer."""
+def _find_mount_free_folders(folder: Path, mounts: Collection[Path]) -> Iterator[Path]:
+    """Yields the largest folders in this one that have no mount below them. Only they can be a
+    layer."""
     with suppress(OSError):
         if not _has_files(folder) or folder.is_symlink() or not folder.is_dir():
             return
@@ -114,12 +120,12 @@ def _without_mounts(folder: Path, mounts: Collection[Path]) -> Iterator[Path]:
             yield folder
             return
         for child in folder.iterdir():
-            yield from _without_mounts(child, mounts)
+            yield from _find_mount_free_folders(child, mounts)
 
 
-def _is_behind_others(folder: Path, layers: Collection[Path]) -> bool:
-    """Whether the folder needs an overlay of its own. A write copies all folders up to the layer's
-    root, and a plain user's lab cannot copy those of other users."""
+def _needs_own_overlay(folder: Path, layers: Collection[Path]) -> bool:
+    """Returns whether the folder needs an overlay of its own. A write copies all folders up to the
+    layer's root, and a plain user's lab cannot copy those of other users."""
     for each in (folder, *folder.parents):
         if each in layers:
             return False
@@ -128,7 +134,7 @@ def _is_behind_others(folder: Path, layers: Collection[Path]) -> bool:
     return True
 
 
-def _rebuild(folder: Path, copy: Path) -> None:
+def _cover_with_writable_copy(folder: Path, copy: Path) -> None:
     """Covers a folder by a writable one with the same entries. Large files stay read-only."""
     recursive = namespaces.MS_BIND | namespaces.MS_REC
     copy.mkdir(parents=True)
@@ -146,7 +152,7 @@ def _rebuild(folder: Path, copy: Path) -> None:
     namespaces.mount(str(copy), str(folder), "", recursive)
 
 
-def _overlay(folder: Path, lower: int, scratch: Path) -> None:
+def _mount_overlay(folder: Path, lower: int, scratch: Path) -> None:
     upper, work = scratch / "upper", scratch / "work"
     upper.mkdir(parents=True)
     work.mkdir()

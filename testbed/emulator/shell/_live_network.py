@@ -46,18 +46,20 @@ _Traces = dict[tuple[str, str], Trace | None]
 
 
 def read(net: network.Network) -> Wiring:
-    """Raises UsageError for a netem queue that an experiment cannot have."""
+    """Returns the wiring of a running network. Raises UsageError for a netem queue that an
+    experiment cannot have."""
     with impaired_links.changing:
-        return _Reader(net).wiring()
+        return _Reader(net).read_wiring()
 
 
 def read_for_gossip(net: network.Network, has_cycles: bool) -> Wiring:
-    """The same, but `left_out` has only what may drop or divert the packets of agents."""
+    """Returns the wiring of a running network, with only those omissions in `left_out` that may
+    drop or divert the packets of agents."""
     reader = _Reader(net, _MOST_TRACED if has_cycles else _MOST_SAMPLED)
     with impaired_links.changing:
-        wiring = reader.wiring()
+        wiring = reader.read_wiring()
     untraced = [_UNTRACED] if has_cycles else []
-    remarks = reader.remarks([_FIREWALL, _MULTIPATH, _SOME_PACKETS, *untraced])
+    remarks = reader.format_remarks([_FIREWALL, _MULTIPATH, _SOME_PACKETS, *untraced])
     return replace(wiring, left_out=remarks)
 
 
@@ -85,7 +87,7 @@ class _Reader:
         self._nodes = sorted(others, key=lambda node: natural(node.name))
         self._nodes += scripts.by_priority(node for node in nodes if isinstance(node, Switch))
 
-    def wiring(self) -> Wiring:
+    def read_wiring(self) -> Wiring:
         kinds: dict[str, Kind] = {}
         for node in self._nodes:
             if node.name in kinds:
@@ -96,11 +98,11 @@ class _Reader:
         links = [ends for ends in links if self._ends.keys() >= {*ends}]
         idle = forwarding_hosts(kinds, ((a.node.name, b.node.name) for a, b in links))
         kinds |= dict.fromkeys(idle - {router.name for router in self._net.routers}, "host")
-        kinds |= dict.fromkeys(self._stub_routers(kinds, links), "router")
+        kinds |= dict.fromkeys(self._find_stub_routers(kinds, links), "router")
         addressed = [n for n in self._nodes if kinds[n.name] != "switch" and self._addresses[n]]
         hosts = [node for node in addressed if kinds[node.name] == "host"]
         # If all nodes forward, all are members of the group.
-        traces = self._traces(hosts if hosts[1:] else addressed, links)
+        traces = self._trace_paths(hosts if hosts[1:] else addressed, links)
         if hosts[1:]:
             routers = {name for trace in traces.values() if trace for name in trace.routers}
             kinds |= dict.fromkeys(routers, "router")  # also those with a single link
@@ -113,7 +115,7 @@ class _Reader:
             kinds,
             [Wire(self._ends[a], self._ends[b], not self._down & {a, b}) for a, b in links],
             {pair: trace.routers if trace else None for pair, trace in traces.items()},
-            self.remarks(self._left),
+            self.format_remarks(self._left),
             {
                 pair: tuple(place[intf] for intf in trace.interfaces)
                 for pair, trace in traces.items()
@@ -121,11 +123,12 @@ class _Reader:
             },
         )
 
-    def remarks(self, kinds: Iterable[str]) -> list[str]:
+    def format_remarks(self, kinds: Iterable[str]) -> list[str]:
         return [words.format(listed(self._left[words])) for words in kinds if self._left[words]]
 
-    def _stub_routers(self, kinds: dict[str, Kind], links: list[tuple[Any, Any]]) -> list[str]:
-        """The nodes that forward and are linked to a router, unless the hosts forward as well."""
+    def _find_stub_routers(self, kinds: dict[str, Kind], links: list[tuple[Any, Any]]) -> list[str]:
+        """Returns the nodes that forward and are linked to a router, unless the hosts forward as
+        well."""
         if sum(kinds[n.name] == "host" and n not in self._forwarding for n in self._nodes) < 2:
             return []
         return [
@@ -136,7 +139,7 @@ class _Reader:
         ]
 
     def _read_node(self, node: Any) -> Kind:
-        with _inside(node) as netns, NetlinkSocket(node.name) as channel:
+        with _enter_netns(node) as netns, NetlinkSocket(node.name) as channel:
             addresses = rtnetlink.addresses(channel)
             addresses.pop(rtnetlink.LOOPBACK, None)
             self._addresses[node] = [each for own in addresses.values() for each in own]
@@ -172,10 +175,12 @@ class _Reader:
                 self._left[remark].append(node.name)
             if _routing.has_rules_by_mark(channel):
                 self._left["routing rules by mark ({}: no packet has a mark)"].append(node.name)
-            if _is_on("ip_forward"):
+            if _is_sysctl_on("ip_forward"):
                 self._forwarding.add(node)
-                everywhere = _is_on("conf/all/proxy_arp")
-                self._proxies |= {i for i in linked if everywhere or _is_on(f"conf/{i}/proxy_arp")}
+                everywhere = _is_sysctl_on("conf/all/proxy_arp")
+                self._proxies |= {
+                    i for i in linked if everywhere or _is_sysctl_on(f"conf/{i}/proxy_arp")
+                }
         forwards = node in self._forwarding and len(linked) > 1
         return "router" if forwards or node in self._net.routers else "host"
 
@@ -189,13 +194,14 @@ class _Reader:
         complete = sum(map(bool, traces.values())) == len(members) * (len(members) - 1)
         for intf, end in self._ends.items():
             passing = flows[intf] if complete else permutations(members.values(), 2)
-            with _inside(intf.node) as netns:
-                self._ends[intf] = end._replace(out=self._impairment(intf, netns, passing))
+            with _enter_netns(intf.node) as netns:
+                self._ends[intf] = end._replace(out=self._read_impairment(intf, netns, passing))
 
-    def _impairment(
+    def _read_impairment(
         self, intf: Any, netns: int, flows: Iterable[tuple[bytes, bytes]]
     ) -> Impairment:
-        """All that the interface's queues and its cable do to the packets that it sends."""
+        """Returns the combined impairment that an interface's queues and its cable apply to the
+        packets that it sends."""
         cable, side = impaired_links.cable_at(netns, intf.name)
         parts = [cable.impairment(side) if cable else PERFECT, getattr(intf, "unapplied", PERFECT)]
         device = tc_emulation.Device(netns, intf.name)
@@ -222,8 +228,9 @@ class _Reader:
             self._left["the earlier loss or delay of links ({})"].append(intf.name)
         return in_series(parts)
 
-    def _traces(self, hosts: list[Any], links: list[tuple[Any, Any]]) -> _Traces:
-        """The way from each host to the first address of each other host."""
+    def _trace_paths(self, hosts: list[Any], links: list[tuple[Any, Any]]) -> _Traces:
+        """Returns the path from each host to the first address of each other host; of a sample, if
+        there are many hosts."""
         live = [ends for ends in links if not self._down & {*ends}]
         switches = [node.name for node in self._nodes if isinstance(node, Switch)]
         loops = {*blocked(switches, [(one.node.name, other.node.name) for one, other in live])}
@@ -243,21 +250,22 @@ class _Reader:
         return traces
 
 
-def _is_on(setting: str) -> bool:
-    """A setting of IPv4 in the namespace of this thread."""
+def _is_sysctl_on(setting: str) -> bool:
+    """Returns whether an IPv4 sysctl is on in the namespace of this thread."""
     path = Path("/proc/sys/net/ipv4", setting)
     return path.exists() and path.read_text().strip() != "0"
 
 
 @contextmanager
-def _inside(node: Any) -> Iterator[int]:
+def _enter_netns(node: Any) -> Iterator[int]:
     netns = netns_of(node)
     with os.fdopen(netns), namespaces.in_netns(netns):
         yield netns
 
 
 def has_rules(netns: int) -> bool:
-    """Whether nftables or the older iptables have a table in the namespace of this thread."""
+    """Returns whether nftables or the older iptables have a table in the namespace of this
+    thread."""
     legacy = Path("/proc/thread-self/net/ip_tables_names")
     if os.access(legacy, os.R_OK) and legacy.read_text():
         return True

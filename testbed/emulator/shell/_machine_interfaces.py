@@ -20,7 +20,7 @@ def install(left_out: Callable[[str], None]) -> None:
     make: Callable[..., None] = Intf.__init__
     attach = Bridge.attach
 
-    def provide(name: str, node: Any) -> None:
+    def ensure_interface(name: str, node: Any) -> None:
         check_name(name, node)
         with channel_of(node) as own, NetlinkSocket("lab") as lab:
             for channel in (own, lab):
@@ -31,15 +31,17 @@ def install(left_out: Callable[[str], None]) -> None:
                 lab.ask([rtnetlink.veth(name, 0, None, "unplugged%d", 0, None, here.fileno())])
         left_out(f"{name} of {node} (a lab has none of the machine's interfaces)")
 
-    def init(intf: Intf, name: str, node: Any = None, *args: Any, **params: Any) -> None:
+    def init_with_stand_in(
+        intf: Intf, name: str, node: Any = None, *args: Any, **params: Any
+    ) -> None:
         if node and not params.keys() & {"link", "moveIntfFn"} and params.get("up", True):
-            provide(name, node)
+            ensure_interface(name, node)
         make(intf, name, node, *args, **params)
 
-    def attach_any(self: Bridge, intf: Any) -> None:
+    def attach_with_stand_in(self: Bridge, intf: Any) -> None:
         if isinstance(intf, str):
-            provide(intf, self)
+            ensure_interface(intf, self)
         attach(self, intf)
 
-    Intf.__init__ = init  # type: ignore[method-assign, assignment]
-    Bridge.attach = attach_any  # type: ignore[method-assign]
+    Intf.__init__ = init_with_stand_in  # type: ignore[method-assign, assignment]
+    Bridge.attach = attach_with_stand_in  # type: ignore[method-assign]

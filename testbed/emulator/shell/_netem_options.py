@@ -23,7 +23,8 @@ _SIZE = re.compile(rf"{_NUMBER}([kmg]?)b?")
 
 
 def parse(words: Sequence[str], before: Impairment = PERFECT) -> Impairment:
-    """Raises GraphError for words that no impairment can stand for.
+    """Returns the impairment that the words after `netem` describe. Raises GraphError for words
+    that no impairment can stand for.
 
     As in the kernel, a change keeps the rate and the corruption from `before`.
     """
@@ -37,11 +38,11 @@ def parse(words: Sequence[str], before: Impairment = PERFECT) -> Impairment:
         else:
             options[-1].append(word)
     for option in options:
-        fields |= _fields(option)
+        fields |= _parse_option(option)
     return Impairment(**fields)
 
 
-def _fields(option: list[str]) -> dict[str, Any]:
+def _parse_option(option: list[str]) -> dict[str, Any]:
     match option:
         case ["limit", text] if size := _SIZE.fullmatch(text):
             return {"queue_packets": int(float(size[1]) * 1024 ** " kmg".index(size[2] or " "))}
@@ -56,20 +57,20 @@ def _fields(option: list[str]) -> dict[str, Any]:
             bits = float(rate[1]) * scale * (8 if rate[4] == "bps" else 1)
             return {"rate_mbit": bits / 1e6 or None}
         case ["loss", "gemodel", *shares] if 1 <= len(shares) <= 4:
-            return _bursts(*map(_ratio, shares))
+            return _convert_gemodel(*map(_parse_percent, shares))
         case ["loss", "random", *shares] | ["drop", *shares]:
-            return _fields(["loss", *shares])
+            return _parse_option(["loss", *shares])
         case ["loss" | "reorder" | "corrupt" | "duplicate" as name, share, *more] if (
             share != "state"
         ):
-            if any(map(_ratio, more)):
+            if any(map(_parse_percent, more)):
                 remedy = "; `loss gemodel` makes bursts" if name == "loss" else ""
                 raise GraphError(f"`{' '.join(option)}`: leave the correlation out{remedy}")
-            return {f"{name}_ratio": _ratio(share)}
+            return {f"{name}_ratio": _parse_percent(share)}
     raise GraphError(f"`{' '.join(option)}`: not supported; correct it, or leave it out")
 
 
-def _bursts(
+def _convert_gemodel(
     worsens: float, ends: float | None = None, bad: float = 1.0, good: float = 0.0
 ) -> dict[str, Any]:
     ends = 1 - worsens if ends is None else ends
@@ -80,5 +81,5 @@ def _bursts(
     return {"loss_ratio": mean, **spells}
 
 
-def _ratio(percent: str) -> float:
+def _parse_percent(percent: str) -> float:
     return of_tclink({"loss": percent}).loss_ratio

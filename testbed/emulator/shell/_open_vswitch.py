@@ -60,7 +60,7 @@ _monitor = DatapathMonitor(FOLDER, warn)
 def classes(script: Path, arguments: Sequence[str]) -> dict[str, Any]:
     """Starts Open vSwitch if the script needs it, and returns the classes that replace Mininet's.
     If it is needed and not started, a warning says what will not work."""
-    choice, uses = os.environ.get(CHOICE, ""), ", ".join(_openflow_use.find(script, arguments))
+    choice, uses = os.environ.get(CHOICE, ""), ", ".join(_openflow_use.find_uses(script, arguments))
     installed = all(map(shutil.which, ("ovs-vswitchd", "ovsdb-server", "ovs-vsctl")))
     if choice not in ("", "0", "1") or (choice == "1" and not installed):
         raise UsageError(f"{CHOICE}={choice}: {_INSTALL if choice == '1' else 'give 0 or 1'}")
@@ -106,7 +106,7 @@ def _start_daemons() -> None:
         scripts.add_command(name, text.format(real=real, datapath="netdev" if taps else "dummy"))
 
 
-def _finish_checksums(link: Any) -> None:
+def _disable_checksum_offload(link: Any) -> None:
     """Does `ethtool -K DEVICE tx off` at both ends. The userspace datapath would pass unfinished
     checksums on, so that ping works, but UDP and TCP do not."""
     off = ctypes.create_string_buffer(struct.pack("II", _ETHTOOL_STXCSUM, 0))
@@ -125,9 +125,11 @@ class OVSSwitch(mininet.node.OVSSwitch):  # type: ignore[misc]
 
     def start(self, controllers: Any) -> None:
         for intf in self.intfList():
-            _finish_checksums(intf.link)
+            _disable_checksum_offload(intf.link)
         real = [
-            each for each in controllers if not isinstance(each, Controller) or each.serves(self)
+            each
+            for each in controllers
+            if not isinstance(each, Controller) or each.admit_switch(self)
         ]
         if controllers and not real:
             self.failMode = "standalone"
@@ -153,7 +155,8 @@ class Controller(mininet.node.Controller):  # type: ignore[misc]
     _served: frozenset[str] = frozenset()
 
     def checkListening(self) -> None:
-        """Nothing else listens in a new lab. Debian has no `controller`, the default command."""
+        """Chooses the controller's program, in place of Mininet's check that its port is free.
+        Nothing else listens in a new lab. Debian has no `controller`, the default command."""
         if self.command == "controller" and type(self).start is Controller.start:
             self.command = shutil.which(self.command) or shutil.which("ovs-testcontroller") or ""
             if not self.command:
@@ -161,8 +164,9 @@ class Controller(mininet.node.Controller):  # type: ignore[misc]
         if self.command.endswith("ovs-testcontroller"):  # 3.1 dies of a packet with OpenFlow 1.5
             self.cargs = f"-O OpenFlow10,OpenFlow11,OpenFlow12,OpenFlow13,OpenFlow14 {self.cargs}"
 
-    def serves(self, switch: OVSSwitch) -> bool:
-        """Whether the controller takes this switch, too."""
+    def admit_switch(self, switch: OVSSwitch) -> bool:
+        """Registers a switch if the controller can take it, and returns whether it will be
+        served."""
         served = self._served | {switch.name}
         if self.command.endswith("ovs-testcontroller") and len(served) > TEST_CONTROLLER_SWITCHES:
             warn(f"{switch} learns by itself: {self} takes only {len(self._served)} switches")
@@ -170,16 +174,17 @@ class Controller(mininet.node.Controller):  # type: ignore[misc]
         self._served = served
         return bool(self.command)
 
-    def listens(self, port: int) -> bool:
+    def is_listening(self, port: int) -> bool:
         return port in open_ports.opened(self.pid, "tcp")
 
     def start(self) -> None:
-        """Also waits until the controller listens: a switch tries only once a second."""
+        """Starts the controller, and waits until it listens, because a switch tries only once a
+        second."""
         if not self.command:
             return
         super().start()
         deadline = time.monotonic() + PATIENCE_S
-        while not self.listens(self.port):
+        while not self.is_listening(self.port):
             if time.monotonic() > deadline:
                 warn(f"{self} has not opened port {self.port}; see /tmp/{self}.log")
                 return
@@ -198,10 +203,10 @@ class RemoteController(mininet.node.RemoteController, Controller):  # type: igno
     """A controller that the script or the user starts in the lab."""
 
     def checkListening(self) -> None:
-        self.port = self.port or next(filter(self.listens, (6653, 6633)), 6653)
+        self.port = self.port or next(filter(self.is_listening, (6653, 6633)), 6653)
 
     def start(self) -> None:
-        if not self.listens(self.port) or not self.ip.startswith(("127.", "0.")):
+        if not self.is_listening(self.port) or not self.ip.startswith(("127.", "0.")):
             warn(
                 f"{self}: a controller outside the lab cannot be reached at {self.ip}:{self.port}; "
                 f"start yours on 127.0.0.1 in the script or at the prompt ({self} COMMAND &), "
@@ -235,10 +240,11 @@ class Mininet(scripts.Mininet):
 
     def addLink(self, *args: Any, **params: Any) -> Any:
         link = super().addLink(*args, **params)
-        _finish_checksums(link)  # it may become a port of a running switch
+        _disable_checksum_offload(link)  # it may become a port of a running switch
         return link
 
     def waitConnected(self, timeout: float | None = None, delay: float = 0.5) -> bool:
-        """Does not wait for ever for a controller that the user can start only at the prompt."""
+        """Waits until all switches are connected. With a remote controller there is a default
+        timeout, because the user may start it only at the prompt."""
         remote = any(isinstance(each, RemoteController) for each in self.controllers)
         return bool(super().waitConnected(timeout or (PATIENCE_S if remote else None), delay))

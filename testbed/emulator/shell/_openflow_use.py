@@ -21,13 +21,14 @@ _MOST_BYTES = 1 << 20
 """A longer file is data, not a script."""
 
 
-def find(script: Path, arguments: Sequence[str] = ()) -> list[str]:
-    """The uses in a script, its arguments, and the modules and files beside it that it names."""
+def find_uses(script: Path, arguments: Sequence[str] = ()) -> list[str]:
+    """Returns the uses of Open vSwitch in a script, its arguments, and the modules and files beside
+    it that it names."""
     asked = re.findall("--controller[ =](?:remote|ryu|nox)", " ".join(arguments))
-    return sorted({*asked, *_uses(script, script.parent, set())})
+    return sorted({*asked, *_scan_file(script, script.parent, set())})
 
 
-def _uses(path: Path, folder: Path, seen: set[Path]) -> Iterator[str]:
+def _scan_file(path: Path, folder: Path, seen: set[Path]) -> Iterator[str]:
     if path in seen or not os.path.isfile(path) or not 0 < path.stat().st_size < _MOST_BYTES:
         return
     is_python = path.suffix == ".py" or not seen
@@ -35,13 +36,14 @@ def _uses(path: Path, folder: Path, seen: set[Path]) -> Iterator[str]:
     # Running the script reports these errors.
     with suppress(OSError, SyntaxError, ValueError, RecursionError, MemoryError):
         if is_python:
-            yield from _in_python(ast.parse(path.read_bytes()), folder, seen)
+            yield from _scan_python(ast.parse(path.read_bytes()), folder, seen)
         else:
             yield from _COMMAND.findall(path.read_text(encoding="utf-8"))
 
 
-def _in_python(tree: ast.AST, folder: Path, seen: set[Path]) -> Iterator[str]:
-    """Unused imports and docstrings do not count: many scripts copy them from others."""
+def _scan_python(tree: ast.AST, folder: Path, seen: set[Path]) -> Iterator[str]:
+    """Yields the uses of Open vSwitch in a syntax tree, and in the files that it names. Unused
+    imports and docstrings do not count: many scripts copy them from others."""
     statements = {node.value for node in ast.walk(tree) if isinstance(node, ast.Expr)}
     for node in ast.walk(tree):
         match node:
@@ -57,9 +59,9 @@ def _in_python(tree: ast.AST, folder: Path, seen: set[Path]) -> Iterator[str]:
             case ast.Constant(value=str(text)) if node not in statements:
                 yield from _COMMAND.findall(text)
                 for word in text.split():
-                    yield from _uses(folder / word.lstrip("/"), folder, seen)
+                    yield from _scan_file(folder / word.lstrip("/"), folder, seen)
             case ast.alias(name=module) | ast.ImportFrom(module=str(module)):
-                yield from _uses(folder / f"{module.replace('.', '/')}.py", folder, seen)
+                yield from _scan_file(folder / f"{module.replace('.', '/')}.py", folder, seen)
 
 
 def _is_controller(node: ast.expr) -> bool:

@@ -53,16 +53,19 @@ class PathTracer(ExitStack):
         self._channel = cache(lambda node: self.enter_context(channel_of(node)))
         self._addresses = cache(lambda node: rtnetlink.addresses(self._channel(node)))
         self._devices = cache(self._read_devices)
-        self._answers = cache(self._arp_answers)
-        self._neighbours = cache(self._flood)
+        self._answers = cache(self._list_arp_answers)
+        self._neighbours = cache(self._find_neighbours)
 
     def trace(self, sender: Any, receiver: Any, destination: bytes) -> Trace | None:
-        """None if the datagram is dropped, goes round in a loop, or enters a tunnel."""
+        """Returns the path of a datagram from sender to receiver; None if it is dropped, goes round
+        in a loop, or enters a tunnel."""
         node, incoming, source = sender, 0, b""
         visited: list[tuple[str, int]] = []
         interfaces: tuple[Any, ...] = ()
         while node is not receiver:
-            hop = _routing.look_up(self._channel(node), destination, PORT, source, incoming)
+            hop = _routing.look_up_next_hop(
+                self._channel(node), destination, PORT, source, incoming
+            )
             if hop is None or (node.name, incoming) in visited:
                 return None
             visited.append((node.name, incoming))
@@ -76,7 +79,8 @@ class PathTracer(ExitStack):
         return Trace(source, tuple(name for name, _ in visited[1:]), interfaces)
 
     def _read_devices(self, node: Any) -> Mapping[Any, list[int]]:
-        """For each interface of a node: its bridge or else its own device, then the VLANs on it."""
+        """Returns the device indices of each interface of a node: its bridge or else its own
+        device, then the VLANs on it."""
         if isinstance(node, Switch):
             return {intf: [0] for intf in self._interfaces[node]}
         infos = {info.name: info for info in rtnetlink.links(self._channel(node))}
@@ -87,9 +91,10 @@ class PathTracer(ExitStack):
             for device in [infos[intf.name].master or infos[intf.name].index]
         }
 
-    def _arp_answers(self, intf: Any) -> list[tuple[bytes, int, bool]]:
-        """The addresses for which an interface answers, each with the device that then gets the
-        packets, and whether the address is that device's own. Linux answers for the whole node."""
+    def _list_arp_answers(self, intf: Any) -> list[tuple[bytes, int, bool]]:
+        """Returns the addresses for which an interface answers, each with the device that then gets
+        the packets, and whether the address is that device's own. Linux answers for the whole
+        node."""
         if isinstance(intf.node, Switch):
             return []
         devices = self._devices(intf.node)[intf]
@@ -99,8 +104,8 @@ class PathTracer(ExitStack):
             for address in addresses
         ] + ([(_ANY_ADDRESS, devices[0], False)] if intf in self._proxies else [])
 
-    def _flood(self, sender: Any, device: int) -> Mapping[bytes, _Neighbour]:
-        """The neighbours that an ARP request from a device reaches, by their addresses."""
+    def _find_neighbours(self, sender: Any, device: int) -> Mapping[bytes, _Neighbour]:
+        """Returns the neighbours that an ARP request from a device reaches, by their addresses."""
         owners: dict[bytes, _Neighbour] = {}
         others: dict[bytes, _Neighbour] = {}
         ways: list[tuple[Any, ...]]

@@ -19,8 +19,8 @@ _MOST_BYTES = 1 << 16
 """The output of `yes` never ends."""
 
 
-def for_script(path: Path) -> bytes:
-    """Leaves the standard input alone unless the script asks for something."""
+def read_for_script(path: Path) -> bytes:
+    """Returns the piped input if the script's source asks for input; otherwise leaves it unread."""
     with suppress(OSError):
         if _ASKS.search(path.read_bytes()):
             return read()
@@ -29,7 +29,8 @@ def for_script(path: Path) -> bytes:
 
 @cache
 def read() -> bytes:
-    """Empty for a terminal, because the script's questions are not shown."""
+    """Reads the standard input once, up to a limit. Empty for a terminal, because the script's
+    questions are not shown."""
     answers = b""
     with suppress(OSError):
         while not os.isatty(0) and len(answers) < _MOST_BYTES:

@@ -49,7 +49,8 @@ class ScriptClock:
         self._stopped.set()
 
     def _sleep(self, seconds: float) -> None:
-        """Counts the seconds that the script asks for, however late it wakes up."""
+        """Replaces `time.sleep`, and counts the seconds that the script asks for, however late it
+        wakes up."""
         caller = sys._getframe(1).f_globals.get("__name__", "")
         is_polling = caller.startswith(("testbed.", "subprocess"))
         if is_polling or self._stopped.is_set() or threading.get_native_id() != self._pid:
@@ -102,7 +103,7 @@ def wait_for_commands() -> bool:
 
 
 def _has_busy_process(programs: Collection[str] = ()) -> bool:
-    """Whether another process of the lab runs; with `programs`, only these count."""
+    """Returns whether another process of the lab runs; with `programs`, only these count."""
     others = (each for each in Path("/proc").glob("[0-9]*") if each.name != str(os.getpid()))
     return any(_is_busy(process, programs) for process in others)
 

@@ -22,19 +22,21 @@ def main(address: str, real: str, words: list[str]) -> int:
             flags.append(flag)
     if batch is None:
         if words and any(each.startswith(words[0]) for each in ("qdisc", "class", "filter")):
-            return _ask(address, netns, flags, words)
+            return _send_command(address, netns, flags, words)
         os.execv(real, ["tc", *given])
     status = 0
     with open(0 if batch == "-" else batch) as lines:
         for line in lines:
-            if (words := line.partition("#")[0].split()) and _ask(address, netns, flags, words):
+            if (words := line.partition("#")[0].split()) and _send_command(
+                address, netns, flags, words
+            ):
                 status = 1
                 if "-force" not in flags:
                     break
     return status
 
 
-def _ask(address: str, netns: str, flags: list[str], words: list[str]) -> int:
+def _send_command(address: str, netns: str, flags: list[str], words: list[str]) -> int:
     with socket.socket(socket.AF_UNIX) as server, open(netns) as namespace:
         server.connect(address)
         question = json.dumps([os.getcwd(), flags, words]).encode()

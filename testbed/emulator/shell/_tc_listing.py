@@ -45,16 +45,18 @@ class Interface(NamedTuple):
     counts: QueueCounts
 
 
-def with_netems(listing: str, interface: Interface) -> str:
+def insert_netems(listing: str, interface: Interface) -> str:
+    """Returns the output of `tc qdisc show` with an interface's emulated netem queues and their
+    counts."""
     is_json = listing.startswith("[")
     blocks = re.findall(r"^qdisc .*\n(?:[ \t].*\n)*", listing, re.MULTILINE)
-    entries: list[Entry] = json.loads(listing) if is_json else [*map(_parse, blocks)]
+    entries: list[Entry] = json.loads(listing) if is_json else [*map(_parse_entry, blocks)]
     if not entries:
         return listing
     for netem in interface.netems:
-        _insert(entries, interface.name, netem)
+        _insert_netem(entries, interface.name, netem)
     counted = interface.above | {netem.handle for netem in interface.netems}
-    for entry in _of_device(entries, interface.name):
+    for entry in _select_device_entries(entries, interface.name):
         if entry["handle"] in counted and "drops" in entry:
             _add_counts(entry, interface.counts)
     if not is_json:
@@ -64,7 +66,7 @@ def with_netems(listing: str, interface: Interface) -> str:
     return json.dumps(entries, separators=(",", ":")) + "\n"
 
 
-def _parse(block: str) -> Entry:
+def _parse_entry(block: str) -> Entry:
     head, counts = _HEAD.match(block), _COUNTS.search(block)
     entry: Entry = {"text": block, "handle": "", **(head.groupdict() if head else {"parent": ""})}
     if counts:
@@ -73,15 +75,16 @@ def _parse(block: str) -> Entry:
     return entry
 
 
-def _of_device(entries: list[Entry], name: str) -> list[Entry]:
-    """The listing of a single device does not name it."""
+def _select_device_entries(entries: list[Entry], name: str) -> list[Entry]:
+    """Returns the entries of one device. The listing of a single device does not name it."""
     return [entry for entry in entries if entry.get("dev") in (None, name)]
 
 
-def _insert(entries: list[Entry], device: str, netem: Netem) -> None:
-    """Makes netem of the queue in its place. The kernel does not list the default queue of a class,
-    whose packets then are those of its parent."""
-    own = _of_device(entries, device)
+def _insert_netem(entries: list[Entry], device: str, netem: Netem) -> None:
+    """Turns the listed queue at a netem's position into that netem, or adds an entry for it. The
+    kernel does not list the default queue of a class, whose packets then are those of its
+    parent."""
+    own = _select_device_entries(entries, device)
     entry = next((each for each in own if each.get("parent") == netem.parent), None)
     if entry is None:
         upper = f"{(netem.parent or '').partition(':')[0]}:"
@@ -91,7 +94,7 @@ def _insert(entries: list[Entry], device: str, netem: Netem) -> None:
         entry = {key: parent[key] for key in parent if key not in ("root", "refcnt")}
         entry["parent"] = netem.parent
         entries.insert(entries.index(parent) + 1, entry)
-    words, options = _options(netem)
+    words, options = _format_options(netem)
     entry |= {"kind": "netem", "handle": netem.handle, "options": options}
     if "overlimits" in entry:
         entry["overlimits"] = 0
@@ -116,13 +119,15 @@ def _add_counts(entry: Entry, counts: QueueCounts) -> None:
         entry["text"] = _COUNTS.sub(lines.format_map(entry), entry["text"])
 
 
-def _options(netem: Netem) -> tuple[str, dict[str, Any]]:
-    """The options as text, and for JSON."""
+def _format_options(netem: Netem) -> tuple[str, dict[str, Any]]:
+    """Returns the options of a netem queue as `tc` prints them: as text, and for JSON."""
     what = netem.impairment
     text = f"limit {netem.limit}"
     options: dict[str, Any] = {"limit": netem.limit}
     if what.delay_ms:
-        text += " delay " + "  ".join(_time(ms) for ms in (what.delay_ms, what.jitter_ms) if ms)
+        text += " delay " + "  ".join(
+            _format_time(ms) for ms in (what.delay_ms, what.jitter_ms) if ms
+        )
         seconds = {"delay": what.delay_ms / 1e3, "jitter": what.jitter_ms / 1e3}
         options["delay"] = {**seconds, "correlation": 0}
     ratios = {name: getattr(what, f"{name}_ratio") for name in ("loss", "duplicate", "reorder")}
@@ -137,21 +142,21 @@ def _options(netem: Netem) -> tuple[str, dict[str, Any]]:
             options["loss-random" if name == "loss" else name] = {name: ratio, "correlation": 0}
     if what.rate_mbit:
         bytes_per_s = round(what.rate_mbit * 1e6) // 8
-        text += f" rate {_rate(8 * bytes_per_s)}"
+        text += f" rate {_format_rate(8 * bytes_per_s)}"
         overheads = dict.fromkeys(("packetoverhead", "cellsize", "celloverhead"), 0)
         options["rate"] = {"rate": bytes_per_s, **overheads}
     gap = int(what.reorder_ratio > 0)
     return text + (" gap 1" if gap else ""), options | {"ecn": False, "gap": gap}
 
 
-def _time(ms: float) -> str:
+def _format_time(ms: float) -> str:
     if ms < 1:
         return f"{ms * 1e3:.0f}us"
     return f"{ms:.3g}ms" if ms < 1e3 else f"{ms / 1e3:.3g}s"
 
 
-def _rate(bits: int) -> str:
-    """_rate(1_500_000) = "1500Kbit" """
+def _format_rate(bits: int) -> str:
+    """Formats a rate as `tc` does: 1,500,000 becomes "1500Kbit"."""
     for prefix in ("", "K", "M", "G"):
         if bits < 1000 or (bits % 1000 and bits < 1_000_000):
             return f"{bits}{prefix}bit"

@@ -27,7 +27,8 @@ class Chosen(NamedTuple):
 
 
 def makers(found: Mapping[str, Any]) -> dict[str, Callable[..., Any]]:
-    """What makes each Topo of a file, by name. `found` has the names that the file defines."""
+    """Returns the class or function that makes each Topo of a file, by name. `found` has the names
+    that the file defines."""
     if isinstance(table := found.get("topos") or found.get("TOPOS"), Mapping):  # mn takes both
         return dict(table)
     own = [
@@ -41,8 +42,8 @@ def makers(found: Mapping[str, Any]) -> dict[str, Callable[..., Any]]:
     return {each.__name__: each for each in own if each not in bases}
 
 
-def signature(make: Any) -> inspect.Signature:
-    """The parameters of a Topo. Old ones have them in `__init__`, new ones in `build`."""
+def get_signature(make: Any) -> inspect.Signature:
+    """Returns the parameters of a Topo. Old ones have them in `__init__`, new ones in `build`."""
     call = partial(make.__init__, None) if inspect.isclass(make) else make
     of_call = inspect.signature(call)
     named = any(each.kind is each.POSITIONAL_OR_KEYWORD for each in of_call.parameters.values())
@@ -58,25 +59,27 @@ def replace_values(
     It changes Mininet's `Topo` for the rest of the process."""
     seen = set()
 
-    def new(cls: Any, /, *_args: Any, **_params: Any) -> Any:
+    def create_topo(cls: Any, /, *_args: Any, **_params: Any) -> Any:
         if cls not in seen:
             seen.add(cls)
             for make in makers(found).values():
-                if own := _passed_on(make, cls, values):
-                    _override(cls, own, replaced)
+                if own := _map_to_class_parameters(make, cls, values):
+                    _override_arguments(cls, own, replaced)
         return object.__new__(cls)
 
-    Topo.__new__ = new
+    Topo.__new__ = create_topo
 
 
-def _passed_on(make: Callable[..., Any], cls: type, values: Mapping[str, Any]) -> dict[str, Any]:
-    """The values by their names in the class: `lambda n=4: Star(n)` may pass `n` as `size`. Empty
-    unless `make` passes all of them to that class unchanged."""
+def _map_to_class_parameters(
+    make: Callable[..., Any], cls: type, values: Mapping[str, Any]
+) -> dict[str, Any]:
+    """Returns the values by their names in the class: `lambda n=4: Star(n)` may pass `n` as `size`.
+    Empty unless `make` passes all of them to that class unchanged."""
     marks, given = {name: object() for name in values}, dict[str, Any]()
 
     def record(made: type, /, *args: Any, **params: Any) -> None:
         if made is cls:
-            given.update(zip(_positional(cls), args, strict=False), **params)
+            given.update(zip(_list_positional_parameters(cls), args, strict=False), **params)
         raise TypeError("no Topo can be built from marks")
 
     new, Topo.__new__ = Topo.__new__, record
@@ -87,11 +90,11 @@ def _passed_on(make: Callable[..., Any], cls: type, values: Mapping[str, Any]) -
     return {own: values[names[own]] for own in names} if {*names.values()} == {*values} else {}
 
 
-def _override(cls: Any, values: Mapping[str, Any], replaced: Callable[[], None]) -> None:
-    init, names = cls.__init__, _positional(cls)
+def _override_arguments(cls: Any, values: Mapping[str, Any], replaced: Callable[[], None]) -> None:
+    init, names = cls.__init__, _list_positional_parameters(cls)
 
     @wraps(init)
-    def with_values(topo: Any, /, *args: Any, **params: Any) -> None:
+    def init_with_values(topo: Any, /, *args: Any, **params: Any) -> None:
         if type(topo) is cls:
             rest = dict(values)
             args = (*map(rest.pop, names, args), *args[len(names) :])
@@ -99,11 +102,11 @@ def _override(cls: Any, values: Mapping[str, Any], replaced: Callable[[], None])
             replaced()
         init(topo, *args, **params)
 
-    cls.__init__ = with_values
+    cls.__init__ = init_with_values
 
 
-def _positional(cls: type) -> list[str]:
-    parameters = signature(cls).parameters.values()
+def _list_positional_parameters(cls: type) -> list[str]:
+    parameters = get_signature(cls).parameters.values()
     return [each.name for each in parameters if each.kind < each.VAR_POSITIONAL]
 
 
@@ -120,7 +123,7 @@ def choose(
     known = makers(found)
     if not known:
         raise UsageError("makes no network and defines no Topo; add one of them")
-    given, rest = _parse(arguments)
+    given, rest = _parse_mn_options(arguments)
     source = Path(found["__file__"]).read_bytes()
     if _script_files.has_read_arguments() and re.search(rb"\bargv\b|\bparse_args\b", source):
         rest = []  # the file itself has read them, and not just a library
@@ -133,7 +136,7 @@ def choose(
         asked = f"--topo {name}" if given.topo else f"which = {name!r}"
         raise UsageError(f"{asked}: no such Topo; {suggest_names(name, known)}")
     _, args, params = splitArgs(",".join(["", *words]))
-    wanted = signature(known[name])
+    wanted = get_signature(known[name])
     try:
         wanted.bind(*args, **params | values)
     except TypeError as error:
@@ -169,7 +172,7 @@ _OF_OPENFLOW = {
 """The classes for the values of these options of `mn`."""
 
 
-def _parse(arguments: Sequence[str]) -> tuple[argparse.Namespace, list[str]]:
+def _parse_mn_options(arguments: Sequence[str]) -> tuple[argparse.Namespace, list[str]]:
     parser = argparse.ArgumentParser(add_help=False, allow_abbrev=False, exit_on_error=False)
     for name in ("topo", "link", *_IGNORED):
         parser.add_argument(f"--{name}", default="")

@@ -41,8 +41,8 @@ def prepare() -> None:
     _without_lab.guard_files()
 
 
-def _names(path: Path, arguments: list[str]) -> tuple[dict[str, Any], bool]:
-    """The names that a file defines, and whether it has a main program."""
+def _import_file(path: Path, arguments: list[str]) -> tuple[dict[str, Any], bool]:
+    """Returns the names that a file defines, and whether it has a main program."""
     module = ModuleType("topology_file")
     with _script_files.own_modules(path), suppress(_NeedsNetwork):
         _script_files.execute(path, module, arguments)
@@ -53,14 +53,14 @@ def _names(path: Path, arguments: list[str]) -> tuple[dict[str, Any], bool]:
 def read(
     path: Path, arguments: str, which: str, values: dict[str, Any], make: Callable[[], Any] | None
 ) -> tuple[Wiring | Graph, str]:
-    """The network of the file's Topo, or of the one that `make` returns, and how it was read. Call
-    it only in a process of its own. Raises GraphError."""
+    """Returns the network of the file's Topo, or of the one that `make` returns, and how it was
+    read. Call it only in a process of its own. Raises GraphError."""
     prepare()
     try:
         chosen = (
             _topos.Chosen("", make(), {}, [])
             if make
-            else _choose(path, shlex.split(arguments), which, values)
+            else _load_topo(path, shlex.split(arguments), which, values)
         )
         if isinstance(chosen.topo, Graph):
             return chosen.topo, ""
@@ -96,8 +96,10 @@ def _add_options_of_class(options: dict[str, Any], maker: Any) -> None:
             )
 
 
-def _choose(path: Path, arguments: list[str], which: str, values: dict[str, Any]) -> _topos.Chosen:
-    names, has_main = _names(path, arguments)
+def _load_topo(
+    path: Path, arguments: list[str], which: str, values: dict[str, Any]
+) -> _topos.Chosen:
+    names, has_main = _import_file(path, arguments)
     if not _topos.makers(names):
         raise GraphError(
             "defines no Topo, and without namespaces a script's network cannot be built; "

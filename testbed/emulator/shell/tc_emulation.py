@@ -68,7 +68,7 @@ replaced: set[str] = set()
 
 @functools.cache
 def is_missing() -> bool:
-    """Whether the kernel lacks netem."""
+    """Returns whether the kernel lacks netem."""
     return probed(Netem()) is not None
 
 
@@ -99,7 +99,7 @@ def install(
     server.bind(str(_FOLDER / "socket"))
     server.listen(socket.SOMAXCONN)
 
-    def answer(netns: int, folder: str, flags: list[str], words: list[str]) -> Answer:
+    def answer_call(netns: int, folder: str, flags: list[str], words: list[str]) -> Answer:
         command = f"`tc {' '.join(words)}`"
         try:
             status, output, complaint = execute(netns, words, flags, folder)
@@ -107,7 +107,7 @@ def install(
             if impossible:
                 impossible(ShapingError(f"{command}: {error}"))
             return 2, "", f"tc: {error}\n"
-        if status and failed and _verb(words) in ("add", "change", "replace"):
+        if status and failed and _parse_verb(words) in ("add", "change", "replace"):
             failed(f"{command} failed: {''.join(complaint.strip().splitlines()[:1])}")
         elif failed and _REPLACES in complaint:
             failed(f"{command} replaces{complaint.partition(_REPLACES)[2].rstrip()}")
@@ -118,21 +118,21 @@ def install(
             with server.accept()[0] as caller, suppress(OSError, ValueError):  # it was killed
                 question, (netns,), *_ = socket.recv_fds(caller, 1 << 16, 1)
                 with os.fdopen(netns):
-                    caller.sendall(json.dumps(answer(netns, *json.loads(question))).encode())
+                    caller.sendall(json.dumps(answer_call(netns, *json.loads(question))).encode())
 
     threading.Thread(target=serve, name="tc", daemon=True).start()
 
 
 def execute(netns: int, words: list[str], flags: Sequence[str] = (), folder: str = "/") -> Answer:
     """Carries out `tc FLAGS WORDS` in a namespace. Raises ShapingError if that is impossible."""
-    name = _after("dev", words)
+    name = _get_word_after("dev", words)
     with impaired_links.changing:
         named = [name] if name else impaired_links.interfaces(netns)
         devices = [device for each in named if (device := Device(netns, each, folder)).exists()]
-        if name and devices and _verb(words):
+        if name and devices and _parse_verb(words):
             devices[0].take_over()
             return devices[0].change(words)
-        status, output, complaint = _real(netns, [*flags, *words], folder)
+        status, output, complaint = _run_real_tc(netns, [*flags, *words], folder)
         for device in devices if words and "qdisc".startswith(words[0]) else ():
             output = device.without_placeholders(output)
         return status, output, complaint
@@ -160,14 +160,16 @@ class Device:
             return qdiscs.Queues(channel, self.name, flows)
 
     def netems(self, queues: qdiscs.Queues) -> dict[qdiscs.Qdisc, NetemQueue]:
-        """The queues that are netem or its placeholders. Those that are gone are forgotten."""
+        """Returns the queues that are netem or its placeholders. Those that are gone are
+        forgotten."""
         there = [each for each in queues.qdiscs if each.rate_mbit in (None, _UNLIMITED_MBIT)]
         for gone in self._made.keys() - there:
             del self._made[gone]
         return dict(self._made)
 
     def take_over(self) -> None:
-        """Makes the options of a TCLink the netem queue that they are in Mininet."""
+        """Turns the options of a TCLink into the netem queue that Mininet would have made for
+        them."""
         if self._cable and (queue := self._cable.as_netem.pop(self._side, None)):
             status, _, complaint = self._change(["qdisc", "replace", "dev", self.name, *queue])
             if status:
@@ -185,7 +187,7 @@ class Device:
         # Older kernels refuse an `add` in the place of a queue of another kind.
         remaining = self.queues().qdiscs
         lost = [each for each in queues.qdiscs if each not in remaining]
-        if lost and _verb(words) == "add":
+        if lost and _parse_verb(words) == "add":
             kinds = " and ".join("netem" if each in earlier else each.kind for each in lost)
             complaint += (
                 f"{_REPLACES} {kinds} on {self.name}, whose options no longer hold; "
@@ -199,7 +201,7 @@ class Device:
         if "netem" in words:
             answer = self._change_netem(words, queues)
         else:
-            answer = _real(self.netns, words, self.folder)
+            answer = _run_real_tc(self.netns, words, self.folder)
         if re.search("kind is unknown|classifier not found|Failed to load TC action", answer[2]):
             raise ShapingError(f"{answer[2].splitlines()[0]} Load its module, or leave it out")
         queues = self.queues()
@@ -211,13 +213,15 @@ class Device:
                 self._impair_cable(netems, queues)
             except (ShapingError, GraphError) as error:
                 self.change(["qdisc", "del", "dev", self.name, "root"])
-                raise _lacking(f"{error}; all queues of {self.name} are deleted") from error
+                raise _make_no_netem_error(
+                    f"{error}; all queues of {self.name} are deleted"
+                ) from error
         return answer
 
     def _change_netem(self, words: list[str], queues: qdiscs.Queues) -> Answer:
-        at, verb = words.index("netem"), _verb(words)
+        at, verb = words.index("netem"), _parse_verb(words)
         head, options = words[:at], words[at + 1 :]
-        old = _addressed(head, queues)
+        old = _find_addressed_queue(head, queues)
         known = self._made.get(old) if old else None
         try:
             kept = known.impairment if known else PERFECT
@@ -228,11 +232,18 @@ class Device:
             if old and not known and verb in ("change", "delete"):
                 return 2, "", "Error: Invalid qdisc name.\n"
             if new.problem and verb != "delete":
-                raise _lacking(new.problem)
+                raise _make_no_netem_error(new.problem)
             at_root = old.parent == qdiscs.ROOT if old else "root" in head
-            words = [*head, *(_PLACEHOLDER if at_root else ("pfifo", "limit", str(_limit(new))))]
-        answer = _real(self.netns, words, self.folder)
-        if not answer[0] and verb != "delete" and (made := _addressed(head, self.queues())):
+            words = [
+                *head,
+                *(_PLACEHOLDER if at_root else ("pfifo", "limit", str(_get_limit_packets(new)))),
+            ]
+        answer = _run_real_tc(self.netns, words, self.folder)
+        if (
+            not answer[0]
+            and verb != "delete"
+            and (made := _find_addressed_queue(head, self.queues()))
+        ):
             self._made[made] = new
         return answer
 
@@ -251,72 +262,80 @@ class Device:
         )
         if self._cable:
             self._cable.impair(
-                self._side, in_series(parts), min(map(_limit, netems.values()), default=None)
+                self._side,
+                in_series(parts),
+                min(map(_get_limit_packets, netems.values()), default=None),
             )
 
     def without_placeholders(self, listing: str) -> str:
-        """The output of `tc qdisc show`, with netem in place of its placeholders."""
+        """Returns the output of `tc qdisc show`, with netem in place of its placeholders."""
         interface = self._find_emulated_interface()
-        return _tc_listing.with_netems(listing, interface) if interface else listing
+        return _tc_listing.insert_netems(listing, interface) if interface else listing
 
     def _find_emulated_interface(self) -> _tc_listing.Interface | None:
-        """This interface, if its cable stands for netem queues."""
+        """Returns the netem queues that this interface's cable emulates, with their counts; None if
+        there are none."""
         if not self._cable:
             return None
         queues = self.queues()
         above = queues.common
         if words := self._cable.as_netem.get(self._side):
-            parent, what = _after("parent", words) or None, self._cable.impairment(self._side)
+            parent, what = (
+                _get_word_after("parent", words) or None,
+                self._cable.impairment(self._side),
+            )
             # Without a bandwidth, nothing limits the packets of a TCLink.
             unnamed = _netem_options.DEFAULT_LIMIT if parent else LIMIT_PACKETS
-            limit = int(_after("limit", words) or unnamed)
-            shown = [_tc_listing.Netem(_after("handle", words), parent, what, limit)]
+            limit = int(_get_word_after("limit", words) or unnamed)
+            shown = [_tc_listing.Netem(_get_word_after("handle", words), parent, what, limit)]
         elif is_missing() and (netems := self.netems(queues)):
             shown = [
                 _tc_listing.Netem(
-                    _handle(qdisc.handle),
-                    None if qdisc.parent == qdiscs.ROOT else _handle(qdisc.parent),
+                    _format_handle(qdisc.handle),
+                    None if qdisc.parent == qdiscs.ROOT else _format_handle(qdisc.parent),
                     netem.impairment,
-                    _limit(netem),
+                    _get_limit_packets(netem),
                 )
                 for qdisc, netem in netems.items()
             ]
             above = [*dropwhile(lambda qdisc: qdisc not in netems, reversed(above))]
         else:
             return None
-        handles = {_handle(qdisc.handle) for qdisc in above}
+        handles = {_format_handle(qdisc.handle) for qdisc in above}
         return _tc_listing.Interface(self.name, shown, handles, self._cable.counts(self._side))
 
 
-def _limit(netem: NetemQueue) -> int:
+def _get_limit_packets(netem: NetemQueue) -> int:
     return netem.impairment.queue_packets or _netem_options.DEFAULT_LIMIT
 
 
-def _handle(number: int) -> str:
-    """As `tc` writes it: 0x50001 is 5:1, and 0x100000 is 10:."""
+def _format_handle(number: int) -> str:
+    """Formats a handle as `tc` does: 0x50001 is 5:1, and 0x100000 is 10:."""
     major, minor = divmod(number, 1 << 16)
     return f"{major:x}:{minor:x}" if minor else f"{major:x}:"
 
 
-def _lacking(problem: str) -> ShapingError:
+def _make_no_netem_error(problem: str) -> ShapingError:
     return ShapingError(f"this kernel has no netem (modprobe sch_netem), and without it: {problem}")
 
 
-def _verb(words: Sequence[str]) -> str:
-    """The command's verb in full; "" if it changes nothing."""
+def _parse_verb(words: Sequence[str]) -> str:
+    """Returns the command's verb in full; "" if it changes nothing."""
     verbs = ("add", "change", "replace", "delete") if words[1:] else ()
     return next((verb for verb in verbs if verb.startswith(words[1])), "")
 
 
-def _after(key: str, words: Sequence[str]) -> str:
+def _get_word_after(key: str, words: Sequence[str]) -> str:
     return words[words.index(key) + 1] if key in words[:-1] else ""
 
 
-def _addressed(words: Sequence[str], queues: qdiscs.Queues) -> qdiscs.Qdisc | None:
-    """The queue at the place that a command names."""
+def _find_addressed_queue(words: Sequence[str], queues: qdiscs.Queues) -> qdiscs.Qdisc | None:
+    """Returns the queue at the place that a command names."""
     if "root" in words:
         return queues.below(qdiscs.ROOT)
-    major, _, minor = (_after("parent", words) or _after("handle", words)).partition(":")
+    major, _, minor = (
+        _get_word_after("parent", words) or _get_word_after("handle", words)
+    ).partition(":")
     try:
         number = int(major, 16) << 16 | int(minor or "0", 16)
     except ValueError:  # `tc` says what is wrong
@@ -326,7 +345,7 @@ def _addressed(words: Sequence[str], queues: qdiscs.Queues) -> qdiscs.Qdisc | No
     return next((each for each in queues.qdiscs if each.handle == number), None)
 
 
-def _real(netns: int, words: Sequence[str], folder: str) -> Answer:
+def _run_real_tc(netns: int, words: Sequence[str], folder: str) -> Answer:
     if not shutil.which(bandwidth.program):
         raise ShapingError("tc: not found; install the package iproute2")
     with namespaces.in_netns(netns):

@@ -164,7 +164,7 @@ def refuse(session: Session, run: int) -> None:
 
 
 def refused(session: Session) -> int:
-    return session._accounting.kernel_counts().routers["r1"].refused
+    return session._accounting.read_kernel_counts().routers["r1"].refused
 
 
 def test_losses_before_a_trial_count_and_losses_during_it_do_not(

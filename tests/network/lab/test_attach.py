@@ -264,4 +264,4 @@ def test_a_lab_is_known_by_the_words_that_were_typed(
     line: bytes, words: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(Path, "read_bytes", lambda _: line)
-    assert " ".join(attach._arguments(1)) == words
+    assert " ".join(attach._read_command_line(1)) == words

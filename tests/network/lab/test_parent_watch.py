@@ -127,7 +127,7 @@ def test_a_command_detects_that_its_parent_was_killed_before_the_watch_began(
 def test_a_command_that_starts_as_an_orphan_ends_at_once() -> None:
     code = "import sys; from testbed import __main__ as m\n"
     code += "from testbed.emulator.lab import parent_watch\n"
-    code += "parent_watch._orphaned = lambda pid, parent: True\nsys.exit(m.main())"
+    code += "parent_watch._is_orphaned = lambda pid, parent: True\nsys.exit(m.main())"
     done = subprocess.run([sys.executable, "-c", code], cwd=ROOT, capture_output=True, text=True)
     assert done.returncode == 129
     assert done.stderr.count("\n") == 1 and "nohup" in done.stderr

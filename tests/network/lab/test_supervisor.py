@@ -243,7 +243,7 @@ from testbed.emulator.lab import init_process
 def interrupted():
     os.kill(0, signal.SIGINT)
 
-init_process._loopback_up = interrupted
+init_process._set_loopback_up = interrupted
 sys.exit(lab.run(lambda: time.sleep(60) or 0))
 """
     process = subprocess.Popen([sys.executable, "-c", code], cwd=ROOT, start_new_session=True)

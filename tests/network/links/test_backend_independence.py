@@ -27,7 +27,7 @@ def gossip(session: Session) -> list[str]:
     options = {"fan_out": 4, "retention": "forever"}
     session.start([Order(1, 1, "push", options, "free", 0.1, "all", payload_bytes=1000)])
     deadline = time.monotonic() + 60
-    while sum(host.sent for host in session._accounting.kernel_counts().hosts.values()) < 100:
+    while sum(host.sent for host in session._accounting.read_kernel_counts().hosts.values()) < 100:
         assert time.monotonic() < deadline
         session.wait_until(time.monotonic() + 0.1)
     session.stop([1])
@@ -45,7 +45,7 @@ def gossip(session: Session) -> list[str]:
 def test_losses_that_the_experiment_asks_for_void_no_run(links: dict, tmp_path: Path) -> None:
     with Session(two_subnets.build(hosts=6, **links), ["push"], tmp_path) as session:
         assert gossip(session) == []
-        hosts = session._accounting.kernel_counts().hosts.values()
+        hosts = session._accounting.read_kernel_counts().hosts.values()
     assert sum(host.read for host in hosts) < sum(host.sent for host in hosts)
 
 

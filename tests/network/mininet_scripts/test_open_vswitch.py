@@ -184,4 +184,4 @@ def test_the_need_is_found_also_beside_the_script(tmp_path: Path, text, uses) ->
     files = {"a.py": text, "rules.sh": "ovs-ofctl del-flows s1", "helper.py": "import a\ns.vsctl()"}
     for name, content in files.items():
         (tmp_path / name).write_text(content)
-    assert _openflow_use.find(tmp_path / "a.py") == uses
+    assert _openflow_use.find_uses(tmp_path / "a.py") == uses

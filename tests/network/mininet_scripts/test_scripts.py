@@ -464,10 +464,10 @@ def test_a_file_beside_a_mount_is_not_changed_either(write):
 
 @pytest.mark.long
 def test_a_folder_that_vanishes_while_a_script_is_read_is_no_error(write, monkeypatch, tmp_path):
-    list_folders = _discarded_writes._without_mounts
+    list_folders = _discarded_writes._find_mount_free_folders
     monkeypatch.setattr(
         _discarded_writes,
-        "_without_mounts",
+        "_find_mount_free_folders",
         lambda *args: [*list_folders(*args), tmp_path / "gone"],
     )
     assert catalog.build(write(LAN % "")).subnets

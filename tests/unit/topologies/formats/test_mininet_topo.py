@@ -194,7 +194,10 @@ def test_routers_of_our_own_topo_are_found_too() -> None:
 
 
 def build_script(wiring: Wiring, **settings: Any) -> Graph:
-    parameters = (*describe(script_topology._common), *describe(script_topology._levels))
+    parameters = (
+        *describe(script_topology._declare_common_parameters),
+        *describe(script_topology._declare_level_parameter),
+    )
     with pytest.warns(Notice):
         return script_topology.ScriptTopology(Path("mine"), parameters, stored=wiring)(**settings)
 

@@ -13,7 +13,7 @@ from testbed import experiment
 from testbed.analysis import metrics
 from testbed.analysis.queries import notes
 from testbed.analysis.verdicts import bounds
-from testbed.emulator.programs._maelstrom import neighbours
+from testbed.emulator.programs._maelstrom import list_neighbours
 from testbed.experiment.programs.note_names import TRANSIT
 from testbed.progress import Progress
 from testbed.records import run_directory
@@ -43,7 +43,7 @@ def figures(tables, kind: str = "latency") -> list[float]:
 
 def flooded(tables, shape: str, delay_s: float):
     """The delays between all nodes, and the median and maximum if each multicast takes them."""
-    graph = nx.Graph({node: neighbours(shape, node, 25) for node in range(25)})
+    graph = nx.Graph({node: list_neighbours(shape, node, 25) for node in range(25)})
     delays = delay_s * nx.floyd_warshall_numpy(graph, range(25))
     return delays, figures(delayed(tables, delays))
 

@@ -72,7 +72,7 @@ def test_a_command_that_is_missing_or_fails_is_worded(command, found, tmp_path, 
     (tmp_path / "closed").mkdir(0)
     monkeypatch.setenv("PATH", f"{tmp_path}/closed", prepend=":")
     complete_environment()
-    check = abilities._tried(
+    check = abilities._run_check(
         "it", "this", lambda: self_test.program(command), "mend it", cost="that"
     )
     assert (check.found, check.ok) == (found, found == "works")
@@ -93,7 +93,7 @@ def test_a_trial_error_is_reported_with_its_own_or_the_default_remedy(
     def trial() -> None:
         raise error
 
-    check = abilities._tried("it", "this", trial, "mend it", cost="that")
+    check = abilities._run_check("it", "this", trial, "mend it", cost="that")
     assert (check.ok, check.found, check.remedy) == (False, found or str(error), remedy)
 
 

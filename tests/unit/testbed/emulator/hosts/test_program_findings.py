@@ -19,14 +19,18 @@ STALLED = {"kind": "stalled", "text": "program p: why", "is_certain": True, "pac
 )
 def test_a_stall_ends_the_session_if_nothing_else_explains_it(is_impaired, is_certain, ends):
     findings = ProgramFindings(is_impaired)
-    assert findings.take(STALLED | {"is_certain": is_certain}) == findings.is_unmatched == ends
+    assert (
+        findings.record_report(STALLED | {"is_certain": is_certain})
+        == findings.is_unmatched
+        == ends
+    )
 
 
 def test_a_stall_is_stored_until_a_multicast_spreads():
     findings = ProgramFindings(is_impaired=True)
-    findings.take(STALLED)
+    findings.record_report(STALLED)
     assert findings.notes() == ["no multicast has spread with program p: why"]
-    findings.take({"kind": "spread", "text": ""})
+    findings.record_report({"kind": "spread", "text": ""})
     assert not findings.notes()
 
 
@@ -41,16 +45,16 @@ def test_a_warning_points_at_the_code_of_the_user(in_thread):
     findings, report = ProgramFindings(), {"kind": "warning", "text": "program p: why"}
     with pytest.warns(Notice, match="program p: why") as caught:
         if in_thread:
-            (thread := Thread(target=findings.take, args=[report])).start()
+            (thread := Thread(target=findings.record_report, args=[report])).start()
             thread.join()
         else:
-            findings.take(report)
+            findings.record_report(report)
     assert caught[0].filename == __file__
 
 
 def test_a_late_starter_whose_packets_arrive_is_no_error():
     findings = ProgramFindings()
-    findings.take(STALLED | {"is_certain": False, "may_start_late": True})
+    findings.record_report(STALLED | {"is_certain": False, "may_start_late": True})
     assert findings.error_at_end
-    findings.take({"kind": "reachable", "text": ""})
+    findings.record_report({"kind": "reachable", "text": ""})
     assert not findings.error_at_end and not findings.notes()

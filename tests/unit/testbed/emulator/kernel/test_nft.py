@@ -16,10 +16,10 @@ def no_library(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     def fail(name: str) -> Any:
         raise OSError(f"{name}: cannot open shared object file")
 
-    nft._library.cache_clear()
+    nft._load_library.cache_clear()
     monkeypatch.setattr(ctypes, "CDLL", fail)
     yield
-    nft._library.cache_clear()
+    nft._load_library.cache_clear()
 
 
 def test_a_missing_library_names_its_package(no_library: None) -> None:

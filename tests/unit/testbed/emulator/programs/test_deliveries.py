@@ -112,8 +112,8 @@ def test_an_id_that_is_printed_again_names_no_further_multicast(told: Told) -> N
     for each in (told.multicast, second):
         told.runs.await_id(each)
     for node, id in ((1, "x"), (0, "a"), (0, "a"), (0, "b")):
-        told.runs.take_id(node, id, 20)
-    assert [told.runs.id_of(each) for each in (told.multicast, second)] == ["a", "b"]
+        told.runs.assign_id(node, id, 20)
+    assert [told.runs.get_program_id(each) for each in (told.multicast, second)] == ["a", "b"]
 
 
 def test_a_silent_source_has_a_lost_multicast_before_any_has_spread(told: Told) -> None:

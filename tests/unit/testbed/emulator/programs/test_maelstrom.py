@@ -10,7 +10,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from testbed.emulator.programs._maelstrom import Bridge, Cluster, neighbours
+from testbed.emulator.programs._maelstrom import Bridge, Cluster, list_neighbours
 from testbed.emulator.programs._maelstrom_client import IDLE_NS, TIMEOUT_NS, ProtocolError
 from testbed.emulator.programs._transport import WIRES, TooLong
 from testbed.errors import UsageError
@@ -65,7 +65,7 @@ def players(request):
 def carried(player: Player) -> list[dict]:
     """What has arrived for a node. On loopback that takes a few turns, and no time."""
     for _ in range(1000):
-        player.bridge.carry(0)
+        player.bridge.deliver_messages(0)
         if told := player.told():
             return told
     return []
@@ -75,7 +75,7 @@ def test_a_node_is_ready_when_it_has_answered_init_and_topology(players) -> None
     node = players[0]
     node.answers()
     assert node.client.done == {"init"}
-    node.bridge.introduce()
+    node.bridge.send_topology()
     (asked,) = node.told()
     assert asked["body"]["topology"] == {"n0": ["n2", "n1"], "n1": ["n0"], "n2": ["n0"]}
     node.says("c0", type="topology_ok", in_reply_to=asked["body"]["msg_id"])
@@ -85,7 +85,7 @@ def test_a_node_is_ready_when_it_has_answered_init_and_topology(players) -> None
 def test_a_node_may_do_without_a_topology(players) -> None:
     node = players[0]
     node.answers()
-    node.bridge.introduce()
+    node.bridge.send_topology()
     node.answers(type="error", code=10, text="no topology here")
     assert "topology" in node.client.done
 
@@ -122,14 +122,14 @@ def test_messages_cross_the_network_whole_and_in_order(players) -> None:
     ],
 )
 def test_the_other_topologies_are_those_of_maelstrom(shape, of_first, of_second) -> None:
-    assert [neighbours(shape, node, 6) for node in (0, 1)] == [of_first, of_second]
+    assert [list_neighbours(shape, node, 6) for node in (0, 1)] == [of_first, of_second]
 
 
 @pytest.fixture
 def node(players) -> Player:
     """A node that is ready."""
     players[0].answers()
-    players[0].bridge.introduce()
+    players[0].bridge.send_topology()
     players[0].answers()
     return players[0]
 
@@ -184,7 +184,7 @@ def test_a_node_that_does_not_read_delays_the_network_and_loses_nothing(players)
     text = "x" * 10_000
     for number in range(9):  # more than a pipe holds, and less than a socket
         first.says("n1", type="gossip", number=number, text=text)
-        second.bridge.carry(0)
+        second.bridge.deliver_messages(0)
     told = second.told()
     while more := carried(second):
         told += more
@@ -229,7 +229,7 @@ def test_a_node_that_is_gone_costs_only_its_messages(players) -> None:
     second.bridge.close()
     for _ in range(5):
         first.says("n1", type="gossip")
-        first.bridge.carry(0)
+        first.bridge.deliver_messages(0)
     third.told()
     first.says("n2", type="gossip")
     assert carried(third)

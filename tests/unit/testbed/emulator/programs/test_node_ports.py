@@ -66,4 +66,4 @@ def test_a_program_on_a_wrong_port_is_not_said_to_prompt(tmp_path, opened, is_pr
     node = HostProgram(program, group, 0, tmp_path, tmp_path, 1)
     node.sockets = lambda protocol="": {("127.0.0.1", port) for port in opened}
     node._lines.take(b"> ")
-    assert ("is a prompt" in node.missing(1)) == is_prompt
+    assert ("is a prompt" in node.explain_not_ready(1)) == is_prompt

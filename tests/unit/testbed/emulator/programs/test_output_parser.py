@@ -9,8 +9,8 @@ from testbed.emulator.programs._output_parser import (
     Lines,
     OutputParser,
     ProgramEvent,
-    complaint,
-    error_line,
+    find_error_line,
+    find_uncaught_error,
     printable,
 )
 
@@ -58,11 +58,11 @@ def test_the_last_line_needs_no_newline() -> None:
     ],
 )
 def test_a_line_is_parsed_as_json_or_by_a_pattern(line: str, said: list[ProgramEvent]) -> None:
-    assert list(OutputParser({"delivered": r"got (?P<id>\S+)"}).understand(line)) == said
+    assert list(OutputParser({"delivered": r"got (?P<id>\S+)"}).parse_line(line)) == said
 
 
 def test_without_patterns_json_is_understood() -> None:
-    assert list(OutputParser({}).understand('{"deliver": "m1"}')) == DELIVERED
+    assert list(OutputParser({}).parse_line('{"deliver": "m1"}')) == DELIVERED
 
 
 @pytest.mark.parametrize(
@@ -76,7 +76,7 @@ def test_without_patterns_json_is_understood() -> None:
     ],
 )
 def test_the_error_above_a_stack_trace_is_found(error: str, trace: list[str]) -> None:
-    assert error_line(["listening", error, *trace]) == error
+    assert find_uncaught_error(["listening", error, *trace]) == error
 
 
 @pytest.mark.parametrize(
@@ -89,7 +89,7 @@ def test_the_error_above_a_stack_trace_is_found(error: str, trace: list[str]) ->
     ],
 )
 def test_a_complaint_is_found_among_other_lines(lines: list[str], found: int | None) -> None:
-    assert complaint(lines) == ("" if found is None else lines[found])
+    assert find_error_line(lines) == ("" if found is None else lines[found])
 
 
 def test_last_words_are_printable_and_short() -> None:
@@ -109,4 +109,4 @@ def test_last_words_are_printable_and_short() -> None:
 )
 def test_codes_for_a_terminal_hide_no_delivery(pattern: str, line: str) -> None:
     parser = OutputParser({"delivered": pattern} if pattern else {})
-    assert [*parser.understand(line)] == [("delivered", "a1")]
+    assert [*parser.parse_line(line)] == [("delivered", "a1")]

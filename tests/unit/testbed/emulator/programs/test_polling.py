@@ -61,7 +61,9 @@ def test_only_events_absent_from_the_previous_answer_are_new() -> None:
     one, two = ProgramEvent("joined", "h1"), ProgramEvent("joined", "h2")
     answers = Answers()
     assert answers.none
-    assert [answers.news(said) for said in ([one, one], [one, two], [two], [one, two])] == [
+    assert [
+        answers.find_new_events(said) for said in ([one, one], [one, two], [two], [one, two])
+    ] == [
         [one],
         [two],
         [],

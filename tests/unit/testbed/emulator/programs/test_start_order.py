@@ -24,4 +24,4 @@ def test_the_head_start_counts_from_open_ports_at_every_start(join, closed_s, he
             first.closed_ports.return_value = [7000] * (second <= closed_s)
             order.check_ports(now_ns)
             assert order.has_room(now_ns) == (second == held_s)
-        assert order.first(now_ns) is first
+        assert order.choose_node_to_join(now_ns) is first

@@ -149,10 +149,10 @@ def test_the_loss_bound_includes_packets_that_arrive_while_a_link_goes_down(
     qdisc = held = parse(NETEM)
     assert qdisc is not None
     counts = iter([1000, 1003, 2000, 2000])
-    monkeypatch.setattr(netem, "_channel", lambda *_: nullcontext())
-    monkeypatch.setattr(netem, "_handed", lambda _: next(counts))
-    monkeypatch.setattr(netem, "_queue", lambda *_: held)
-    monkeypatch.setattr(netem, "_named", lambda _: [("p0", qdisc), ("p1", qdisc)])
+    monkeypatch.setattr(netem, "_open_netlink", lambda *_: nullcontext())
+    monkeypatch.setattr(netem, "_count_sent_upper_bound", lambda _: next(counts))
+    monkeypatch.setattr(netem, "_read_queue", lambda *_: held)
+    monkeypatch.setattr(netem, "_list_queues_by_device", lambda _: [("p0", qdisc), ("p1", qdisc)])
     backend = Netem()
     for waiting in (40, 5):
         held = qdisc._replace(shaped=replace(qdisc.shaped, held=waiting))

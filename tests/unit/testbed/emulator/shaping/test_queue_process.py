@@ -48,11 +48,11 @@ class Sender(Link):
     def _send(self, payload: bytes) -> None:
         if self.refusal:
             raise OSError(self.refusal, "as the test wants it")
-        if len(payload) > self._mtu():
+        if len(payload) > self._read_mtu():
             raise OSError(errno.EMSGSIZE, "too long")
         self.sent.append(payload)
 
-    def _mtu(self) -> int:
+    def _read_mtu(self) -> int:
         return 1500
 
 
