@@ -137,50 +137,82 @@ def on_runs(
     because = f"its runs on hosts take longer than this: {', '.join(missing)}"
     if missing and len(missing) == len(claim.experiments):
         return [] if hasattr(module, "model") else claim.skipped(because=because)
-    judging = _list_judging_experiments(claim, tables)
-    own = [t for t in tables if _get_experiment_name(t) in judging] or tables
-    program = next((new for new in (stand_in or {}).values() if new in programs(own)), "")
+    stand_in = stand_in or {}
+    own = _select_judging_tables(claim, tables)
+    program = next((new for new in stand_in.values() if new in programs(own)), "")
     if program and not claim.about_programs:
         unfit = f"it has no rule for these runs of the program {program}"
         return _judge_programs(own, program, claim.id) or claim.skipped(because=unfit)
     try:
         with np.errstate(invalid="ignore"):  # a run that never finishes has infinite times
-            findings: list[verdict.Finding] = module.judge(own, stand_in or {})
+            findings: list[verdict.Finding] = module.judge(own, stand_in)
     except Exception as error:
         return _report_claim_error(module, error)
     findings = [_add_missed_pattern(each, own) for each in _deduplicate_unmet_assumptions(findings)]
     if target_check.CHECK in claim.parts and any(each.runs for each in findings):
-        if claim.parts[target_check.CHECK].choices:
-            checked = target_check.target_findings(claim, own, stand_in or {}, checks)
-        else:
-            protocols = [str(each.conditions["protocol"]) for each in findings if each.runs]
-            checked = target_check.assess(claim, own, protocols)
+        checked = _check_targets(claim, findings, own, stand_in, checks)
         findings = _add_target_checks(claim, findings, checked, users(own))
-    findings = [  # findings on several arms do not know their clock
-        replace(f, clock=_host_clock.name_for_runs(own))
-        if f.runs and f.evidence == "emulated" and not f.clock
-        else f
-        for f in findings
-    ]
+    findings = [_fill_in_clock(each, own) for each in findings]
     if mine := [each for each in findings if each.conditions.get("protocol") in users(own)]:
-        # All other checks compare agents and network with a model of the claim's own protocol.
-        asked = [each for each in mine if not each.check or each.part == target_check.CHECK]
-        named = [replace(each, own=each.conditions["protocol"]) for each in asked]
-        others = [each for each in tables if _get_experiment_name(each) not in claim.experiments]
-        return [
-            replace(
-                each,
-                blocks=(*unchecked(own, each.own), *each.blocks),
-                doubts=(*failures(others, each.own), *each.doubts),
-            )
-            for each in widen_for_shared_faults(named, own)
-        ]
+        return _attribute_to_user(claim, mine, own, tables)
     if missing:
-        findings = [
-            f if f.runs or f.assumption else replace(f, blocks=(), skipped=because)
-            for f in findings
-        ]
-    return widen_for_shared_faults(_attribute_to_stand_in(findings, stand_in or {}), own)
+        findings = [_skip_if_without_runs(each, because) for each in findings]
+    return widen_for_shared_faults(_attribute_to_stand_in(findings, stand_in), own)
+
+
+def _select_judging_tables(claim: Claim, tables: Sequence[RunTables]) -> Sequence[RunTables]:
+    """Returns the run directories of the claim's own experiments, or all if there are none."""
+    judging = _list_judging_experiments(claim, tables)
+    return [t for t in tables if _get_experiment_name(t) in judging] or tables
+
+
+def _check_targets(
+    claim: Claim,
+    findings: Sequence[verdict.Finding],
+    tables: Sequence[RunTables],
+    stand_in: Mapping[str, str],
+    among: int,
+) -> list[verdict.Finding]:
+    """Checks the targets against the claim's choices, or else against each protocol's own law."""
+    if claim.parts[target_check.CHECK].choices:
+        return target_check.target_findings(claim, tables, stand_in, among)
+    protocols = [str(each.conditions["protocol"]) for each in findings if each.runs]
+    return target_check.assess(claim, tables, protocols)
+
+
+def _fill_in_clock(finding: verdict.Finding, tables: Sequence[RunTables]) -> verdict.Finding:
+    """Adds the hosts' clock to a finding that lacks it, as one on several arms does."""
+    if finding.runs and finding.evidence == "emulated" and not finding.clock:
+        return replace(finding, clock=_host_clock.name_for_runs(tables))
+    return finding
+
+
+def _skip_if_without_runs(finding: verdict.Finding, because: str) -> verdict.Finding:
+    if finding.runs or finding.assumption:
+        return finding
+    return replace(finding, blocks=(), skipped=because)
+
+
+def _attribute_to_user(
+    claim: Claim,
+    findings: Sequence[verdict.Finding],
+    judged: Sequence[RunTables],
+    tables: Sequence[RunTables],
+) -> list[verdict.Finding]:
+    """Sets `own` in the findings on a user's protocols, and adds the reasons against them.
+    `judged` are the run directories among `tables` from which the findings come."""
+    # All other checks compare agents and network with a model of the claim's own protocol.
+    asked = [each for each in findings if not each.check or each.part == target_check.CHECK]
+    named = [replace(each, own=each.conditions["protocol"]) for each in asked]
+    others = [each for each in tables if _get_experiment_name(each) not in claim.experiments]
+    return [
+        replace(
+            each,
+            blocks=(*unchecked(judged, each.own), *each.blocks),
+            doubts=(*failures(others, each.own), *each.doubts),
+        )
+        for each in widen_for_shared_faults(named, judged)
+    ]
 
 
 def _add_missed_pattern(finding: verdict.Finding, tables: Sequence[RunTables]) -> verdict.Finding:

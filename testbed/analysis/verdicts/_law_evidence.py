@@ -24,7 +24,7 @@ from testbed.analysis.queries import (
 from testbed.analysis.verdicts import _claim_scope, _load_samples, _remedies
 from testbed.analysis.verdicts.selection import Arm, arm_rows
 from testbed.analysis.verdicts.user_protocols import unchecked
-from testbed.experiment._bound import is_number, read_bounds
+from testbed.experiment._bound import Bound, is_number, read_bounds
 from testbed.records.tables import RunTables
 
 _INSTANT_HOPS = "it forwards at once, so a hop without delay takes no time; set access_delay_ms"
@@ -83,20 +83,7 @@ def list_laws(tables: RunTables, cell: int, *, forwards_at_once: bool) -> Iterat
         if bound.baseline:
             entry["differs_in"] = _cell_choice.list_unmet(bound.baseline, conditions)
         if kind == "saturated" and len(tables.batches):
-            batches = _load_samples.mark_short_runs(_load_samples.annotate_batches(tables))
-            batches = batches[(batches["cell"] == cell) & ~batches["voided"].astype(bool)]
-            batches = batches.drop(columns="load_omissions")  # they are about the core
-            if bound.metric in batches or metric_kind == "peak":
-                batches = _load_samples.mark_metric_omissions(tables, batches, bound.metric)
-            entry["blocks"] += _load_samples.list_blocks(batches)
-            entry["doubts"] += _load_samples.list_doubts(batches)
-            entry["remedies"] |= _load_samples.suggest_settings(tables, cell, batches)
-            if not entry["change"] and (
-                metric := _load_samples.suggest_metric(batches, bound.metric)
-            ):
-                entry["change"] = _remedies.serialize_change(
-                    _remedies.change_to_latency_experiment(bound, metric)
-                )
+            _add_load_omissions(entry, bound, metric_kind, tables, cell)
         elif is_rate or is_counted:
             entry["unfired_timer"] = _independent_runs.find_unfired_timer(tables, cell)
         if metric_kind == "time" and forwards_at_once and _has_instant_hops(conditions):
@@ -106,6 +93,24 @@ def list_laws(tables: RunTables, cell: int, *, forwards_at_once: bool) -> Iterat
             entry["doubts"].append(_FULL_LINK)
             entry["remedies"]["round_s"] = round(_SLOWDOWN * round_s, 6)
         yield entry
+
+
+def _add_load_omissions(
+    entry: dict[str, Any], bound: Bound, metric_kind: str, tables: RunTables, cell: int
+) -> None:
+    """Adds the blocks, doubts and remedies of a saturated cell's load to a law's `entry`."""
+    batches = _load_samples.mark_short_runs(_load_samples.annotate_batches(tables))
+    batches = batches[(batches["cell"] == cell) & ~batches["voided"].astype(bool)]
+    batches = batches.drop(columns="load_omissions")  # they are about the core
+    if bound.metric in batches or metric_kind == "peak":
+        batches = _load_samples.mark_metric_omissions(tables, batches, bound.metric)
+    entry["blocks"] += _load_samples.list_blocks(batches)
+    entry["doubts"] += _load_samples.list_doubts(batches)
+    entry["remedies"] |= _load_samples.suggest_settings(tables, cell, batches)
+    if not entry["change"] and (metric := _load_samples.suggest_metric(batches, bound.metric)):
+        entry["change"] = _remedies.serialize_change(
+            _remedies.change_to_latency_experiment(bound, metric)
+        )
 
 
 def _is_stuck(tables: RunTables, runs: pd.DataFrame, timer_rounds: float) -> bool:

@@ -88,8 +88,7 @@ class Standing:
     @property
     def held(self) -> list[Verdict]:
         """The deciding verdicts that hold, without checks unless the claim has only those."""
-        held = [row for row in self.deciding if row.verdict in (SUPPORTED, VERIFIED)]
-        return [row for row in held if not row.check or row.part in self.title_parts]
+        return _select_held(self.deciding, self.title_parts)
 
 
 def decide_standing(claim: Claim | None, rows: Sequence[Verdict]) -> Standing:
@@ -97,22 +96,13 @@ def decide_standing(claim: Claim | None, rows: Sequence[Verdict]) -> Standing:
     title_parts = _list_title_parts(claim, rows)
     outside = [row for row in rows if row.assumption and not lacks_sizes(claim, row)]
     deciding = [row for row in rows if _counts_for_standing(claim, row, bool(outside))]
-    held = [row for row in deciding if row.verdict in (SUPPORTED, VERIFIED)]
-    held = [row for row in held if not row.check or row.part in title_parts]
+    held = _select_held(deciding, title_parts)
     missing = [part for part in title_parts if not _is_judged(part, rows, deciding, outside)]
     unmet = any(row.part in (ALL, *missing) for row in outside)
-    one_size = any(row.part in missing and lacks_sizes(claim, row) for row in rows)
-    if claim and claim.needs_sizes and held:
-        one_size |= all(has_one_size(row) for row in held if not row.from_model)
-        one_size &= not all(row.from_model for row in held)
-    refuted = {row.part for row in deciding if row.verdict == REFUTED}
-    still_open = {row.part for row in deciding if row.verdict == INCONCLUSIVE}
+    one_size = _needs_more_sizes(claim, rows, held, missing)
 
-    if refuted:
-        title_holds = not missing and (refuted | still_open).isdisjoint(title_parts)
-        word, status = HOLDS_IN_PART if title_holds else IS_REFUTED, FAILED
-    elif still_open:
-        word, status = IS_OPEN, UNDECIDED
+    if failure := _classify_failure(deciding, title_parts, missing):
+        word, status = failure
     elif not held:
         has_runs = any(row.assumption or row.runs for row in rows)
         word, status = NOT_JUDGED if has_runs else WAS_NOT_RUN, UNDECIDED
@@ -124,6 +114,35 @@ def decide_standing(claim: Claim | None, rows: Sequence[Verdict]) -> Standing:
     else:
         word, status = JUDGED_IN_PART, UNDECIDED if unmet else OK
     return Standing(claim, rows, word, status, deciding, title_parts, missing, one_size)
+
+
+def _select_held(deciding: Sequence[Verdict], title_parts: Sequence[str]) -> list[Verdict]:
+    """Returns the verdicts that hold, without the checks on which the title does not rest."""
+    held = [row for row in deciding if row.verdict in (SUPPORTED, VERIFIED)]
+    return [row for row in held if not row.check or row.part in title_parts]
+
+
+def _needs_more_sizes(
+    claim: Claim | None, rows: Sequence[Verdict], held: Sequence[Verdict], missing: Sequence[str]
+) -> bool:
+    """Whether the claim's title is about growth, but its runs had a single size."""
+    one_size = any(row.part in missing and lacks_sizes(claim, row) for row in rows)
+    if claim and claim.needs_sizes and held:
+        one_size |= all(has_one_size(row) for row in held if not row.from_model)
+        one_size &= not all(row.from_model for row in held)
+    return one_size
+
+
+def _classify_failure(
+    deciding: Sequence[Verdict], title_parts: Sequence[str], missing: Sequence[str]
+) -> tuple[str, int] | None:
+    """Returns the standing's word and exit status if a part is refuted or open; otherwise None."""
+    refuted = {row.part for row in deciding if row.verdict == REFUTED}
+    still_open = {row.part for row in deciding if row.verdict == INCONCLUSIVE}
+    if refuted:
+        title_holds = not missing and (refuted | still_open).isdisjoint(title_parts)
+        return HOLDS_IN_PART if title_holds else IS_REFUTED, FAILED
+    return (IS_OPEN, UNDECIDED) if still_open else None
 
 
 def exit_statuses(standings: Sequence[Standing], *, named: bool) -> list[int]:

@@ -155,14 +155,7 @@ def _judge_runs(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, Ch
         undecided = undecided | valued.index.isin(late_s.index)
         known, trials = valued[bound.metric][~undecided].tolist(), len(valued)
     kept = Proportion(sum(map(bound.keeps, known)), len(known))
-    lacking = f"{len(healthy) - trials} of {len(healthy)} runs have no {bound.metric}"
-    left_out: tuple[str, ...] = (
-        (f"{lacking}, and are left out",) if 0 < trials < len(healthy) else ()
-    )
-    if bound.metric in _LATENESS and kept.successes < kept.trials:
-        carried = healthy[healthy["run"].isin(program_runs.of_maelstrom(tables))]
-        if carried[_LATENESS[bound.metric]].isna().any():
-            left_out += ("the times include the testbed's lateness, which this network hides",)
+    left_out = _list_data_gaps(bound, healthy, kept, trials, tables)
     blocks = cell.blocks(least=1)
     if not trials and not blocks:
         blocks = (f"{cell.protocol} N={nodes}: these runs have no {bound.metric}",)
@@ -178,29 +171,16 @@ def _judge_runs(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, Ch
         if short := stopped - len(late_s):
             reason, change = _explain_early_end(bound, valued[undecided], short, trials, tables)
             blocks += (reason,)
-        if len(late_s) and bound.metric not in _LATENESS:
-            blocks += (
-                f"in {len(late_s)} of {trials} runs, the wait for ask may have carried the time "
-                f"past the limit; {_polling.REMEDY}",
-            )
-        elif len(late_s):
-            blocks += (
-                f"{len(late_s)} of {trials} runs are closer to the limit than the testbed's own "
-                f"lateness of up to {1e3 * late_s.max():.3g} ms; an idle machine is less late",
-            )
+        if len(late_s):
+            blocks += (_explain_lateness(bound, late_s, trials),)
         measured = None
     alone = healthy["hosts_reached"] + healthy["hosts_missed"] < min(2, nodes)
     if trials and p_refute > ALPHA and alone.all():
         blocks += ("no run had a receiver that was up and connected",)
     broken = kept.trials - kept.successes
     conditions = cell_conditions.of(tables)[rows["cell"].iloc[0]]
-    stated = str(bound)
-    if display(bound.metric).cost and (until := _costs.counted_until(tables, healthy, conditions)):
-        stated += f" {until}"
-        left_out += (f"{_costs.COUNTED}{until}",)
-    if bound.metric in _claim_scope.FROM_SENDERS:
-        stated += " as sent"
-        left_out += ("this is what hosts sent, and not what the core counted",)
+    stated, on_counting = _qualify_bound(bound, healthy, conditions, tables)
+    left_out += on_counting
     is_decided = blocks or min(p_support, p_refute) <= ALPHA
     doubts: tuple[str, ...] = () if is_decided else (_describe_runs_needed(kept, bound.share),)
     if doubts:
@@ -212,8 +192,7 @@ def _judge_runs(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, Ch
     if bound.metric == _PEAK and conditions.run.kind == "saturated":
         # Later rounds may have a higher peak, but they cannot undo the one that was seen.
         batches = _load_samples.mark_metric_omissions(tables, _select_batches(cell, tables), _PEAK)
-        omissions = _load_samples.list_omissions(batches)
-        if reasons := tuple(each.reason for each in omissions if each.blocks or each.needs_spread):
+        if reasons := _list_peak_doubts(batches):
             doubts, change = reasons, _suggest_load_remedy(bound, cell, batches, tables)
     finding = Finding(
         claim=BOUND,
@@ -246,6 +225,56 @@ def _judge_runs(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, Ch
         evidence=cell.conditions["evidence"],
     )
     return finding, change
+
+
+def _list_data_gaps(
+    bound: Bound, healthy: pd.DataFrame, kept: Proportion, trials: int, tables: RunTables
+) -> tuple[str, ...]:
+    """Returns notes on runs that lack the bound's metric, or a measurement of their lateness.
+    `trials` is the number of runs that have the metric."""
+    lacking = f"{len(healthy) - trials} of {len(healthy)} runs have no {bound.metric}"
+    left_out: tuple[str, ...] = (
+        (f"{lacking}, and are left out",) if 0 < trials < len(healthy) else ()
+    )
+    if bound.metric in _LATENESS and kept.successes < kept.trials:
+        carried = healthy[healthy["run"].isin(program_runs.of_maelstrom(tables))]
+        if carried[_LATENESS[bound.metric]].isna().any():
+            left_out += ("the times include the testbed's lateness, which this network hides",)
+    return left_out
+
+
+def _explain_lateness(bound: Bound, late_s: pd.Series[float], trials: int) -> str:
+    """Says that the testbed's own delay, `late_s`, may have decided some of the runs."""
+    if bound.metric not in _LATENESS:
+        return (
+            f"in {len(late_s)} of {trials} runs, the wait for ask may have carried the time "
+            f"past the limit; {_polling.REMEDY}"
+        )
+    return (
+        f"{len(late_s)} of {trials} runs are closer to the limit than the testbed's own "
+        f"lateness of up to {1e3 * late_s.max():.3g} ms; an idle machine is less late"
+    )
+
+
+def _qualify_bound(
+    bound: Bound, healthy: pd.DataFrame, conditions: cell_conditions.Conditions, tables: RunTables
+) -> tuple[str, tuple[str, ...]]:
+    """Returns the bound in words that say how its metric was counted, and notes on that."""
+    stated = str(bound)
+    notes: tuple[str, ...] = ()
+    if display(bound.metric).cost and (until := _costs.counted_until(tables, healthy, conditions)):
+        stated += f" {until}"
+        notes += (f"{_costs.COUNTED}{until}",)
+    if bound.metric in _claim_scope.FROM_SENDERS:
+        stated += " as sent"
+        notes += ("this is what hosts sent, and not what the core counted",)
+    return stated, notes
+
+
+def _list_peak_doubts(batches: pd.DataFrame) -> tuple[str, ...]:
+    """Returns the reasons why saturated runs may have missed the peak of the load."""
+    omissions = _load_samples.list_omissions(batches)
+    return tuple(each.reason for each in omissions if each.blocks or each.needs_spread)
 
 
 def _suggest_runs_for_share(bound: Bound, kept: Proportion, runs: int) -> Change | None:

@@ -151,20 +151,10 @@ def log_growth(
             measured.p_below(EXPONENT_SUPPORTS + higher_by),
             measured.p_above(EXPONENT_REFUTES + higher_by),
         )
-    least = LEAST_GROUP * max(2, arm.conditions.get("fan_out") or 0)
-    if measured and measured.value > EXPONENT_REFUTES and min(times) < least:
-        blocks.append(
-            f"one round covers much of a group of {min(times)}, so the time grows faster at first; "
-            f"begin with {least:g} nodes or more"
-        )
+    blocks += _list_small_group_blocks(arm, measured)
     incomplete = reach.p_refute <= p_exponent[1]
     is_too_slow = not incomplete and p_exponent[1] < _growth.MISFIT_ALPHA
-    lacks_reach = reach.unproven and not is_too_slow
-    of_reach: dict[str, Any] = {"further_test": reach.further_test}
-    if column == "rounds_to_all":
-        of_reach["reach_shown_up_to"] = reach.shown_up_to
-    if reach.pooled().trials and (lacks_reach or not measured):
-        of_reach = reach.report()
+    of_reach = _report_reach(reach, column, has_exponent=bool(measured), is_too_slow=is_too_slow)
     return LogGrowth(
         exponent=measured,
         complete=reach.pooled(),
@@ -180,6 +170,31 @@ def log_growth(
         reach=of_reach,
         exceeds_log=bool(measured) and growth.has_enough_sizes and growth.surely_exceeds_log,
     )
+
+
+def _list_small_group_blocks(arm: Arm, exponent: estimates.Estimate | None) -> list[str]:
+    """Returns a reason against any verdict if too small a group may explain a high exponent."""
+    least = LEAST_GROUP * max(2, arm.conditions.get("fan_out") or 0)
+    if exponent and exponent.value > EXPONENT_REFUTES and (smallest := min(arm.sizes)) < least:
+        return [
+            f"one round covers much of a group of {smallest}, so the time grows faster at first; "
+            f"begin with {least:g} nodes or more"
+        ]
+    return []
+
+
+def _report_reach(
+    reach: _each_size.Reach, column: str, *, has_exponent: bool, is_too_slow: bool
+) -> dict[str, Any]:
+    """Returns `LogGrowth.reach`. The share of complete runs becomes the finding's figure if there
+    is no exponent, or if that share is unproven and the exponent does not refute the part."""
+    lacks_reach = reach.unproven and not is_too_slow
+    fields: dict[str, Any] = {"further_test": reach.further_test}
+    if column == "rounds_to_all":
+        fields["reach_shown_up_to"] = reach.shown_up_to
+    if reach.pooled().trials and (lacks_reach or not has_exponent):
+        return reach.report()
+    return fields
 
 
 def reference_runs(nodes: int) -> int:
