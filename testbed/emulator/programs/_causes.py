@@ -192,21 +192,7 @@ class Evidence:
         target = self._find_host(packet.address, packet.port)
         certain = self._limit_certainty(Certainty.CERTAIN)
         if target is sender or (target is None and _is_loopback(packet.address)):
-            is_order = self._has_client or self._program.beside
-            if not (is_order and _is_listening(sender, packet)) and not _has_sent(sender):
-                is_gossip = has_id or packet.port in self._program_ports
-                sure = (
-                    self._limit_certainty(Certainty.UNLESS_SLOW) if is_gossip else Certainty.LIKELY
-                )
-                # If it listens, it may pass the message on in a later round.
-                if not _is_listening(sender, packet):
-                    sure = certain if has_id and not is_order else sure
-                elif target is sender:  # it may draw its targets from all hosts
-                    sure = Certainty.LIKELY
-                yield self._diagnose_sending_to_itself(sends, sender, packet, sure)
-            elif has_id and self.receivers and not self._has_client:
-                text = f"{sends}, which is {sender.name} itself, and no other host got the message"
-                yield Cause(f"{text}; {ADVERTISE}", Certainty.LIKELY)
+            yield from self._diagnose_local_stray(sends, sender, target, packet, has_id, certain)
         elif target is None:
             if packet.is_returned:
                 lan = 'broadcasts need 255.255.255.255, or lan = "switched" and the right subnet'
@@ -224,6 +210,31 @@ class Evidence:
                 certain = self._limit_certainty(Certainty.UNLESS_SLOW)
             if not _is_listening(target, packet):
                 yield Cause(f"{sends}, but {self._explain_closed_port(target, packet)}", certain)
+
+    def _diagnose_local_stray(
+        self,
+        sends: str,
+        sender: HostProgram,
+        target: HostProgram | None,
+        packet: Packet,
+        has_id: bool,
+        certain: Certainty,
+    ) -> Iterator[Cause]:
+        """Yields the cause, if any, for a packet that a host has sent to itself. `sends` describes
+        the packet, and `certain` is the highest certainty that a cause may have."""
+        is_order = self._has_client or self._program.beside
+        if not (is_order and _is_listening(sender, packet)) and not _has_sent(sender):
+            is_gossip = has_id or packet.port in self._program_ports
+            sure = self._limit_certainty(Certainty.UNLESS_SLOW) if is_gossip else Certainty.LIKELY
+            # If it listens, it may pass the message on in a later round.
+            if not _is_listening(sender, packet):
+                sure = certain if has_id and not is_order else sure
+            elif target is sender:  # it may draw its targets from all hosts
+                sure = Certainty.LIKELY
+            yield self._diagnose_sending_to_itself(sends, sender, packet, sure)
+        elif has_id and self.receivers and not self._has_client:
+            text = f"{sends}, which is {sender.name} itself, and no other host got the message"
+            yield Cause(f"{text}; {ADVERTISE}", Certainty.LIKELY)
 
     def _explain_closed_port(self, target: HostProgram, packet: Packet) -> str:
         """Says why no socket of a host takes a packet, and what to do."""

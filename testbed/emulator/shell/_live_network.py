@@ -88,27 +88,13 @@ class _Reader:
         self._nodes += scripts.by_priority(node for node in nodes if isinstance(node, Switch))
 
     def read_wiring(self) -> Wiring:
-        kinds: dict[str, Kind] = {}
-        for node in self._nodes:
-            if node.name in kinds:
-                old, node.name = node.name, f"{node.name}_{len(kinds)}"
-                self._left["names that are given twice ({})"].append(f"one {old} is {node.name}")
-            kinds[node.name] = self._read_node(node)
+        kinds = self._read_nodes()
         links = [(link.intf1, link.intf2) for link in self._links]
         links = [ends for ends in links if self._ends.keys() >= {*ends}]
         idle = forwarding_hosts(kinds, ((a.node.name, b.node.name) for a, b in links))
         kinds |= dict.fromkeys(idle - {router.name for router in self._net.routers}, "host")
         kinds |= dict.fromkeys(self._find_stub_routers(kinds, links), "router")
-        addressed = [n for n in self._nodes if kinds[n.name] != "switch" and self._addresses[n]]
-        hosts = [node for node in addressed if kinds[node.name] == "host"]
-        # If all nodes forward, all are members of the group.
-        traces = self._trace_paths(hosts if hosts[1:] else addressed, links)
-        if hosts[1:]:
-            routers = {name for trace in traces.values() if trace for name in trace.routers}
-            kinds |= dict.fromkeys(routers, "router")  # also those with a single link
-            addressed = [node for node in hosts if node.name not in routers]
-        members = {node.name: self._addresses[node][0].ip.packed for node in addressed}
-        traces = {pair: trace for pair, trace in traces.items() if members.keys() >= {*pair}}
+        members, traces = self._trace_members(kinds, links)
         self._read_queues(members, traces)
         place = {intf: at for at, ends in enumerate(links) for intf in ends}
         return Wiring(
@@ -122,6 +108,33 @@ class _Reader:
                 if trace
             },
         )
+
+    def _read_nodes(self) -> dict[str, Kind]:
+        """Reads all nodes, and returns their kinds by name. A name given twice gets a suffix."""
+        kinds: dict[str, Kind] = {}
+        for node in self._nodes:
+            if node.name in kinds:
+                old, node.name = node.name, f"{node.name}_{len(kinds)}"
+                self._left["names that are given twice ({})"].append(f"one {old} is {node.name}")
+            kinds[node.name] = self._read_node(node)
+        return kinds
+
+    def _trace_members(
+        self, kinds: dict[str, Kind], links: list[tuple[Any, Any]]
+    ) -> tuple[dict[str, bytes], _Traces]:
+        """Returns the address of each member of the group, and the paths between members. If there
+        are several hosts, it marks the nodes that forward between them as routers in `kinds`."""
+        addressed = [n for n in self._nodes if kinds[n.name] != "switch" and self._addresses[n]]
+        hosts = [node for node in addressed if kinds[node.name] == "host"]
+        # If all nodes forward, all are members of the group.
+        traces = self._trace_paths(hosts if hosts[1:] else addressed, links)
+        if hosts[1:]:
+            routers = {name for trace in traces.values() if trace for name in trace.routers}
+            kinds |= dict.fromkeys(routers, "router")  # also those with a single link
+            addressed = [node for node in hosts if node.name not in routers]
+        members = {node.name: self._addresses[node][0].ip.packed for node in addressed}
+        traces = {pair: trace for pair, trace in traces.items() if members.keys() >= {*pair}}
+        return members, traces
 
     def format_remarks(self, kinds: Iterable[str]) -> list[str]:
         return [words.format(listed(self._left[words])) for words in kinds if self._left[words]]
@@ -144,20 +157,7 @@ class _Reader:
             addresses.pop(rtnetlink.LOOPBACK, None)
             self._addresses[node] = [each for own in addresses.values() for each in own]
             linked = [intf for intf in node.intfList() if intf.link]
-            bridged = 0
-            for intf in linked:
-                try:
-                    info = rtnetlink.link(channel, intf.name)
-                except NetlinkError:
-                    self._left["deleted or renamed interfaces ({})"].append(intf.name)
-                    continue
-                address = str(next(iter(addresses.pop(info.index, ())), ""))
-                mac = info.mac if node.params.get("mac") else ""
-                self._ends[intf] = End(node.name, PERFECT, address, mac)
-                bridged += bool(info.master)
-                attached = info.master or getattr(intf, "blocked", False) or not self._started
-                if not info.up or (isinstance(node, Switch) and not attached):
-                    self._down.add(intf)
+            bridged = self._read_interfaces(node, channel, linked, addresses)
             if isinstance(node, Switch):
                 return "switch"
             if addresses and node.inNamespace:
@@ -166,15 +166,7 @@ class _Reader:
                 self._left[_FIREWALL].append(node.name)
             if bridged > 1 and not self._addresses[node]:  # a host that brctl has made a switch
                 return "switch"
-            if (node.params.get("cpu") or 0) > 0 or node.params.get("cores") is not None:
-                self._left["limits of the processor ({})"].append(node.name)
-            if _routing.has_multipath(channel):
-                self._left[_MULTIPATH].append(node.name)
-            if _routing.has_rules_by_service(channel):
-                remark = "routes for other protocols and ports than those of the agents ({})"
-                self._left[remark].append(node.name)
-            if _routing.has_rules_by_mark(channel):
-                self._left["routing rules by mark ({}: no packet has a mark)"].append(node.name)
+            self._note_omitted_settings(node, channel)
             if _is_sysctl_on("ip_forward"):
                 self._forwarding.add(node)
                 everywhere = _is_sysctl_on("conf/all/proxy_arp")
@@ -183,6 +175,43 @@ class _Reader:
                 }
         forwards = node in self._forwarding and len(linked) > 1
         return "router" if forwards or node in self._net.routers else "host"
+
+    def _read_interfaces(
+        self,
+        node: Any,
+        channel: NetlinkSocket,
+        linked: list[Any],
+        addresses: dict[int, list[IPv4Interface]],
+    ) -> int:
+        """Records a node's `linked` interfaces, and removes their entries from `addresses`. Returns
+        how many of them are ports of a bridge."""
+        bridged = 0
+        for intf in linked:
+            try:
+                info = rtnetlink.link(channel, intf.name)
+            except NetlinkError:
+                self._left["deleted or renamed interfaces ({})"].append(intf.name)
+                continue
+            address = str(next(iter(addresses.pop(info.index, ())), ""))
+            mac = info.mac if node.params.get("mac") else ""
+            self._ends[intf] = End(node.name, PERFECT, address, mac)
+            bridged += bool(info.master)
+            attached = info.master or getattr(intf, "blocked", False) or not self._started
+            if not info.up or (isinstance(node, Switch) and not attached):
+                self._down.add(intf)
+        return bridged
+
+    def _note_omitted_settings(self, node: Any, channel: NetlinkSocket) -> None:
+        """Notes a node's processor limits and special routes, which an experiment leaves out."""
+        if (node.params.get("cpu") or 0) > 0 or node.params.get("cores") is not None:
+            self._left["limits of the processor ({})"].append(node.name)
+        if _routing.has_multipath(channel):
+            self._left[_MULTIPATH].append(node.name)
+        if _routing.has_rules_by_service(channel):
+            remark = "routes for other protocols and ports than those of the agents ({})"
+            self._left[remark].append(node.name)
+        if _routing.has_rules_by_mark(channel):
+            self._left["routing rules by mark ({}: no packet has a mark)"].append(node.name)
 
     def _read_queues(self, members: dict[str, bytes], traces: _Traces) -> None:
         """Gives each interface its impairment. `members` has the address of each host."""
