@@ -6,7 +6,7 @@ from dataclasses import replace
 from itertools import pairwise, permutations, product
 
 from topologies.graph import Edge, Graph, Impairment, Mesh, Router, Site
-from topologies.parts._static_paths import aggregate
+from topologies.parts._static_paths import aggregate_paths
 
 RING = {"AB": 2, "BC": 3, "CD": 4, "DA": 6, "CE": 1}
 """A ring A-B-C-D with a spur C-E. These delays in ms make every shortest path unique."""
@@ -60,7 +60,7 @@ def with_random_paths(graph):
             walk = [*walk, rng.choice(onward)] if onward else walk[:1]
         if a.subnet != b.subnet and rng.random() < 0.5:
             paths[a.node, b.node] = tuple(walk)
-    return replace(graph, static_paths=aggregate(paths, graph.hosts))
+    return replace(graph, static_paths=aggregate_paths(paths, graph.hosts))
 
 
 def write_spines(folder):

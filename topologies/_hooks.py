@@ -26,7 +26,7 @@ OTHER_DRAWS = "other random draws (the network is one draw, and the intervals ho
 
 @contextmanager
 def drawing_from(new_seed: int | None) -> Iterator[None]:
-    """Users' topologies draw their random numbers from this seed in this block."""
+    """Makes users' topologies draw their random numbers from this seed within the block."""
     global seed
     before, seed = seed, new_seed
     try:
@@ -37,7 +37,7 @@ def drawing_from(new_seed: int | None) -> Iterator[None]:
 
 @contextmanager
 def reading_files_once() -> Iterator[None]:
-    """Users' topologies are read again, but only once in this block."""
+    """Makes users' topology files be read again, but only once within the block."""
     global reading, keeps_readings
     reading += not keeps_readings
     before, keeps_readings = keeps_readings, True

@@ -13,7 +13,7 @@ from typing import Any, cast
 from topologies import _hooks
 from topologies.graph import Graph
 from topologies.parts import parameters as signature
-from topologies.parts._setting_names import with_named
+from topologies.parts._setting_names import add_named_parameters
 from topologies.parts.elements import GraphError, suggest_names
 from topologies.parts.parameters import Parameter
 
@@ -28,13 +28,14 @@ grid."""
 
 
 def names() -> list[str]:
-    """All topologies, sorted."""
+    """Returns the sorted names of the shipped topologies."""
     stems = (path.stem for path in FOLDER.iterdir() if path.suffix == ".py")
     return sorted(stem for stem in stems if stem[0].islower() and stem not in PARTS)
 
 
 def builder(name: str) -> Callable[..., Graph]:
-    """A topology's `build`; GraphError when there is no such topology or it has none."""
+    """Returns a topology's `build` function. Raises GraphError if there is no such topology or
+    function."""
     if is_file(name) and _hooks.find_file is not None:
         return _hooks.find_file(name)
     if name not in names():
@@ -70,37 +71,38 @@ def is_networkx(value: object) -> bool:
 
 
 def forget_files() -> None:
-    """Has users' files read again. A file may import modules or read data, so its own text does not
-    tell whether its network has changed."""
+    """Makes the next build read users' topology files again. A file may import modules or read
+    data, so its own text does not tell whether its network has changed."""
     if not _hooks.keeps_readings:
         _hooks.reading += 1
 
 
 def reading(name: str) -> int:
-    """A number that changes when the topology must be built again, see `forget_files`."""
+    """Returns a cache key that changes when a user's topology must be built again; 0 for a shipped
+    one."""
     return hash((_hooks.reading, str(_hooks.seed))) if is_file(name) else 0
 
 
 def own_size(name: str, parameters: Mapping[str, Any]) -> int | None:
-    """The number of hosts of a topology that cannot have any other; None if it can."""
+    """Returns the number of hosts of a topology with a fixed size; None for any other."""
     make = builder(name)
     return make(**parameters).nodes if getattr(make, "fixed", False) else None
 
 
 def arguments(name: str) -> tuple[Parameter, ...]:
-    """All parameters of a topology, in the order of its `build`."""
+    """Returns all parameters of a topology, in the order of its `build`."""
     return signature.describe(builder(name))
 
 
 def parameters(name: str) -> tuple[Parameter, ...]:
-    """A topology's own parameters: all but `COMMON`."""
+    """Returns a topology's parameters except `hosts` and `loss_ratio`."""
     return tuple(each for each in arguments(name) if each.name not in COMMON)
 
 
 def fill(name: str, values: Mapping[str, Any], *, only_used: bool = False) -> dict[str, Any]:
-    """A topology's own parameters, checked, with defaults for those not given. `only_used` leaves
-    out the levels and alternatives without a value, as stored results do."""
-    known = with_named(parameters(name), values)
+    """Returns a topology's own parameters, checked, with defaults for those not given. `only_used`
+    leaves out the levels and alternatives without a value, as stored results do."""
+    known = add_named_parameters(parameters(name), values)
     for key in values:
         if key not in known:
             raise GraphError(
@@ -111,8 +113,9 @@ def fill(name: str, values: Mapping[str, Any], *, only_used: bool = False) -> di
 
 
 def parse(name: str, texts: Mapping[str, str]) -> dict[str, Any]:
-    """Values for `build` from text, checked; GraphError for an unknown name or a wrong value."""
-    known = with_named(arguments(name), texts)
+    """Parses and checks a topology's parameters from strings. Raises GraphError for an unknown name
+    or a wrong value."""
+    known = add_named_parameters(arguments(name), texts)
     for key in texts:
         if key not in known:
             raise GraphError(

@@ -24,14 +24,14 @@ from topologies.parts._mesh import (
     MOST_ROUTERS,
     Mesh,
     Site,
+    build_spanning_tree,
     check_items,
-    populate,
-    spanning_tree,
-    subnets_by_router,
+    count_subnets_by_router,
+    distribute_hosts,
 )
-from topologies.parts._precedence import Layer, general_settings, of_links, overlay
-from topologies.parts._setting_names import first_free_level, with_named
-from topologies.parts._uniform_load import Load, uniform_load
+from topologies.parts._precedence import Layer, make_general_settings, of_links, overlay
+from topologies.parts._setting_names import add_named_parameters, first_free_level
+from topologies.parts._uniform_load import Load, compute_uniform_load
 from topologies.parts.checks import check
 from topologies.parts.elements import (
     PERFECT,
@@ -172,37 +172,37 @@ class Graph(Tree):
         """Makes a network from any connected graph of routers. The impairments are as for `grow`;
         "up" is towards the root of the spanning tree."""
         ways = receive, send, across, across_up
-        on_tree = partial(_connected, mesh, hosts, hosts_per_subnet, lan, *ways)
-        return cls._checked(_with_hierarchy(mesh, on_tree, hosts_per_subnet, "levels"))
+        on_tree = partial(_lay_out_mesh, mesh, hosts, hosts_per_subnet, lan, *ways)
+        return cls._from_tree(_lay_out_with_hierarchy(mesh, on_tree, hosts_per_subnet, "levels"))
 
     @classmethod
-    def _checked(cls, network: Tree) -> Graph:
+    def _from_tree(cls, network: Tree) -> Graph:
         return cls(*(getattr(network, field.name) for field in fields(network)))
 
     def routes(self, router: str) -> list[Route]:
-        """A router's static routes.
+        """Returns a router's static routes.
 
         Its own subnets and links need none, because they are connected. See also `unreachable`.
         """
         return routes(self, router)
 
     def unreachable(self, router: str) -> list[IPv4Network]:
-        """The blocks that a router must refuse if it has no better route, see
+        """Returns the address blocks that a router must reject if it has no better route, see
         `topologies.parts.routes`."""
         return unreachable(self, router)
 
     def impairments(self) -> set[Impairment]:
-        """The different impairments of all links, those of the hosts included."""
+        """Returns the different impairments of all links, those of the hosts included."""
         of_hosts = {each for host in self.hosts for each in (host.send, host.receive)}
         return of_hosts | {each for link in self.links for each in (link.up, link.down)}
 
     def uniform_load(self, fan_out: float = 1) -> Load:
-        """The packets a round at each router, and on each direction (from, to) of each link between
-        routers, if every host sends to `fan_out` uniform others and nothing is lost."""
-        return uniform_load(self, fan_out)
+        """Returns the packets a round at each router, and on each direction (from, to) of each link
+        between routers, if every host sends to `fan_out` uniform others and nothing is lost."""
+        return compute_uniform_load(self, fan_out)
 
 
-def _connected(
+def _lay_out_mesh(
     mesh: Mesh,
     hosts: int | None,
     hosts_per_subnet: Sizes | None,
@@ -213,8 +213,8 @@ def _connected(
     across_up: Impairment | None,
     routers: Sequence[Router],
 ) -> Tree:
-    """The network of a mesh on the spanning tree of these routers."""
-    sites = populate(mesh, hosts, hosts_per_subnet)
+    """Returns the network of a mesh on the spanning tree of these routers."""
+    sites = distribute_hosts(mesh, hosts, hosts_per_subnet)
     members = [(site.router, size) for site, size in sites]
     parts = lay_out(routers, members, receive, across, send, across_up, mesh.edges)
     # The subnets of a router are in the order of its sites.
@@ -233,19 +233,20 @@ def _connected(
     return Tree(name, *parts._replace(hosts=made), lan, (), core, mesh.routing)
 
 
-def _with_hierarchy(
+def _lay_out_with_hierarchy(
     mesh: Mesh,
     on_tree: Callable[[Sequence[Router]], Tree],
     hosts_per_subnet: Sizes | None,
     grouping: str,
 ) -> Tree:
-    """The network of a mesh with its core and groups. `on_tree` lays it out on a spanning tree."""
-    network = on_tree(spanning_tree(mesh))
+    """Returns the network of a mesh with its core and groups. `on_tree` lays it out on a spanning
+    tree."""
+    network = on_tree(build_spanning_tree(mesh))
     if not _rule_version.finds_hierarchy():
         return network
     from topologies.parts import _groups, _hierarchy  # they import networkx, which takes 0.2 s
 
-    hierarchy = _hierarchy.of_network(network, subnets_by_router(mesh, hosts_per_subnet))
+    hierarchy = _hierarchy.find_hierarchy(network, count_subnets_by_router(mesh, hosts_per_subnet))
     has_all_links = len(mesh.edges) == math.comb(len(mesh.routers), 2)
     is_table_of_regions = mesh.routing == "direct" and has_all_links
     chosen: tuple[str, ...] = ()
@@ -253,13 +254,13 @@ def _with_hierarchy(
         is_rooted = mesh.root and hierarchy.is_tree_below(mesh.root)
         chosen = (str(mesh.root),) if is_rooted else tuple(sorted(hierarchy.chosen_core))
 
-    def with_chosen_core(tree: Tree) -> Tree:
+    def apply_chosen_core(tree: Tree) -> Tree:
         return replace(tree, core_routers=chosen, chosen_core=frozenset(chosen)) if chosen else tree
 
-    network = with_chosen_core(network)
+    network = apply_chosen_core(network)
     if grouping == "subnets" or is_table_of_regions:
         return _groups.with_subnets_as_groups(network)
-    return _groups.with_groups(network, hierarchy, lambda tree: with_chosen_core(on_tree(tree)))
+    return _groups.assign_groups(network, hierarchy, lambda tree: apply_chosen_core(on_tree(tree)))
 
 
 Shape = tuple[Sequence[Router], Sequence[Router]]
@@ -287,7 +288,9 @@ def topology(shape: Callable[..., Shape | RadioShape | Mesh]) -> Callable[..., G
 
     @wraps(shape)
     def build(*args: Any, **kwargs: Any) -> Graph:
-        unlisted = with_named(describe(build), kwargs).keys() - signature.parameters.keys()
+        unlisted = (
+            add_named_parameters(describe(build), kwargs).keys() - signature.parameters.keys()
+        )
         further = {name: kwargs.pop(name) for name in [*kwargs] if name in unlisted}
         values = fill(build, signature.bind(*args, **kwargs).arguments | further, only_used=True)
         declared = (each for each in describe(build) if each.name in own)
@@ -332,35 +335,35 @@ def _build_graph(
     **of_levels: str,
 ) -> Graph:
     core_routers, core = split_core(core)
-    general = general_settings(
+    general = make_general_settings(
         *(loss_ratio, loss, link_loss_ratio, access_delay_ms, core_delay_ms),
         *(access, access_up, core, core_up),
     )
 
-    def with_settings(network: Tree, levels: Mapping[str, Layer]) -> Tree:
-        return _link_settings.apply(network, general, host_classes, links, levels=levels)
+    def apply_link_settings(network: Tree, levels: Mapping[str, Layer]) -> Tree:
+        return _link_settings.apply_settings(network, general, host_classes, links, levels=levels)
 
     if isinstance(shape, Mesh):
         mesh, unset = replace(shape, name=name), (UNSET, UNSET, UNSET, None)
 
-        unimpaired = partial(_connected, mesh, hosts, hosts_per_subnet, lan, *unset)
+        unimpaired = partial(_lay_out_mesh, mesh, hosts, hosts_per_subnet, lan, *unset)
 
         def on_tree(routers: Sequence[Router]) -> Tree:
-            return with_settings(with_core(unimpaired(routers), core_routers), {})
+            return apply_link_settings(with_core(unimpaired(routers), core_routers), {})
 
         # Core and groups follow from the routes, which the delays of a level may change.
-        network = _with_hierarchy(mesh, on_tree, hosts_per_subnet, grouping)
-        if levels := _levels.layers(network, of_levels):
-            with_levels = with_settings(unimpaired(spanning_tree(mesh)), levels)
-            network = _link_settings.with_links_of(with_levels, network)
-        return Graph._checked(network)
+        network = _lay_out_with_hierarchy(mesh, on_tree, hosts_per_subnet, grouping)
+        if levels := _levels.make_level_layers(network, of_levels):
+            with_levels = apply_link_settings(unimpaired(build_spanning_tree(mesh)), levels)
+            network = _link_settings.copy_link_impairments(with_levels, network)
+        return Graph._from_tree(network)
     routers, edges = shape
     for listed in shape:
         check_items("routers", listed, "name", 'Router("r1", 1, "r0")')
     members = sizes(hosts, hosts_per_subnet, len(edges))
     subnets = [(edge.name, size) for edge, size in zip(edges, members, strict=True)]
     tree = with_core(Tree(name, *lay_out(routers, subnets, UNSET, UNSET, UNSET), lan), core_routers)
-    graph = Graph._checked(with_settings(tree, _levels.layers(tree, of_levels)))
+    graph = Graph._from_tree(apply_link_settings(tree, _levels.make_level_layers(tree, of_levels)))
     if grouping == "subnets":
         from topologies.parts._groups import with_subnets_as_groups  # it imports networkx
 
@@ -369,9 +372,10 @@ def _build_graph(
 
 
 def impaired(graph: Graph, links: str, loss_ratio: float = 0.0, **of_levels: str) -> Graph:
-    """The graph with other impairments of single links, see `OfSingleLinks`, and of levels, such as
-    `level1="delay_ms=20"`, and with more loss on the way into every host. Raises GraphError."""
+    """Returns the graph with changed impairments of single links (see `OfSingleLinks`) and of
+    levels (`level1="delay_ms=20"`), and with `loss_ratio` added on the way into every host. Raises
+    GraphError."""
     if not (links or loss_ratio or of_levels):
         return graph
-    general, levels = general_settings(loss_ratio), _levels.layers(graph, of_levels)
-    return _link_settings.apply(graph, general, "", links, levels=levels, built=True)
+    general, levels = make_general_settings(loss_ratio), _levels.make_level_layers(graph, of_levels)
+    return _link_settings.apply_settings(graph, general, "", links, levels=levels, built=True)

@@ -43,14 +43,16 @@ class StaticRouter(Node):
 
     def config(self, routes: tuple[str, ...] = (), **params: Any) -> Any:
         result = super().config(**params)
-        self._must("echo 1 > /proc/sys/net/ipv4/ip_forward")
+        self._run_checked("echo 1 > /proc/sys/net/ipv4/ip_forward")
         # A packet may arrive by another link than the route back to its sender takes.
-        self._must("for each in /proc/sys/net/ipv4/conf/*/rp_filter; do echo 0 > $each; done")
+        self._run_checked(
+            "for each in /proc/sys/net/ipv4/conf/*/rp_filter; do echo 0 > $each; done"
+        )
         for route in routes:
-            self._must(f"ip route add {route}")
+            self._run_checked(f"ip route add {route}")
         return result
 
-    def _must(self, command: str) -> None:
+    def _run_checked(self, command: str) -> None:
         output = self.cmd(command)
         if output.strip():
             raise GraphError(
@@ -62,7 +64,7 @@ class GraphTopo(Topo):
     """A Graph as a Mininet topology. Raises GraphError for features that stock Mininet lacks."""
 
     def build(self, graph: Graph) -> None:
-        _refuse_what_stock_cannot(graph)
+        _check_stock_mininet_support(graph)
         for router in graph.routers:
             routes = [
                 f"{route.network} via {route.via} dev {route.device}"
@@ -102,7 +104,7 @@ class GraphTopo(Topo):
                 self.addLink(host.name, subnet.name)
 
 
-def _refuse_what_stock_cannot(graph: Graph) -> None:
+def _check_stock_mininet_support(graph: Graph) -> None:
     if graph.static_paths:
         raise GraphError(f"{graph.name}: has the paths of a script; use `testbed shell` with it")
     impaired = [host.name for host in graph.hosts if not host.receive.perfect]
@@ -126,9 +128,9 @@ def _refuse_what_stock_cannot(graph: Graph) -> None:
             )
 
 
-def _by_name(name: str) -> Callable[..., GraphTopo]:
-    def topo(*args: object, **kwargs: object) -> GraphTopo:
-        """Takes the arguments that `mn` has read from the text after --topo."""
+def _make_topo_factory(name: str) -> Callable[..., GraphTopo]:
+    def build_topo(*args: object, **kwargs: object) -> GraphTopo:
+        """Builds the topology from the arguments that `mn` has parsed after --topo."""
         order = [parameter.name for parameter in catalog.arguments(name)]
         try:
             if len(args) > len(order):
@@ -143,7 +145,7 @@ def _by_name(name: str) -> Callable[..., GraphTopo]:
             print(f"{name}: {error}", file=sys.stderr)
             sys.exit(2)
 
-    return topo
+    return build_topo
 
 
-topos = {name: _by_name(name) for name in catalog.names()}
+topos = {name: _make_topo_factory(name) for name in catalog.names()}

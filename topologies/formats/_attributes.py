@@ -47,7 +47,7 @@ _AMOUNT = re.compile(r"([-+]?(?:\d+\.?\d*|\.\d+)(?:e[-+]?\d+)?)\s*(\D*)")
 _ALIASES = {"latency_ms": "delay_ms", "packet_loss": "loss_ratio", "packetloss": "loss_ratio"}
 _DELAYS = ("latency", "delay")
 OF_EDGES = frozenset((*FIELDS, *_ALIASES, *_DELAYS))
-"""The attributes that `impairment` reads."""
+"""The attributes that `parse_impairment_fields` reads."""
 OF_DELAYS = ("delay_ms", "latency_ms", *_DELAYS)
 LENGTHS = ("length_km", "dist")
 """TopoHub calls the length in km `dist`."""
@@ -63,24 +63,27 @@ _NAME_LENGTH = 40
 _LISTED = 3
 
 
-def some(names: Iterable[str]) -> str:
-    """The first names of a list, such as "A, B, C and 5 more"."""
+def join_few(names: Iterable[str]) -> str:
+    """Returns the first names of a list, such as "A, B, C and 5 more"."""
     every = [*names]
     more = f" and {len(every) - _LISTED} more" if every[_LISTED:] else ""
     return ", ".join(every[:_LISTED]) + more
 
 
 @contextmanager
-def within(place: str) -> Iterator[None]:
-    """Puts the place before the errors of the body."""
+def prefix_errors(place: str) -> Iterator[None]:
+    """Prefixes `place` to the message of a GraphError that the block raises."""
     try:
         yield
     except GraphError as error:
         raise GraphError(f"{place}: {error}") from None
 
 
-def amount(name: str, value: Any, units: Mapping[str, float], remedy: str, low: float = 0) -> float:
-    """A finite number from `low`, times the factor of its unit. Raises GraphError."""
+def parse_amount(
+    name: str, value: Any, units: Mapping[str, float], remedy: str, low: float = 0
+) -> float:
+    """Parses a finite number of at least `low`, and multiplies it by the factor of its unit. Raises
+    GraphError."""
     match = _AMOUNT.fullmatch(str(value).strip().casefold())
     of_bytes = "Bps" in str(value)  # in lower case it would be bits
     if of_bytes or not (match and match[2] in units and low <= float(match[1]) < math.inf):
@@ -88,12 +91,12 @@ def amount(name: str, value: Any, units: Mapping[str, float], remedy: str, low: 
     return float(match[1]) * units[match[2]]
 
 
-def number(name: str, value: Any) -> float:
-    return amount(name, value, {"": 1}, "give a number from 0")
+def parse_number(name: str, value: Any) -> float:
+    return parse_amount(name, value, {"": 1}, "give a number from 0")
 
 
-def impairment(edge: Attributes) -> dict[str, Any]:
-    """The fields of an `Impairment` that an edge sets, checked one by one."""
+def parse_impairment_fields(edge: Attributes) -> dict[str, Any]:
+    """Returns the fields of an `Impairment` that an edge sets, checked one by one."""
     fields = {}
     for key, value in edge.items():
         if (name := _ALIASES.get(key, key)) in FIELDS:
@@ -102,32 +105,32 @@ def impairment(edge: Attributes) -> dict[str, Any]:
         if key in edge and "delay_ms" not in fields:
             # A bare number means seconds to Shadow, microseconds to Mininet, and ms to most people.
             remedy = 'give a time with its unit, such as "10 ms", or call the attribute delay_ms'
-            fields["delay_ms"] = amount(key, edge[key], MS | _LONG_MS, remedy)
+            fields["delay_ms"] = parse_amount(key, edge[key], MS | _LONG_MS, remedy)
     return fields
 
 
-def coordinates(node: Attributes) -> tuple[float, float] | None:
-    """(longitude, latitude) in degrees."""
+def parse_coordinates(node: Attributes) -> tuple[float, float] | None:
+    """Returns a node's (longitude, latitude) in degrees; None if it lacks either."""
     east, north = node.get("longitude", node.get("lon")), node.get("latitude", node.get("lat"))
     if east is None or north is None:
         return None
-    return _degrees("longitude", east, 360), _degrees("latitude", north, 90)
+    return _parse_degrees("longitude", east, 360), _parse_degrees("latitude", north, 90)
 
 
-def _degrees(name: str, value: Any, most: int) -> float:
+def _parse_degrees(name: str, value: Any, most: int) -> float:
     remedy = f"give degrees from -{most} to {most}, or call places on a plane x and y"
-    if (degrees := amount(name, value, {"": 1, "°": 1}, remedy, -most)) > most:
+    if (degrees := parse_amount(name, value, {"": 1, "°": 1}, remedy, -most)) > most:
         raise GraphError(f"{name} = {value!r}: {remedy}")
     return degrees
 
 
-def routers(nodes: Mapping[Any, Attributes], notes: list[str]) -> dict[Any, Router]:
-    """A router for each node. Its name can be typed in a shell: São Paulo is Sao_Paulo."""
+def make_routers(nodes: Mapping[Any, Attributes], notes: list[str]) -> dict[Any, Router]:
+    """Returns a router for each node. Its name can be typed in a shell: São Paulo is Sao_Paulo."""
     labels = {
         key: _BLANKS.sub(" ", str(node.get("label", node.get("name", key)))).strip()
         for key, node in nodes.items()
     }
-    stems = {key: _name(labels[key]) or f"r{at}" for at, key in enumerate(nodes)}
+    stems = {key: _make_router_name(labels[key]) or f"r{at}" for at, key in enumerate(nodes)}
     taken, names, renamed = {*stems.values()}, {}, []
     seen: Counter[str] = Counter()
     for key, stem in stems.items():
@@ -139,41 +142,46 @@ def routers(nodes: Mapping[Any, Attributes], notes: list[str]) -> dict[Any, Rout
             taken.add(name)
             renamed.append(name)
             label = label and f"{label} {seen[stem]}"
-        with within(f"node {label or name}"):
-            place = coordinates(nodes[key])
+        with prefix_errors(f"node {label or name}"):
+            place = parse_coordinates(nodes[key])
         names[key] = Router(name, label="" if label == name else label, position=place)
     if like_hosts := [label for label in labels.values() if re.fullmatch(r"h\d+", label)]:
-        notes.append(f"each node is a router with hosts of its own, also {some(like_hosts)}")
+        notes.append(f"each node is a router with hosts of its own, also {join_few(like_hosts)}")
     if renamed:
-        notes.append(f"repeated labels are numbered: {some(renamed)}")
+        notes.append(f"repeated labels are numbered: {join_few(renamed)}")
     return names
 
 
-def _name(label: str) -> str:
+def _make_router_name(label: str) -> str:
     plain = unicodedata.normalize("NFKD", label).encode("ascii", "ignore").decode()
     name = "_".join(re.findall(r"[A-Za-z0-9]+", plain))[:_NAME_LENGTH]
     return f"r{name}" if name[:1].isdigit() else f"r_{name}" if _RESERVED.fullmatch(name) else name
 
 
-def sites(nodes: Mapping[str, Attributes]) -> tuple[list[Site], int | None]:
-    """A site at each router, and the sum of the attribute `hosts` if there is one."""
+def make_sites(nodes: Mapping[str, Attributes]) -> tuple[list[Site], int | None]:
+    """Returns a site for each router, and the sum of the attribute `hosts`, or None if no node has
+    it."""
     counted = any("hosts" in node for node in nodes.values())
     key, default = ("hosts", 0) if counted else ("weight", 1)
     placed = []
     for name, node in nodes.items():
-        with within(f"node {name}"):
-            site = Site(name, number(key, node.get(key, default)))
-            placed.append(replace(site, receive=_rate(node, "down"), send=_rate(node, "up")))
+        with prefix_errors(f"node {name}"):
+            site = Site(name, parse_number(key, node.get(key, default)))
+            placed.append(
+                replace(
+                    site, receive=_parse_host_rate(node, "down"), send=_parse_host_rate(node, "up")
+                )
+            )
     return placed, round(sum(site.weight for site in placed)) if counted else None
 
 
-def _rate(node: Attributes, direction: str) -> Impairment | None:
+def _parse_host_rate(node: Attributes, direction: str) -> Impairment | None:
     for key in (f"host_bandwidth_{direction}", f"bandwidth_{direction}"):
         if key in node:
             remedy = 'give a rate with its unit, such as "50 Mbit"'
-            return Impairment(rate_mbit=amount(key, node[key], MBIT, remedy))
+            return Impairment(rate_mbit=parse_amount(key, node[key], MBIT, remedy))
     if (key := f"bandwidth{direction}") in node:  # Shadow 1 counts KiB a second
-        return Impairment(rate_mbit=number(key, node[key]) * 8 * MBIT["kibit"])
+        return Impairment(rate_mbit=parse_number(key, node[key]) * 8 * MBIT["kibit"])
     if "rate_mbit" in node:
-        return Impairment(rate_mbit=number("rate_mbit", node["rate_mbit"]))
+        return Impairment(rate_mbit=parse_number("rate_mbit", node["rate_mbit"]))
     return None

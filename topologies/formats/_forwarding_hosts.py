@@ -7,15 +7,15 @@ from collections.abc import Iterable, Mapping
 
 
 def forwarding_hosts(kinds: Mapping[str, str], links: Iterable[tuple[str, str]]) -> set[str]:
-    """The nodes of the kind "router" that join nothing. Such a node is on a LAN, and its other
-    links lead only to hosts of that LAN."""
+    """Returns the nodes that are marked as routers but connect no two networks. Such a node is on a
+    LAN, and its other links lead only to hosts of that LAN."""
     neighbours = defaultdict(list)
     for one, other in links:
         neighbours[one].append(other)
         neighbours[other].append(one)
 
-    def segment(first: str) -> set[str]:
-        """The nodes that a frame for `first` can reach without a router."""
+    def find_segment(first: str) -> set[str]:
+        """Returns the nodes that a frame for `first` can reach without a router."""
         reached, waiting = {first}, [first]
         while waiting:
             if kinds[node := waiting.pop()] == "switch":
@@ -24,7 +24,7 @@ def forwarding_hosts(kinds: Mapping[str, str], links: Iterable[tuple[str, str]])
         return reached
 
     def joins_nothing(node: str) -> bool:
-        segments = [segment(each) - {node} for each in neighbours[node]]
+        segments = [find_segment(each) - {node} for each in neighbours[node]]
         if len(segments) < 2:
             return False
         *others, lan = sorted(segments, key=len)

@@ -19,17 +19,19 @@ Point = Sequence[float]
 """A unit vector from the centre of the Earth."""
 
 
-def delay_ms(km: float) -> float:
-    """Rounded up to a microsecond, so that rounding never makes a detour the shorter path."""
+def compute_delay_ms(km: float) -> float:
+    """Returns the delay of `km` of fibre. It is rounded up to a microsecond, so that rounding never
+    makes a detour the shorter path."""
     return max(1, math.ceil(km / KM_PER_MS * 1000)) / 1000
 
 
-def distance_km(a: Point, b: Point) -> float:
+def compute_distance_km(a: Point, b: Point) -> float:
     return 2 * EARTH_RADIUS_KM * math.asin(min(1, math.dist(a, b) / 2))
 
 
-def locate(graph: nx.Graph, known: Mapping[str, tuple[float, float]]) -> dict[str, Point]:
-    """The point of each router. One without (longitude, latitude) lies amid its neighbours."""
+def locate_routers(graph: nx.Graph, known: Mapping[str, tuple[float, float]]) -> dict[str, Point]:
+    """Returns each router's position as a unit vector. A router without `known` coordinates is
+    placed amid its neighbours."""
     points: dict[str, Point] = {}
     for name, degrees in known.items():
         east, north = map(math.radians, degrees)

@@ -32,23 +32,24 @@ _EMPTY = ("", "n_a", "na", "nan", "null", "none", "x")
 
 
 @lru_cache(maxsize=4096)  # a list repeats each name many times
-def key(cell: str) -> str:
-    """`RTT (ms)` is rtt_ms."""
+def normalize_cell(cell: str) -> str:
+    """Returns a cell's text in lower case with underscores: `RTT (ms)` becomes rtt_ms."""
     return "_".join(re.findall(r"[^\W_]+", unicodedata.normalize("NFKC", cell).casefold()))
 
 
-def column(heading: str) -> str:
-    """The key of a heading of a list: `delayUs` is delay_us."""
-    return key(re.sub(r"(?<=[a-z]{2})(?=[A-Z])", " ", heading))
+def normalize_heading(heading: str) -> str:
+    """Returns a heading in lower case with underscores, also for camel case: `delayUs` becomes
+    delay_us."""
+    return normalize_cell(re.sub(r"(?<=[a-z]{2})(?=[A-Z])", " ", heading))
 
 
 def is_empty(cell: str) -> bool:
-    return not cell[:1].isdigit() and key(cell) in _EMPTY
+    return not cell[:1].isdigit() and normalize_cell(cell) in _EMPTY
 
 
-def ends(header: Sequence[str]) -> tuple[int, int] | None:
-    """The columns of the sender and the receiver, such as `from` and `to`, or `node1` and `node2`.
-    None if this is not the header of a list."""
+def find_end_columns(header: Sequence[str]) -> tuple[int, int] | None:
+    """Returns the columns of the sender and the receiver, such as `from` and `to`, or `node1` and
+    `node2`. None if this is not the header of a list."""
     split = [name.partition("_")[::2] for name in header]
     receivers = {rest: at for at, (word, rest) in enumerate(split) if word in TO}
     senders = {rest: at for at, (word, rest) in enumerate(split) if word in FROM}
@@ -70,19 +71,21 @@ def ends(header: Sequence[str]) -> tuple[int, int] | None:
     return None
 
 
-def time_column(header: Sequence[str]) -> str | None:
-    """The heading of the typical time: of `min`, `avg` and `rtt_stddev` it is `avg`.
+def find_time_column(header: Sequence[str]) -> str | None:
+    """Returns the heading of the typical time: of `min`, `avg` and `rtt_stddev` it is `avg`.
 
     Raises GraphError if two columns fit equally well.
     """
-    ranks = [(rank, name) for name in header if (rank := _rank(name)) is not None]
+    ranks = [(rank, name) for name in header if (rank := _rank_time_heading(name)) is not None]
     best = [name for rank, name in ranks if rank == min(ranks)[0]]
     if best[1:]:
         raise GraphError(f"has {len(best)} columns of times, {' and '.join(best[:3])}; keep one")
     return best[0] if best else None
 
 
-def _rank(heading: str) -> int | None:
+def _rank_time_heading(heading: str) -> int | None:
+    """Returns how well a heading fits the typical time, with 0 as the best; None if it names no
+    time."""
     if not heading or _NO_TIME.search(heading):
         return None
     words = [word for word in heading.split("_") if word not in MS]
@@ -96,19 +99,21 @@ def _rank(heading: str) -> int | None:
     return len(_STATISTICS) + 1 if heading in ("ms", "time_ms") else None
 
 
-def time_unit(heading: str, title: str) -> str | None:
-    """The heading counts before the title."""
+def find_time_unit(heading: str, title: str) -> str | None:
+    """Returns the unit of time that the heading names, or else the title; None if neither does."""
     # "Tom's US regions" names no unit.
-    heading, title = (key(re.sub(r"US|['\u2019]s", "", each)) for each in (heading, title))
+    heading, title = (
+        normalize_cell(re.sub(r"US|['\u2019]s", "", each)) for each in (heading, title)
+    )
     words = [*heading.split("_"), *(word for word in title.split("_") if word not in ("s", "us"))]
     words = [word for word in words if word != "second"]  # as in "the second day"
     return "ms" if "ms" in heading.split("_") else next(filter(MS.get, words), None)
 
 
-def one_way_ms(heading: str, title: str, notes: list[str]) -> dict[str, float]:
-    """The milliseconds one way for each unit of a time between regions."""
-    unit = time_unit(heading, title)
-    kind = OF_PATHS.search(f"{key(heading)} {key(title)}")
+def make_one_way_factors(heading: str, title: str, notes: list[str]) -> dict[str, float]:
+    """Returns, by unit, the factor that converts a table's times to one-way milliseconds."""
+    unit = find_time_unit(heading, title)
+    kind = OF_PATHS.search(f"{normalize_cell(heading)} {normalize_cell(title)}")
     one_way = bool(kind and kind[1])
     if not (kind and unit):
         notes.append(
@@ -119,16 +124,16 @@ def one_way_ms(heading: str, title: str, notes: list[str]) -> dict[str, float]:
     return {name: ms if one_way else ms / 2 for name, ms in factors.items()}
 
 
-def rows_send(corner: str) -> bool | None:
-    """Whether the rows of a matrix are the senders: they are not in `to \\ from`.
+def are_rows_senders(corner: str) -> bool | None:
+    """Returns whether the rows of a matrix are the senders: they are not in `to \\ from`.
 
     None if the corner could mean either.
     """
     corner = re.sub(r"(?i)\b([a-z]+)[ _-]to[ _-]\1", "", corner)  # "region to region"
     for part in re.split(r"[\\/]", corner):
         if part != corner and _AXIS.search(part):  # an axis belongs to the word beside it
-            return rows_send(part)
-    sends = [word in FROM for word in key(corner).split("_") if word in FROM | TO]
+            return are_rows_senders(part)
+    sends = [word in FROM for word in normalize_cell(corner).split("_") if word in FROM | TO]
     if not sends:
         return True
     axis = _AXIS.search(corner)

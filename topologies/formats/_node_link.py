@@ -14,13 +14,13 @@ from topologies.formats import _limits
 from topologies.graph import GraphError
 
 
-def parse(text: str) -> nx.Graph:
-    """Raises GraphError."""
+def parse_node_link(text: str) -> nx.Graph:
+    """Parses node-link JSON into a networkx graph. Raises GraphError."""
     try:
         data = json.loads(text)
     except (ValueError, RecursionError) as error:
         raise GraphError(f"is not valid JSON: {error}; correct the file") from None
-    nodes, edges = _objects(data, "nodes"), _objects(data, "edges", "links")
+    nodes, edges = _get_object_list(data, "nodes"), _get_object_list(data, "edges", "links")
     _limits.check_graph(len(nodes), len(edges))
     graph = nx.MultiDiGraph() if data.get("directed") else nx.MultiGraph()
     for at, node in enumerate(nodes):
@@ -36,7 +36,7 @@ def parse(text: str) -> nx.Graph:
     return graph
 
 
-def _objects(data: Any, *names: str) -> list[dict[str, Any]]:
+def _get_object_list(data: Any, *names: str) -> list[dict[str, Any]]:
     lists = [data[name] for name in names if isinstance(data, dict) and name in data]
     match lists:
         case [list(objects)] if all(isinstance(each, dict) for each in objects):

@@ -20,8 +20,8 @@ from statistics import median
 import networkx as nx
 
 from topologies.formats import _headings, _limits, networkx_graph
-from topologies.formats._attributes import MBIT, MS, amount, some, within
-from topologies.formats._headings import Row, is_empty, key
+from topologies.formats._attributes import MBIT, MS, join_few, parse_amount, prefix_errors
+from topologies.formats._headings import Row, is_empty, normalize_cell
 from topologies.graph import MOST_ROUTERS, GraphError, Mesh
 from topologies.parts.impairments import FIELDS, field_value
 
@@ -43,22 +43,26 @@ class _Column:
     remedy: str = ""
 
 
-def read(
+def read_pair_list(
     headings: list[str], ends: tuple[int, int], body: Iterable[Row], title: str, notes: list[str]
 ) -> Mesh:
-    header = [*map(_headings.column, headings)]
+    """Returns the mesh of a table whose rows are links between routers, or times between
+    regions."""
+    header = [*map(_headings.normalize_heading, headings)]
     others = {at: name for at, name in enumerate(header) if name and at not in ends}
-    time = _headings.time_column([*others.values()])
-    columns = {at: column for at in others if (column := _of_links(headings[at]))}
-    pairs = _pairs(header, ends, body, notes)
+    time = _headings.find_time_column([*others.values()])
+    columns = {at: column for at in others if (column := _parse_link_heading(headings[at]))}
+    pairs = _group_rows_by_pair(header, ends, body, notes)
     if time is not None:
         at = header.index(time)
         if _has_regions(header, title, [*pairs.edges]):
             if "delay" not in time and not _headings.OF_PATHS.search(time):
                 notes.append("the names are regions; for links of routers, call the time delay_ms")
-            _note_unread([name for name in others.values() if name != time], notes)
-            return _regions(pairs, at, _headings.one_way_ms(time, title, notes), notes)
-        unit = _headings.time_unit(time, title)
+            _note_unread_columns([name for name in others.values() if name != time], notes)
+            return _build_region_mesh(
+                pairs, at, _headings.make_one_way_factors(time, title, notes), notes
+            )
+        unit = _headings.find_time_unit(time, title)
         columns[at] = _Column("delay_ms", MS | {"": MS[unit or "ms"]}, "give a time from 0")
         notes.append(
             f"each row is a link, and {time} its delay one way{'' if unit else ', in ms'}; "
@@ -68,18 +72,18 @@ def read(
         raise GraphError(
             f"the column {unknown[0]} could be delay_ms or rtt_ms; rename it, or leave it out"
         )
-    _note_unread([name for at, name in others.items() if at not in columns], notes)
-    return _links(pairs, header, columns, notes)
+    _note_unread_columns([name for at, name in others.items() if at not in columns], notes)
+    return _build_link_mesh(pairs, header, columns, notes)
 
 
 def _has_regions(header: list[str], title: str, pairs: Collection[tuple[str, str]]) -> bool:
-    """Whether the times were measured between hosts, and are not the delays of links."""
-    if (time := _headings.time_column(header)) is None:
+    """Returns whether the times were measured between hosts, and are not the delays of links."""
+    if (time := _headings.find_time_column(header)) is None:
         return False
-    kind = _headings.OF_PATHS.search(time if "delay" in time else f"{time} {key(title)}")
+    kind = _headings.OF_PATHS.search(time if "delay" in time else f"{time} {normalize_cell(title)}")
     if (kind and not kind[1]) or not (kind or re.search("delay|latency|^ms$", time)):
         return True
-    attributes = {column.attribute for column in map(_of_links, header) if column}
+    attributes = {column.attribute for column in map(_parse_link_heading, header) if column}
     if attributes & {"loss_ratio", "rate_mbit"}:
         return False
     if kind or any(a == b for a, b in pairs):
@@ -92,11 +96,13 @@ def _has_regions(header: list[str], title: str, pairs: Collection[tuple[str, str
 
 
 def check_size(rows: Iterator[list[str]]) -> None:
-    """Refuses a list that is too large. It looks only at the ends, and so is ten times as fast as
-    `read`."""
-    headers = ([*map(_headings.column, row[:_MOST_COLUMNS])] for row in islice(rows, TITLE_ROWS))
-    header = next(filter(_headings.ends, headers), [])
-    if not (ends := _headings.ends(header)):
+    """Raises GraphError if a list of pairs has too many nodes or edges. It looks only at the ends,
+    and so is ten times as fast as `read_pair_list`."""
+    headers = (
+        [*map(_headings.normalize_heading, row[:_MOST_COLUMNS])] for row in islice(rows, TITLE_ROWS)
+    )
+    header = next(filter(_headings.find_end_columns, headers), [])
+    if not (ends := _headings.find_end_columns(header)):
         return
     last, pick = max(ends), itemgetter(*ends)
     named = (pick(row) for row in rows if len(row) > last and not row[0].startswith("#"))
@@ -104,7 +110,7 @@ def check_size(rows: Iterator[list[str]]) -> None:
     names: set[str] = set()
     while chunk := {*islice(named, 20_000)}:
         pairs |= chunk
-        names |= {*map(key, {*chain.from_iterable(chunk)})} - {"", *header}
+        names |= {*map(normalize_cell, {*chain.from_iterable(chunk)})} - {"", *header}
         if len(names) > MOST_ROUTERS or len(pairs) > _limits.MOST_EDGES:
             break
     if len(names) > _limits.MOST_REGIONS and _has_regions(header, "", pairs):
@@ -112,15 +118,15 @@ def check_size(rows: Iterator[list[str]]) -> None:
     _limits.check_graph(len(names), len(pairs))
 
 
-def _note_unread(names: list[str], notes: list[str]) -> None:
+def _note_unread_columns(names: list[str], notes: list[str]) -> None:
     if names:
         notes.append(f"columns are left out: {', '.join(names[:20])}")
 
 
-def _pairs(
+def _group_rows_by_pair(
     header: list[str], ends: tuple[int, int], body: Iterable[Row], notes: list[str]
 ) -> nx.DiGraph:
-    """Each edge has its `rows`."""
+    """Returns a directed graph with an edge for each pair of names, which has the pair's `rows`."""
     merged: set[str] = set()
     labels: dict[str, str] = {}
     rows: dict[tuple[str, str], list[Row]] = {}
@@ -131,7 +137,7 @@ def _pairs(
         if any(cells[width:]):
             raise GraphError(f"line {line}: more values than columns; write decimals with a point")
         filled = cells + [""] * (width - len(cells))
-        a, b = key(filled[ends[0]]), key(filled[ends[1]])
+        a, b = normalize_cell(filled[ends[0]]), normalize_cell(filled[ends[1]])
         if not (a and b):
             raise GraphError(f"line {line}: the column {header[ends[bool(a)]]!r} is empty; fill it")
         if (a, b) == (header[ends[0]], header[ends[1]]):  # joined files repeat their header
@@ -141,38 +147,41 @@ def _pairs(
                 merged.add(f"{labels[name]!r} and {filled[end]!r}")
         rows.setdefault((a, b), []).append((line, filled))
     if merged:
-        notes.append(f"these are taken for one name: {some(sorted(merged))}")
+        notes.append(f"these are taken for one name: {join_few(sorted(merged))}")
     pairs = nx.DiGraph()
     pairs.add_nodes_from((name, {"label": label}) for name, label in labels.items())
     pairs.add_edges_from((*pair, {"rows": own}) for pair, own in rows.items())
     return pairs
 
 
-def time_ms(a: str, b: str, cell: str, units: Mapping[str, float]) -> float:
+def parse_time_ms(a: str, b: str, cell: str, units: Mapping[str, float]) -> float:
     remedy = "give a time from 0, such as 40.5, or leave the cell empty"
-    return amount(f"{a} to {b}", cell, units, remedy)
+    return parse_amount(f"{a} to {b}", cell, units, remedy)
 
 
-def _regions(pairs: nx.DiGraph, at: int, units: Mapping[str, float], notes: list[str]) -> Mesh:
+def _build_region_mesh(
+    pairs: nx.DiGraph, at: int, units: Mapping[str, float], notes: list[str]
+) -> Mesh:
     graph, repeated = nx.create_empty_copy(pairs), []
     for a, b, rows in pairs.edges.data("rows"):
         times = []
         for line, cells in rows:
             if not is_empty(cells[at]):
-                with within(f"line {line}"):
-                    times.append(time_ms(a, b, cells[at], units))
+                with prefix_errors(f"line {line}"):
+                    times.append(parse_time_ms(a, b, cells[at], units))
         if times:
             graph.add_edge(a, b, delay_ms=median(times))
         if times[1:]:
             repeated.append(f"{a} to {b}")
     if repeated:
-        notes.append(f"pairs with several times get the median: {some(repeated)}")
+        notes.append(f"pairs with several times get the median: {join_few(repeated)}")
     return networkx_graph.read(graph, notes, measured=True)
 
 
-def _of_links(heading: str) -> _Column | None:
-    """The meaning of a heading other than the delay's; None if links have no use for it."""
-    name = _headings.column(heading.replace("%", " percent "))
+def _parse_link_heading(heading: str) -> _Column | None:
+    """Returns the link attribute and the units that a heading stands for, except for the delay;
+    None if it is none."""
+    name = _headings.normalize_heading(heading.replace("%", " percent "))
     if loss := re.fullmatch(
         r"(?:packet_?|link_)?loss(_rate|_ratio)?(_percent(?:age)?|_pct)?", name
     ):
@@ -195,14 +204,14 @@ def _of_links(heading: str) -> _Column | None:
     return _Column(name) if name in FIELDS - {"delay_ms"} else None
 
 
-def _links(
+def _build_link_mesh(
     pairs: nx.DiGraph, header: list[str], columns: Mapping[int, _Column], notes: list[str]
 ) -> Mesh:
     for attribute, times in Counter(column.attribute for column in columns.values()).items():
         if times > 1:
             raise GraphError(f"has {times} columns for {attribute}; keep one")
     if loops := [*nx.nodes_with_selfloops(pairs)]:
-        notes.append(f"rows that join a router to itself are left out: {some(loops)}")
+        notes.append(f"rows that join a router to itself are left out: {join_few(loops)}")
         pairs.remove_edges_from(zip(loops, loops, strict=True))
     # A row is both directions of its link, unless the opposite direction has a row too.
     directed = any(pairs.has_edge(b, a) for a, b in pairs.edges)
@@ -210,9 +219,9 @@ def _links(
     graph.add_nodes_from(pairs.nodes(data=True))
     for a, b, rows in pairs.edges.data("rows"):
         for line, cells in rows:
-            with within(f"line {line}"):
+            with prefix_errors(f"line {line}"):
                 attributes = {
-                    column.attribute: _value(header[at], cells[at], column)
+                    column.attribute: _parse_cell(header[at], cells[at], column)
                     for at, column in columns.items()
                     if not is_empty(cells[at])
                 }
@@ -220,9 +229,9 @@ def _links(
     return networkx_graph.read(graph, notes)
 
 
-def _value(heading: str, cell: str, column: _Column) -> object:
+def _parse_cell(heading: str, cell: str, column: _Column) -> object:
     if column.units is None:
         return field_value(column.attribute, cell)
     if not cell.strip("0."):  # the same in every unit
         return 0.0
-    return round(amount(heading, cell, column.units, column.remedy), 12)
+    return round(parse_amount(heading, cell, column.units, column.remedy), 12)

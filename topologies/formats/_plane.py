@@ -17,22 +17,23 @@ _MOST_STRETCH = 2
 """Lengths fit a drawing if no link is stretched more than twice as much as another."""
 
 
-def places(
+def find_plane_positions(
     nodes: Mapping[Any, Attributes], edges: Sequence[_Edge], notes: list[str]
 ) -> dict[Any, _Place]:
-    """The places, scaled into one degree at the equator. Empty if the nodes have true degrees.
+    """Returns the nodes' plane coordinates, scaled into one degree at the equator. Empty if the
+    nodes have true degrees.
 
     TopoHub writes plane coordinates as `lon` and `lat`. If a delay depends on them, they are taken
     for wrong degrees instead.
     """
-    plane = _read(nodes, *DEGREES)
+    plane = _read_positions(nodes, *DEGREES)
     delays_known = all(edge.keys() & {*OF_DELAYS, *LENGTHS} for _, _, edge in edges)
     if plane and (_could_be_degrees(plane) or not delays_known):
         return {}
-    plane = plane or _read(nodes, "pos") or _read(nodes, "x", "y")
+    plane = plane or _read_positions(nodes, "pos") or _read_positions(nodes, "x", "y")
     if not _could_be_degrees(plane):
         notes.append("the coordinates are not degrees, so only the map uses them")
-        if not _lengths_fit(plane, edges):
+        if not _do_lengths_fit_positions(plane, edges):
             notes.append(
                 "the lengths of edges do not fit these coordinates, and may not be real km"
             )
@@ -40,12 +41,12 @@ def places(
     return {name: (x / size, y / size) for name, (x, y) in plane.items()}
 
 
-def _numbers(attributes: Attributes, *keys: str) -> list[float]:
+def _extract_numbers(attributes: Attributes, *keys: str) -> list[float]:
     return [float(each) for key in keys for each in _NUMBER.findall(attributes.get(key, ""))]
 
 
-def _read(nodes: Mapping[Any, Attributes], *keys: str) -> dict[Any, _Place]:
-    numbers = {name: _numbers(node, *keys) for name, node in nodes.items()}
+def _read_positions(nodes: Mapping[Any, Attributes], *keys: str) -> dict[Any, _Place]:
+    numbers = {name: _extract_numbers(node, *keys) for name, node in nodes.items()}
     return {name: (pair[0], pair[1]) for name, pair in numbers.items() if len(pair) == 2}
 
 
@@ -53,11 +54,11 @@ def _could_be_degrees(plane: Mapping[Any, _Place]) -> bool:
     return all(abs(x) <= 360 and abs(y) <= 90 for x, y in plane.values())
 
 
-def _lengths_fit(plane: Mapping[Any, _Place], edges: Sequence[_Edge]) -> bool:
+def _do_lengths_fit_positions(plane: Mapping[Any, _Place], edges: Sequence[_Edge]) -> bool:
     stretches = [
         km / math.dist(plane[a], plane[b])
         for a, b, edge in edges
         if a in plane and b in plane and plane[a] != plane[b]
-        for km in _numbers(edge, *LENGTHS)
+        for km in _extract_numbers(edge, *LENGTHS)
     ]
     return not stretches or max(stretches) <= _MOST_STRETCH * min(stretches)

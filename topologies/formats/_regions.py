@@ -16,7 +16,7 @@ from statistics import median
 import networkx as nx
 
 from topologies.formats import _limits
-from topologies.formats._attributes import some
+from topologies.formats._attributes import join_few
 from topologies.graph import PERFECT, Edge, Impairment, Mesh
 
 WITHIN_MS = 0.5
@@ -26,13 +26,14 @@ Ways = Mapping[tuple[str, str], Impairment]
 """By the two regions (from, to)."""
 
 
-def join(mesh: Mesh, ways: Ways, notes: list[str], *, shortest: bool) -> Mesh:
-    """Gives the mesh its links, and its sites their delays. With `shortest`, a faster path through
-    other regions replaces an entry of `ways`, as it does in Shadow."""
+def link_regions(mesh: Mesh, ways: Ways, notes: list[str], *, shortest: bool) -> Mesh:
+    """Returns the mesh with a link between each pair of regions, and with the delay and loss of its
+    hosts' links. With `shortest`, a faster path through other regions replaces an entry of `ways`,
+    as it does in Shadow."""
     names = [router.name for router in mesh.routers]
     _limits.check_regions(len(names))
     paths = _find_paths(names, ways, notes, shortest)
-    inner = _within(names, ways, notes)
+    inner = _find_inner_impairments(names, ways, notes)
     # A path to another region has a host's link at each end, so it cannot be better than those.
     half_ms = {name: impairment.delay_ms / 2 for name, impairment in inner.items()}
     lost = {name: impairment.loss_ratio for name, impairment in inner.items()}
@@ -46,10 +47,10 @@ def join(mesh: Mesh, ways: Ways, notes: list[str], *, shortest: bool) -> Mesh:
         notes.append(
             "a path within a region has only delay and loss, and no more than the paths to other "
             "regions allow; they are lowered within "
-            + some(f"{n} ({kept[n].delay_ms:.3g} ms, loss {lost[n]:g})" for n in changed)
+            + join_few(f"{n} ({kept[n].delay_ms:.3g} ms, loss {lost[n]:g})" for n in changed)
         )
 
-    def rest(a: str, b: str) -> Impairment:
+    def compute_link_impairment(a: str, b: str) -> Impairment:
         path = paths[a, b]
         loss_ratio = (path.loss_ratio - lost[a]) / (1 - lost[a] or 1)
         delay_ms = max(0.0, round(path.delay_ms - half_ms[a] - half_ms[b], 9))
@@ -64,11 +65,16 @@ def join(mesh: Mesh, ways: Ways, notes: list[str], *, shortest: bool) -> Mesh:
         )
         for name, site in zip(names, mesh.sites or (), strict=True)
     ]
-    edges = [Edge(a, b, rest(a, b), rest(b, a)) for a, b in combinations(names, 2)]
+    edges = [
+        Edge(a, b, compute_link_impairment(a, b), compute_link_impairment(b, a))
+        for a, b in combinations(names, 2)
+    ]
     return replace(mesh, edges=edges, sites=sites, routing="direct")
 
 
 def _find_paths(names: list[str], ways: Ways, notes: list[str], shortest: bool) -> Ways:
+    """Returns the delay and loss between each two regions: the entry in `ways`, or that of the
+    shortest path."""
     graph = nx.DiGraph()
     graph.add_weighted_edges_from(
         (*ends, round(each.delay_ms * 1e6)) for ends, each in ways.items()
@@ -88,17 +94,21 @@ def _find_paths(names: list[str], ways: Ways, notes: list[str], shortest: bool) 
     if detours:
         notes.append(
             "these links stand for the shortest path through other regions, with its delay and "
-            f"loss: {some(dict.fromkeys(detours))}"
+            f"loss: {join_few(dict.fromkeys(detours))}"
         )
     return links
 
 
-def _within(names: list[str], ways: Ways, notes: list[str]) -> dict[str, Impairment]:
+def _find_inner_impairments(
+    names: list[str], ways: Ways, notes: list[str]
+) -> dict[str, Impairment]:
+    """Returns the impairment between two hosts of each region, with an assumed delay where none is
+    given."""
     known = [each.delay_ms for (a, b), each in ways.items() if a == b]
     usual = Impairment(delay_ms=median(known or [WITHIN_MS]))
     if missing := [name for name in names if (name, name) not in ways]:
         notes.append(
-            f"no delay is given within {some(missing)}; "
+            f"no delay is given within {join_few(missing)}; "
             f"assumed a round trip of {2 * usual.delay_ms:g} ms"
             + (", the median of the other regions" if known else "")
         )

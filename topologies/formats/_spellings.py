@@ -18,8 +18,8 @@ _MAC_REMEDY = "write six hexadecimal bytes, such as 02:00:00:00:00:0a"
 
 
 def parse_mac(value: object, owner: object) -> str:
-    """As `ifconfig` and `arp`: colons are optional, missing bytes are 0, and surplus digits are
-    dropped. So `2:0:0:0:0:100` is `02:00:00:00:00:10`."""
+    """Parses a MAC address as `ifconfig` and `arp` do: colons are optional, missing bytes are 0,
+    and surplus digits are dropped. So `2:0:0:0:0:100` is `02:00:00:00:00:10`."""
     text = str(value).strip().lower()
     if not re.fullmatch(r"[0-9a-f][0-9a-f:]*", text):
         raise GraphError(f"{owner}: mac = {value!r}: {_MAC_REMEDY}")
@@ -28,7 +28,7 @@ def parse_mac(value: object, owner: object) -> str:
 
 
 def parse_link_mac(value: str | None, owner: object) -> str | None:
-    """As `ip link add`, which gets a link's `addr1` and `addr2`: `2:0:0:0:0:010` ends with 10."""
+    """Parses a link's `addr1` or `addr2` as `ip link add` does: `2:0:0:0:0:010` ends with 10."""
     if not value:
         return None
     with suppress(ValueError):
@@ -45,7 +45,8 @@ def is_unicast(mac: str) -> bool:
 
 
 def parse_address(value: object, owner: object) -> IPv4Address:
-    """As inet_aton(3): `10.0.0.010` is 10.0.0.8, and `10.1` is 10.0.0.1."""
+    """Parses an IPv4 address as inet_aton(3) does: `10.0.0.010` is 10.0.0.8, and `10.1` is
+    10.0.0.1."""
     with suppress(OSError, ValueError):
         (word,) = str(value).split()
         return IPv4Address(socket.inet_aton(word))
@@ -56,12 +57,12 @@ def parse_address(value: object, owner: object) -> IPv4Address:
 
 
 def parse_gateway(value: str, owner: object) -> IPv4Address:
-    """As `ip route`, for which `10.1` is 10.1.0.0."""
+    """Parses a gateway's address as `ip route` does: `10.1` is 10.1.0.0."""
     return parse_address(value + ".0" * (3 - value.count(".")), owner)
 
 
 def parse_interface(value: str, owner: object) -> IPv4Interface:
-    """An address with its prefix length, as `ifconfig` takes it."""
+    """Parses an address with its prefix length, as `ifconfig` does."""
     text, _, length = value.partition("/")
     address = parse_address(text, owner)
     with suppress(ValueError):

@@ -22,7 +22,7 @@ _IMPAIRMENTS = ("receive", "send", "down", "up", "link")
 
 
 def to_text(graph: Graph) -> str:
-    """The JSON text of a Graph."""
+    """Returns the JSON text of a Graph."""
     document: dict[str, Any] = {"name": graph.name, "lan": graph.lan}
     if graph.core_routers is not None or graph.has_cycles:
         core = sorted(graph.cores) if graph.core_routers is None else graph.core_routers
@@ -33,14 +33,14 @@ def to_text(graph: Graph) -> str:
         document["group_ranges"] = graph.group_ranges
     if graph.static_paths:
         document["static_paths"] = graph.static_paths
-    document |= {kind: [_plain(part) for part in getattr(graph, kind)] for kind in _PARTS}
+    document |= {kind: [_serialize_part(part) for part in getattr(graph, kind)] for kind in _PARTS}
     return json.dumps(document | {"near": [sorted(nodes) for nodes in graph.near]})
 
 
-def _plain(part: Any) -> dict[str, Any]:
+def _serialize_part(part: Any) -> dict[str, Any]:
     values = {each.name: (getattr(part, each.name), each.default) for each in fields(part)}
     return {
-        name: _plain(value)
+        name: _serialize_part(value)
         if isinstance(value, Impairment)
         else str(value)
         if isinstance(value, IPv4Address | IPv4Network)
@@ -52,10 +52,12 @@ def _plain(part: Any) -> dict[str, Any]:
 
 @lru_cache(maxsize=64)
 def from_text(text: str) -> Graph:
-    """The Graph of a JSON text. Equal texts share one object. Raises GraphError for wrong parts."""
+    """Returns the Graph of a JSON text. Equal texts share one object. Raises GraphError for wrong
+    parts."""
     document = json.loads(text)
     parts: dict[str, Any] = {
-        kind: tuple(_made(cls, each) for each in document[kind]) for kind, cls in _PARTS.items()
+        kind: tuple(_deserialize_part(cls, each) for each in document[kind])
+        for kind, cls in _PARTS.items()
     }
     near = tuple(map(frozenset, document["near"]))
     if "core_routers" in document:
@@ -69,7 +71,7 @@ def from_text(text: str) -> Graph:
     return Graph(document["name"], **parts, lan=document["lan"], near=near, static_paths=paths)
 
 
-def _made(cls: type, values: dict[str, Any]) -> Any:
+def _deserialize_part(cls: type, values: dict[str, Any]) -> Any:
     for name, value in values.items():
         if name == "prefix":
             values[name] = IPv4Network(value)

@@ -21,7 +21,8 @@ MININETS_LENGTH = 8
 
 
 def read(topo: Any, name: str, core: Sequence[str] = "") -> Graph:
-    """The Graph of a `Topo`. `core` names the core's routers; without names, the testbed chooses.
+    """Returns the Graph of a `Topo`. `core` names the core's routers; without names, the testbed
+    chooses.
 
     Raises GraphError.
     """
@@ -31,10 +32,13 @@ def read(topo: Any, name: str, core: Sequence[str] = "") -> Graph:
 def wiring_of(topo: Any) -> Wiring:
     nodes: dict[str, Kind] = {n: "switch" if topo.isSwitch(n) else "host" for n in topo.nodes()}
     links = [info for *_, info in topo.links(sort=True, withInfo=True)]
-    return Wiring(nodes, [Wire(_end(topo, info, 1), _end(topo, info, 2)) for info in links])
+    return Wiring(
+        nodes,
+        [Wire(_read_link_end(topo, info, 1), _read_link_end(topo, info, 2)) for info in links],
+    )
 
 
-def _end(topo: Any, info: Mapping[str, Any], side: int) -> End:
+def _read_link_end(topo: Any, info: Mapping[str, Any], side: int) -> End:
     node, options = info[f"node{side}"], {**(info.get(f"params{side}") or {}), **info}
     # As in Mininet, a node's own addresses belong to its first interface.
     own = topo.nodeInfo(node) if info[f"port{side}"] == min(topo.ports[node]) else {}

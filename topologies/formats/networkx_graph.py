@@ -18,7 +18,13 @@ from xml.etree import ElementTree
 import networkx as nx
 
 from topologies.formats import _attributes, _geography, _limits, _plane, _regions
-from topologies.formats._attributes import DEGREES, LENGTHS, Attributes, some, within
+from topologies.formats._attributes import (
+    DEGREES,
+    LENGTHS,
+    Attributes,
+    join_few,
+    prefix_errors,
+)
 from topologies.graph import MOST_ROUTERS, Edge, GraphError, Impairment, Mesh, Router
 
 MOST_EDGES = _limits.MOST_EDGES
@@ -31,22 +37,22 @@ _Places = Mapping[Any, tuple[float, float]]
 
 
 def parse_gml(text: str) -> nx.Graph:
-    def mended(part: re.Match[str]) -> str:
+    def repair_token(part: re.Match[str]) -> str:
         # The Zoo does not declare its parallel edges, and networkx would read 1e-3 as 1.
         return part[0] + (" multigraph 1 " if part[1] else ".0" if part[2] else "")
 
     _limits.check_text("GML", text)
-    with _parsing("GML"):
-        return nx.parse_gml(_GML_PARTS.sub(mended, text), label=None)
+    with _translate_parse_errors("GML"):
+        return nx.parse_gml(_GML_PARTS.sub(repair_token, text), label=None)
 
 
 def parse_graphml(text: str) -> nx.Graph:
     _limits.check_text("GraphML", text)
-    with _parsing("GraphML"):
+    with _translate_parse_errors("GraphML"):
         root = ElementTree.fromstring(text.strip())
     if (tag := root.tag.rpartition("}")[2]) != "graphml" and root.find("{*}graph/{*}node") is None:
         raise GraphError(f"is XML of the kind <{tag}>: {_limits.UNKNOWN_FORMAT}")
-    with _parsing("GraphML"):
+    with _translate_parse_errors("GraphML"):
         # networkx would let parallel edges with the same id replace each other.
         for at, edge in enumerate(root.iterfind(".//{*}edge"), 1):
             edge.set("id", f"e{at}")
@@ -63,7 +69,7 @@ def parse_graphml(text: str) -> nx.Graph:
 
 
 @contextmanager
-def _parsing(kind: str) -> Iterator[None]:
+def _translate_parse_errors(kind: str) -> Iterator[None]:
     try:
         with warnings.catch_warnings(action="ignore"):
             yield
@@ -72,32 +78,40 @@ def _parsing(kind: str) -> Iterator[None]:
 
 
 def to_graphml(graph: nx.Graph) -> str:
-    """A text that `parse_graphml` and `read` turn into the same network as the graph."""
+    """Returns GraphML that `parse_graphml` and `read` turn into the same network as the graph."""
     plain = nx.MultiDiGraph() if graph.is_directed() else nx.MultiGraph()
     number = {key: at for at, key in enumerate(graph)}
     for key, node in graph.nodes(data=True):
-        plain.add_nodes_from([(number[key], {"name": str(key), **_texts(graph, "node", node)})])
+        plain.add_nodes_from(
+            [(number[key], {"name": str(key), **_stringify_attributes(graph, "node", node)})]
+        )
     for a, b, edge in graph.edges(data=True):
-        plain.add_edges_from([(number[a], number[b], _texts(graph, "edge", edge))])
+        plain.add_edges_from([(number[a], number[b], _stringify_attributes(graph, "edge", edge))])
     return "\n".join(nx.generate_graphml(plain))
 
 
-def _texts(graph: nx.Graph, kind: str, own: Mapping[Any, Any]) -> dict[str, str]:
-    """The attributes of a node or an edge, with GraphML's defaults, and without empty ones."""
+def _stringify_attributes(graph: nx.Graph, kind: str, own: Mapping[Any, Any]) -> dict[str, str]:
+    """Returns the attributes of a node or an edge, with GraphML's defaults, and without empty
+    ones."""
     every = {**graph.graph.get(f"{kind}_default", {}), **own}
     texts = {str(key).lower(): str(value) for key, value in every.items() if value is not None}
     return {key: text for key, text in texts.items() if text.strip()}
 
 
 def read(graph: nx.Graph, notes: list[str], *, measured: bool = False) -> Mesh:
-    """With `measured`, the nodes are regions, and an edge holds even if a detour is faster."""
+    """Converts a networkx graph to a mesh. With `measured`, the nodes are regions, and an edge
+    holds even if a detour is faster."""
     if not graph:
         raise GraphError(f"has 0 nodes; give 1 to {MOST_ROUTERS:,}")
     _limits.check_graph(len(graph), len(graph.edges))
-    nodes = {key: _texts(graph, "node", node) for key, node in graph.nodes(data=True)}
-    links = [(a, b, _texts(graph, "edge", edge)) for a, b, edge in graph.edges(data=True)]
+    nodes = {
+        key: _stringify_attributes(graph, "node", node) for key, node in graph.nodes(data=True)
+    }
+    links = [
+        (a, b, _stringify_attributes(graph, "edge", edge)) for a, b, edge in graph.edges(data=True)
+    ]
     if measured:
-        _note_zeros(graph, notes)
+        _note_zero_delays(graph, notes)
     elif any("bandwidthup" in node or "bandwidthdown" in node for node in nodes.values()):
         # Shadow 1 has latencies in ms, and takes no detours in a complete graph.
         for _, _, edge in links:
@@ -105,16 +119,18 @@ def read(graph: nx.Graph, notes: list[str], *, measured: bool = False) -> Mesh:
                 edge["latency"] += " ms"
         direct = str(graph.graph.get("preferdirectpaths")).lower() in ("true", "yes", "1")
         measured = nx.number_of_selfloops(graph) > 0 and (direct or _is_complete(graph))
-    plane = _plane.places(nodes, links, notes)
-    routers = _connected(graph, _routers(nodes, plane, notes), notes)
+    plane = _plane.find_plane_positions(nodes, links, notes)
+    routers = _keep_largest_component(graph, _make_routers(nodes, plane, notes), notes)
     named = {router.name: nodes[key] for key, router in routers.items()}
     if foreign := [
         name
         for name, node in named.items()
         if node.get("internal") == "0" or node.get("hyperedge") == "1"
     ]:
-        notes.append(f"junctions and external nodes are routers like the others: {some(foreign)}")
-    sites, hosts = _attributes.sites(named)
+        notes.append(
+            f"junctions and external nodes are routers like the others: {join_few(foreign)}"
+        )
+    sites, hosts = _attributes.make_sites(named)
     mesh = Mesh([*routers.values()], (), sites, hosts=hosts)
     arcs: list[_Arc] = [
         (routers[a].name, routers[b].name, edge) for a, b, edge in links if a in routers
@@ -122,14 +138,16 @@ def read(graph: nx.Graph, notes: list[str], *, measured: bool = False) -> Mesh:
     degrees = {
         router.name: router.position for router in mesh.routers if router.position and not plane
     }
-    ways = _ways(arcs, _impairments(degrees, arcs, notes), graph.is_directed(), notes)
-    _note_unread(arcs, notes)
+    ways = _map_link_directions(
+        arcs, _compute_arc_impairments(degrees, arcs, notes), graph.is_directed(), notes
+    )
+    _note_unread_edge_attributes(arcs, notes)
     _note_impaired_nodes(named, notes)
     loops = [a for a, b in ways if a == b]
     if measured or any(ways[name, name].delay_ms for name in loops):
-        return _regions.join(mesh, ways, notes, shortest=not measured)
+        return _regions.link_regions(mesh, ways, notes, shortest=not measured)
     if loops:
-        notes.append(f"self-loops without a delay are left out: {some(loops)}")
+        notes.append(f"self-loops without a delay are left out: {join_few(loops)}")
     edges = [Edge(a, b, ways[a, b], ways[b, a]) for a, b in sorted(ways) if a < b]
     return replace(mesh, edges=edges)
 
@@ -138,65 +156,75 @@ def _is_complete(graph: nx.Graph) -> bool:
     return all(len({node, *nx.all_neighbors(graph, node)}) == len(graph) for node in graph)
 
 
-def _note_zeros(graph: nx.Graph, notes: list[str]) -> None:
+def _note_zero_delays(graph: nx.Graph, notes: list[str]) -> None:
     if zeros := [f"{a} to {b}" for a, b, ms in graph.edges.data("delay_ms") if a != b and ms == 0]:
-        notes.append(f"0 is taken as no delay, not as a missing time: {some(zeros)}")
+        notes.append(f"0 is taken as no delay, not as a missing time: {join_few(zeros)}")
 
 
-def _routers(
+def _make_routers(
     nodes: Mapping[Any, Attributes], plane: _Places, notes: list[str]
 ) -> dict[Any, Router]:
     if not plane:
-        return _attributes.routers(nodes, notes)
+        return _attributes.make_routers(nodes, notes)
     unplaced = {key: {**node, **dict.fromkeys(DEGREES)} for key, node in nodes.items()}
-    routers = _attributes.routers(unplaced, notes)
+    routers = _attributes.make_routers(unplaced, notes)
     return {key: replace(router, position=plane.get(key)) for key, router in routers.items()}
 
 
-def _connected(graph: nx.Graph, routers: dict[Any, Router], notes: list[str]) -> dict[Any, Router]:
-    """The routers of the largest connected part."""
+def _keep_largest_component(
+    graph: nx.Graph, routers: dict[Any, Router], notes: list[str]
+) -> dict[Any, Router]:
+    """Returns the routers of the largest connected part."""
     parts = nx.weakly_connected_components if graph.is_directed() else nx.connected_components
     largest = max(parts(graph), key=len)
     if loose := [router.title for key, router in routers.items() if key not in largest]:
         if len(largest) == 1:
             raise GraphError(f"has no link between its {len(routers)} nodes; add some")
-        notes.append(f"left out, with no path to the other {len(largest)} routers: {some(loose)}")
+        notes.append(
+            f"left out, with no path to the other {len(largest)} routers: {join_few(loose)}"
+        )
     return {key: router for key, router in routers.items() if key in largest}
 
 
-def _impairments(known: _Places, arcs: list[_Arc], notes: list[str]) -> list[Impairment]:
-    """Of each arc. Its delay is its own, or that of its length, or that of its ends' distance."""
+def _compute_arc_impairments(
+    known: _Places, arcs: list[_Arc], notes: list[str]
+) -> list[Impairment]:
+    """Returns the impairment of each arc. A missing delay comes from the arc's length, or else from
+    the distance of its ends."""
     joined = nx.from_edgelist(arc[:2] for arc in arcs)
-    points = _geography.locate(joined, known) if len(known) > 1 else {}
+    points = _geography.locate_routers(joined, known) if len(known) > 1 else {}
     impairments, located, unknown, by_km = [], set(), [], False
     for a, b, edge in arcs:
-        with within(f"edge {a}-{b}"):
-            fields = _attributes.impairment(edge)
+        with prefix_errors(f"edge {a}-{b}"):
+            fields = _attributes.parse_impairment_fields(edge)
             if "delay_ms" not in fields and a != b:
-                km = next((_attributes.number(k, edge[k]) for k in LENGTHS if k in edge), None)
+                km = next(
+                    (_attributes.parse_number(k, edge[k]) for k in LENGTHS if k in edge), None
+                )
                 if km is None and points:
-                    km = _geography.distance_km(points[a], points[b])
+                    km = _geography.compute_distance_km(points[a], points[b])
                     located |= {a, b}
                 if km is None:
                     unknown.append(f"{a}-{b}")
                 else:
-                    fields["delay_ms"], by_km = _geography.delay_ms(km), True
+                    fields["delay_ms"], by_km = _geography.compute_delay_ms(km), True
             impairments.append(Impairment(**fields))
     if by_km:
         notes.append(f"delays come from distances, at {_geography.KM_PER_MS} km a millisecond")
     if guessed := sorted(located - known.keys()):
-        notes.append(f"routers without coordinates lie amid their neighbours: {some(guessed)}")
+        notes.append(f"routers without coordinates lie amid their neighbours: {join_few(guessed)}")
     if unknown:
         notes.append(
-            f"links of unknown length and delay get core_delay_ms, by default 0: {some(unknown)}"
+            "links of unknown length and delay get core_delay_ms, by default 0: "
+            f"{join_few(unknown)}"
         )
     return impairments
 
 
-def _ways(
+def _map_link_directions(
     arcs: list[_Arc], impairments: list[Impairment], directed: bool, notes: list[str]
 ) -> _regions.Ways:
-    """Both directions of every link."""
+    """Returns the impairment of both directions of every link, by (from, to)."""
     ways: dict[tuple[str, str], Impairment] = {}
     parallel = []
     for (a, b, _), impairment in zip(arcs, impairments, strict=True):
@@ -205,17 +233,18 @@ def _ways(
         ways[a, b] = min(ways.get((a, b), impairment), impairment, key=lambda each: each.delay_ms)
     if parallel:
         notes.append(
-            f"of parallel edges, one with the least delay is kept: {some(dict.fromkeys(parallel))}"
+            "of parallel edges, one with the least delay is kept: "
+            f"{join_few(dict.fromkeys(parallel))}"
         )
     back = {(b, a): impairment for (a, b), impairment in ways.items() if (b, a) not in ways}
     if back and directed:
-        missing = some(f"{a} to {b}" for a, b in back)
+        missing = join_few(f"{a} to {b}" for a, b in back)
         notes.append(f"missing directions are like the opposite ones: {missing}")
     return ways | back
 
 
-def _note_unread(arcs: list[_Arc], notes: list[str]) -> None:
-    """Names the numbers of edges that have no effect, such as `weight` or the Zoo's speeds."""
+def _note_unread_edge_attributes(arcs: list[_Arc], notes: list[str]) -> None:
+    """Adds a note on the numeric edge attributes that have no effect, such as `weight`."""
     known = {*_attributes.OF_EDGES, *LENGTHS, *_DESCRIPTIVE}
     unread = {
         key
@@ -231,7 +260,8 @@ def _note_unread(arcs: list[_Arc], notes: list[str]) -> None:
 
 
 def _note_impaired_nodes(nodes: Mapping[str, Attributes], notes: list[str]) -> None:
-    """Names the impairments of nodes. Their other numbers, such as ids, only describe them."""
+    """Adds a note on the node attributes that look like impairments, but have no effect. Their
+    other numbers, such as ids, only describe them."""
     impairment = "|".join(
         (*_attributes.OF_EDGES, "loss|jitter|bw|bandwidth|capacity|uplink|downlink")
     )

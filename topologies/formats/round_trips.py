@@ -17,8 +17,8 @@ from itertools import chain, islice, takewhile, zip_longest
 import networkx as nx
 
 from topologies.formats import _headings, _limits, _pair_lists, networkx_graph
-from topologies.formats._attributes import some, within
-from topologies.formats._headings import Row, key
+from topologies.formats._attributes import join_few, prefix_errors
+from topologies.formats._headings import Row, normalize_cell
 from topologies.graph import GraphError, Mesh
 
 _OF_REGIONS = ("weight", "hosts", "rate_mbit", "latitude", "longitude")
@@ -32,18 +32,19 @@ _MARGIN = re.compile(
 
 
 def read(rows: Iterable[Row], notes: list[str]) -> Mesh:
-    """Raises GraphError. Whatever is assumed or left out adds a sentence to `notes`."""
+    """Returns the mesh of a matrix or a list of pairs. Raises GraphError. Whatever is assumed or
+    left out adds a sentence to `notes`."""
     rest = ((line, cells) for line, cells in rows if not cells[0].startswith("#"))
     head = [*islice(rest, 2 * _pair_lists.TITLE_ROWS)]
     for at, (_, cells) in enumerate(head[: _pair_lists.TITLE_ROWS]):
-        header, body = [*map(key, cells)], chain(head[at + 1 :], rest)
+        header, body = [*map(normalize_cell, cells)], chain(head[at + 1 :], rest)
         title = " ".join(cell for _, above in head[:at] for cell in above)
-        if ends := _headings.ends([*map(_headings.column, cells)]):
-            return _pair_lists.read(cells, ends, body, title, notes)
-        if (labels := _column_of_labels(header, head[at + 1 :])) is not None:
+        if ends := _headings.find_end_columns([*map(_headings.normalize_heading, cells)]):
+            return _pair_lists.read_pair_list(cells, ends, body, title, notes)
+        if (labels := _find_label_column(header, head[at + 1 :])) is not None:
             _limits.check_regions(len({*header[labels + 1 :]} - {"", *_OF_REGIONS}))
             filled = ((line, row[labels:]) for line, row in body if any(row[labels:]))
-            graph = _matrix(cells[labels:], _few(filled), title, notes)
+            graph = _parse_matrix(cells[labels:], _take_matrix_rows(filled), title, notes)
             return networkx_graph.read(graph, notes, measured=True)
     raise GraphError(
         "is no table of round trips or of links; name the same regions in the first row and the "
@@ -51,34 +52,40 @@ def read(rows: Iterable[Row], notes: list[str]) -> Mesh:
     )
 
 
-def _few(body: Iterable[Row]) -> list[Row]:
-    """The rows of a matrix. There may be as many remarks as regions."""
+def _take_matrix_rows(body: Iterable[Row]) -> list[Row]:
+    """Returns the rows of a matrix, or raises GraphError if there are too many. There may be as
+    many remarks as regions."""
     rows = [*islice(body, 2 * _limits.MOST_REGIONS + 2)]
     _limits.check_regions(len(rows) // 2)
     return rows
 
 
-def _column_of_labels(header: list[str], body: Sequence[Row]) -> int | None:
-    """The first column that names a region of the header. Row numbers may stand before it."""
+def _find_label_column(header: list[str], body: Sequence[Row]) -> int | None:
+    """Returns the index of the first column that names a region of the header; None if there is
+    none. Row numbers may stand before it."""
     for at, corner in enumerate(header[:2]):
         # Without a header, the first row of a symmetric matrix also equals its first column.
         if re.fullmatch(r"[\d_]+(ms)?", corner):
             break
-        if {key(row[at]) for _, row in body if row[at:]} & {*header[at + 1 :]} - {""}:
+        if {normalize_cell(row[at]) for _, row in body if row[at:]} & {*header[at + 1 :]} - {""}:
             return at
     return None
 
 
-def _matrix(header: list[str], body: Sequence[Row], title: str, notes: list[str]) -> nx.DiGraph:
-    labels = {key(row[0]) for _, row in body} - {""}
-    if key(header[0]) in labels - {*map(key, header[1:])}:  # R writes no cell in the corner
+def _parse_matrix(
+    header: list[str], body: Sequence[Row], title: str, notes: list[str]
+) -> nx.DiGraph:
+    labels = {normalize_cell(row[0]) for _, row in body} - {""}
+    if normalize_cell(header[0]) in labels - {
+        *map(normalize_cell, header[1:])
+    }:  # R writes no cell in the corner
         header = ["", *header]
-    columns = [*map(key, header[1:])]
+    columns = [*map(normalize_cell, header[1:])]
     last = (column for column in reversed(columns) if column not in ("", *_OF_REGIONS))
     margins = {*takewhile(_MARGIN.fullmatch, last), *filter(_MARGIN.fullmatch, labels - {*columns})}
     if margins:
-        notes.append(f"margins of the table are left out: {some(sorted(margins))}")
-    graph, units = nx.DiGraph(), _headings.one_way_ms(header[0], title, notes)
+        notes.append(f"margins of the table are left out: {join_few(sorted(margins))}")
+    graph, units = nx.DiGraph(), _headings.make_one_way_factors(header[0], title, notes)
     for at, (column, label) in enumerate(zip(columns, header[1:], strict=True), 1):
         if column and columns.count(column) > 1:
             raise GraphError(f"has two columns {label}; leave one out")
@@ -96,10 +103,10 @@ def _matrix(header: list[str], body: Sequence[Row], title: str, notes: list[str]
             )
     seen = set()
     for line, (label, *cells) in body:
-        region = key(label)
+        region = normalize_cell(label)
         if region in margins or (region not in graph and not any(cells)):
             continue
-        with within(f"line {line}"):
+        with prefix_errors(f"line {line}"):
             if region not in graph:
                 raise GraphError(f"row {label!r} has no column; add one, or leave the row out")
             if region in seen:
@@ -109,18 +116,18 @@ def _matrix(header: list[str], body: Sequence[Row], title: str, notes: list[str]
                 if _headings.is_empty(cell):
                     continue
                 if column in graph:
-                    delay_ms = _pair_lists.time_ms(region, column, cell, units)
+                    delay_ms = _pair_lists.parse_time_ms(region, column, cell, units)
                     graph.add_edge(region, column, delay_ms=delay_ms)
                 elif column in _OF_REGIONS:
                     graph.nodes[region][column] = cell
                 elif not column:
                     raise GraphError(f"{cell!r} has no column; write decimals with a point")
-    return _from_senders(graph, header[0], notes)
+    return _orient_edges(graph, header[0], notes)
 
 
-def _from_senders(graph: nx.DiGraph, corner: str, notes: list[str]) -> nx.DiGraph:
-    """Turns the edges of a matrix if its rows are the receivers."""
-    rows_send = _headings.rows_send(corner)
+def _orient_edges(graph: nx.DiGraph, corner: str, notes: list[str]) -> nx.DiGraph:
+    """Returns the graph of a matrix with its edges reversed if the rows are the receivers."""
+    rows_send = _headings.are_rows_senders(corner)
     if rows_send or all(graph[b].get(a, edge) == edge for a, b, edge in graph.edges(data=True)):
         return graph
     if rows_send is None:

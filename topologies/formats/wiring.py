@@ -46,7 +46,7 @@ class Wire(NamedTuple):
         return "-".join(self.nodes)
 
     def seen_from(self, node: str) -> tuple[End, End]:
-        """The end at this node, and the other end."""
+        """Returns the end at this node, and the other end."""
         return (self.a, self.b) if self.a.node == node else (self.b, self.a)
 
 
@@ -69,7 +69,8 @@ def listed(names: Iterable[str]) -> str:
 
 
 def blocked(switches: Sequence[str], links: Sequence[tuple[str, str]]) -> list[int]:
-    """The places of the links between switches that the spanning tree blocks [IEEE 802.1D].
+    """Returns the indexes of the links between switches that the spanning tree blocks [IEEE
+    802.1D].
 
     All links cost the same. So a switch keeps its link to the neighbour that is nearest to the
     root, and of several, to the one that is first in `switches`.
@@ -96,7 +97,8 @@ def blocked(switches: Sequence[str], links: Sequence[tuple[str, str]]) -> list[i
 
 
 def usable(wiring: Wiring, spanning_tree: bool = True) -> tuple[Any, list[str]]:
-    """A connected graph of networkx, and what it leaves out. Raises GraphError.
+    """Returns the connected part of a wiring as a networkx graph, and remarks on the parts left
+    out. Raises GraphError.
 
     Its nodes have a `kind`, its edges a `wire`. Each host has one link, to a router or a switch.
     An edge that the script's packets take has the `place` of its wire.
@@ -134,7 +136,7 @@ def usable(wiring: Wiring, spanning_tree: bool = True) -> tuple[Any, list[str]]:
     if (number := len(net) - len(of_kind(net, "switch"))) < 2:
         raise GraphError(f"hosts that are linked: {number}; gossip needs 2 at least, so add more")
     single = net.copy()
-    further = _keep_one_link(single, net)
+    further = _reduce_multihomed_hosts(single, net)
     meshed = not of_kind(net, "switch", "router") and min(dict(net.degree).values()) > 1
     if meshed or len(single) == 2 or len(of_kind(single, "host")) < 2:
         _add_switches(net, of_kind(net, "host", "router"))
@@ -152,7 +154,8 @@ def of_kind(net: Any, *kinds: Kind) -> list[str]:
 
 
 def _add_used_link(net: Any, wire: Wire, place: int) -> None:
-    """A Graph has one link between two nodes. So a parallel link gets a switch in its middle."""
+    """Adds a link that the script's routes use. A parallel link gets a switch in its middle,
+    because a Graph has only one link between two nodes."""
     if not net.has_edge(*wire.nodes):
         net.add_edge(*wire.nodes, wire=wire, place=place)
         return
@@ -162,9 +165,10 @@ def _add_used_link(net: Any, wire: Wire, place: int) -> None:
         net.add_edge(end.node, switch, wire=Wire(end, End(switch)), place=place)
 
 
-def _keep_one_link(net: Any, ordered: Any) -> list[str]:
-    """A host that other hosts depend on becomes a router. Any other keeps the links that its
-    packets take, or else its first link. The parts without hosts behind its other links go.
+def _reduce_multihomed_hosts(net: Any, ordered: Any) -> list[str]:
+    """Leaves each host with one link. A host that other hosts depend on becomes a router. Any other
+    keeps the links that its packets take, or else its first link. The parts without hosts behind
+    its other links go.
 
     Returns the names of the removed links. A copy has its links in another order than `ordered`.
     """
@@ -203,7 +207,8 @@ def _keep_one_link(net: Any, ordered: Any) -> list[str]:
 
 
 def _add_switches(net: Any, nodes: Iterable[str]) -> None:
-    """Makes hosts with one link of these nodes. A new switch takes over the links of each."""
+    """Turns each of these nodes into a host with a single link to a switch. If necessary, a new
+    switch takes over its links."""
     for node in nodes:
         net.nodes[node]["kind"] = "host"
         if [net.nodes[other]["kind"] for other in net[node]] == ["switch"]:

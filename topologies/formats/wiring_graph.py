@@ -19,9 +19,9 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from topologies.formats.wiring import End, Wire, Wiring, listed, of_kind, usable
 from topologies.graph import Graph, Lan, Mesh
 from topologies.parts import _effects, _mesh
-from topologies.parts._core import check_names, core_names
-from topologies.parts._next_hops import cost
-from topologies.parts._static_paths import StaticPath, aggregate
+from topologies.parts._core import check_core_names, core_names
+from topologies.parts._next_hops import compute_link_cost
+from topologies.parts._static_paths import StaticPath, aggregate_paths
 from topologies.parts.checks import NAME_LENGTH, check_path
 from topologies.parts.elements import (
     PERFECT,
@@ -63,20 +63,21 @@ def convert(
     links: Collection[str] = (),
     levels: Collection[int] = (),
 ) -> Converted:
-    """`core` names the routers or switches of the core. Without names, the routes decide.
-    `grouping` is "levels" or "subnets". `links` and `levels` are those that settings will impair,
-    so their switches become routers if necessary. Raises GraphError."""
+    """Converts a Mininet wiring to a Graph, with a summary and the parts left out. `core` names the
+    routers or switches of the core. Without names, the routes decide. `grouping` is "levels" or
+    "subnets". `links` and `levels` are those that settings will impair, so their switches become
+    routers if necessary. Raises GraphError."""
     net, left_out = usable(wiring, spanning_tree)
-    walks, named = _walks(net, wiring), core_names(core)
+    walks, named = _trace_walks(net, wiring), core_names(core)
     layout = _Layout(net, name, named, walks, spanning_tree)
     if not named:
-        layout = layout.with_chosen_core()
-    layout = layout.with_links(links, levels)
-    graph, unfit = layout.with_paths(layout.graph(grouping))
+        layout = layout.choose_core()
+    layout = layout.expose_links(links, levels)
+    graph, unfit = layout.add_static_paths(layout.build_graph(grouping))
     left_out += graph.left_out
     if unfit:
         left_out.append(f"its routes ({listed(unfit)}: the experiment takes shortest paths)")
-    node = layout.numbers(graph)
+    node = layout.map_node_numbers(graph)
     gaps = (
         pair for pair, route in wiring.routes.items() if route is None and node.keys() >= {*pair}
     )
@@ -86,14 +87,15 @@ def convert(
     if renamed := [f"{old} is {new}" for old, new in layout.names.items() if old != new]:
         left_out.append(f"names that do not fit ({listed(renamed)})")
     try:
-        graph = layout.addressed(graph)
+        graph = layout.apply_script_addresses(graph)
     except ValueError:  # a GraphError is one, too
         left_out.append("its addresses (the experiment chooses others)")
-    return Converted(graph, ", ".join(_found(net)), [*wiring.left_out, *left_out])
+    return Converted(graph, ", ".join(_describe_network(net)), [*wiring.left_out, *left_out])
 
 
-def _walks(net: Any, wiring: Wiring) -> _Walks:
-    """For pairs of hosts, the nodes of a `usable` network that their packets pass."""
+def _trace_walks(net: Any, wiring: Wiring) -> _Walks:
+    """Returns the nodes that packets pass between each pair of hosts, following the script's
+    routes."""
     hosts, walks = {*of_kind(net, "host")}, {}
     stand_in = {host: f"{host}.sw" for host in hosts if f"{host}.sw" in net}
     middles = [node for node, link in net.nodes(data="parallel") if link]
@@ -135,18 +137,27 @@ class _Layout:
         self._backbone.remove_nodes_from(self._hosts)
         self._lans: list[_Lan] = []
         for switches in nx.connected_components(net.subgraph(of_kind(net, "switch"))):
-            self._place([node for node in self._backbone if node in switches], {*core, *kept})
+            self._place_switches(
+                [node for node in self._backbone if node in switches], {*core, *kept}
+            )
         self._lans.sort(key=lambda lan: [*self._hosts].index(lan.hosts[0]))
         for host, router in self._hosts.items():
             if router in self._routers:
-                self._lans.append(_Lan(self._new(f"{host}-net"), self._ends(host)[1], [host]))
-        self.names = {node: self._fitting(node, "", "n") for node in self._backbone}
-        self.names |= {host: self._fitting(host, "-eth0", "h") for host in self._hosts}
-        check_names(core, self._backbone)
+                self._lans.append(
+                    _Lan(
+                        self._choose_subnet_name(f"{host}-net"),
+                        self._get_host_link_ends(host)[1],
+                        [host],
+                    )
+                )
+        self.names = {node: self._choose_valid_name(node, "", "n") for node in self._backbone}
+        self.names |= {host: self._choose_valid_name(host, "-eth0", "h") for host in self._hosts}
+        check_core_names(core, self._backbone)
         self._core = [self.names[router] for router in core]
 
-    def with_chosen_core(self) -> _Layout:
-        """A switch that has become a link stays a router if it is the core."""
+    def choose_core(self) -> _Layout:
+        """Returns the layout with a core chosen from the traffic. A switch that had become a link
+        is a router again if it is the core."""
         used, old = self._hierarchy, {new: old for old, new in self.names.items()}
         links = {**used.links}
         for a, b in used.links:
@@ -160,13 +171,13 @@ class _Layout:
             layout = _Layout(self._net, self._name, [*core], self._walks, self._spanning_tree)
         else:
             layout = self
-            self._core = sorted(self._with_idle_spares(core & {*old}))
+            self._core = sorted(self._add_idle_spines(core & {*old}))
         layout._core_is_chosen = bool(core)
         return layout
 
-    def with_links(self, links: Collection[str], levels: Collection[int]) -> _Layout:
-        """The layout with the same core in which these links and levels exist, as far as the script
-        has them. A link is named by its two ends, or by the switch below it."""
+    def expose_links(self, links: Collection[str], levels: Collection[int]) -> _Layout:
+        """Returns a layout with the same core in which the named links and levels exist, as far as
+        the script has them. A link is named by its two ends, or by the switch below it."""
         core = [old for old, new in self.names.items() if new in self._core]
         switches = {*links}
         for a, b in self._net.edges if links else ():
@@ -192,72 +203,92 @@ class _Layout:
         lans = (part for part in nx.connected_components(merged) if part & self._hosts.keys())
         return {node for lan in lans for node in lan if gateways.intersection(self._net[node])}
 
-    def _with_idle_spares(self, core: frozenset[str]) -> frozenset[str]:
-        """Static routes may use one spine of a fabric. The idle ones belong to the core, too."""
+    def _add_idle_spines(self, core: frozenset[str]) -> frozenset[str]:
+        """Returns the core plus the parallel routers that static routes leave idle, such as further
+        spines of a fabric."""
         used = self._hierarchy
         if not core or len(used.graph) == len(self._backbone):
             return core
-        whole = replace(used, links=self._shortest_traffic(used.subnets, "delay")).chosen_core
+        whole = replace(
+            used, links=self._compute_shortest_path_traffic(used.subnets, "delay")
+        ).chosen_core
         return whole if whole & {*used.graph} == core else core
 
     @cached_property
     def _hierarchy(self) -> Hierarchy:
-        """The traffic on the script's routes. Pairs without a route take shortest paths."""
+        """The hierarchy of the traffic on the script's routes. Pairs without a route take shortest
+        paths."""
         from topologies.parts._hierarchy import Hierarchy  # it imports networkx
 
         home = {host: self.names[lan.gateway.node] for lan in self._lans for host in lan.hosts}
         subnets = Counter(self.names[lan.gateway.node] for lan in self._lans)
-        routes = {walk: self._route(walk, ()) for walk in {*self._walks.values()}}
+        routes = {walk: self._choose_route(walk, ()) for walk in {*self._walks.values()}}
         taken = Counter((home[a], home[b], routes[walk]) for (a, b), walk in self._walks.items())
         traced = Counter((a, b) for a, b, route in taken.elements() if route)
-        links = {**self._shortest_traffic(subnets, "hops", traced)}
+        links = {**self._compute_shortest_path_traffic(subnets, "hops", traced)}
         for (a, b, route), pairs in taken.items():
             for hop in ((min(ends), max(ends)) for ends in pairwise(route)):
                 packets = (a != b) * subnets[a] * subnets[b] * pairs / traced[a, b]
                 links[hop] = links.get(hop, 0) + packets
         switches = {self.names[node] for node in self._backbone if node not in self._routers}
-        return Hierarchy(links, subnets, switches, {(a, b): ms for a, b, ms in self._delays_ms()})
+        return Hierarchy(
+            links, subnets, switches, {(a, b): ms for a, b, ms in self._list_link_delays()}
+        )
 
-    def _delays_ms(self) -> list[tuple[str, str, float]]:
-        """Each direction of each link between routers, with its delay."""
+    def _list_link_delays(self) -> list[tuple[str, str, float]]:
+        """Returns (from, to, delay in ms) for each direction of each link between routers."""
         return [
             (self.names[near.node], self.names[far.node], near.out.delay_ms)
-            for a, b, _ in self._wires()
+            for a, b, _ in self._list_backbone_wires()
             for near, far in ((a, b), (b, a))
         ]
 
-    def _shortest_traffic(
+    def _compute_shortest_path_traffic(
         self, subnets: Mapping[str, int], routing: str, skipped: Iterable[tuple[str, str]] = ()
     ) -> Mapping[tuple[str, str], float]:
-        """The traffic on shortest paths, if the `skipped` pairs of routers send nothing."""
-        from topologies.parts._traffic import on_shortest_paths  # it imports networkx
+        """Returns the traffic on shortest paths, if the `skipped` pairs of routers send nothing."""
+        from topologies.parts._traffic import compute_link_traffic  # it imports networkx
 
-        costs = tuple((a, b, cost(ms, routing)) for a, b, ms in self._delays_ms())
-        return on_shortest_paths(costs, tuple(subnets.items()), frozenset(skipped))
+        costs = tuple(
+            (a, b, compute_link_cost(ms, routing)) for a, b, ms in self._list_link_delays()
+        )
+        return compute_link_traffic(costs, tuple(subnets.items()), frozenset(skipped))
 
-    def _place(self, switches: list[str], kept: set[str]) -> None:
-        """Makes linked switches a subnet, a link of two routers, or routers of their own."""
+    def _place_switches(self, switches: list[str], kept: set[str]) -> None:
+        """Turns a connected group of switches into a subnet, a link between two routers, or routers
+        of their own."""
         hosts = [host for host, switch in self._hosts.items() if switch in switches]
         wires = [wire for *_, wire in self._backbone.edges(switches, data="wire")]
         uplinks = [w.seen_from(node) for w in wires for node in w.nodes if node not in switches]
         plain = kept.isdisjoint(switches) and len(wires) - len(uplinks) < len(switches)
         perfect = all(wire.a.out.perfect and wire.b.out.perfect for wire in wires)
-        if plain and perfect and len(uplinks) == 1 and len(self._split(hosts, switches)) < 2:
+        if (
+            plain
+            and perfect
+            and len(uplinks) == 1
+            and len(self._split_into_subnets(hosts, switches)) < 2
+        ):
             self._backbone.remove_nodes_from(switches)
             if hosts:
-                self._lans.append(_Lan(self._fitting(min(switches)), uplinks[0][0], hosts))
-        elif plain and not hosts and (wire := self._joined(uplinks, perfect or len(wires) == 2)):
+                self._lans.append(
+                    _Lan(self._choose_valid_name(min(switches)), uplinks[0][0], hosts)
+                )
+        elif (
+            plain
+            and not hosts
+            and (wire := self._merge_uplinks(uplinks, perfect or len(wires) == 2))
+        ):
             self._backbone.remove_nodes_from(switches)
             self._backbone.add_edge(*wire.nodes, wire=wire)
             self._cables[frozenset(wire.nodes)] = min(switches)
         else:
             for switch in switches:
                 own = [host for host in hosts if self._hosts[host] == switch]
-                for number, members in enumerate(self._split(own, [switch]), 1):
-                    name = self._new(f"{switch}-net{number if number > 1 else ''}")
+                for number, members in enumerate(self._split_into_subnets(own, [switch]), 1):
+                    name = self._choose_subnet_name(f"{switch}-net{number if number > 1 else ''}")
                     self._lans.append(_Lan(name, End(switch), members))
 
-    def _split(self, hosts: list[str], switches: list[str]) -> list[list[str]]:
+    def _split_into_subnets(self, hosts: list[str], switches: list[str]) -> list[list[str]]:
         """Divides hosts into subnets, within which no packet leaves these switches."""
         inside = {*switches}
         subnets: list[list[str]] = []
@@ -271,8 +302,11 @@ class _Layout:
                 subnets.append([host])
         return subnets
 
-    def _joined(self, uplinks: Sequence[tuple[End, End]], perfect_between: bool) -> Wire | None:
-        """One link for the links of two routers to switches, if it can stand for them."""
+    def _merge_uplinks(
+        self, uplinks: Sequence[tuple[End, End]], perfect_between: bool
+    ) -> Wire | None:
+        """Returns a single link that replaces two routers' links to the same switches; None if no
+        link can."""
         if len(uplinks) != 2 or not perfect_between:
             return None
         ends = []
@@ -283,12 +317,12 @@ class _Layout:
         wire = Wire(ends[0], ends[1])
         return None if self._backbone.has_edge(*wire.nodes) or len({*wire.nodes}) < 2 else wire
 
-    def _ends(self, host: str) -> tuple[End, End]:
+    def _get_host_link_ends(self, host: str) -> tuple[End, End]:
         wire: Wire = self._net[host][self._hosts[host]]["wire"]
         return wire.seen_from(host)
 
-    def _fitting(self, name: str, affix: str = "br-", stem: str = "net") -> str:
-        """The name, or a new one if no interface can be called after it with this affix.
+    def _choose_valid_name(self, name: str, affix: str = "br-", stem: str = "net") -> str:
+        """Returns `name` if it makes a valid interface name with `affix`, and otherwise a new name.
         Without an affix, it may have any length."""
         most = NAME_LENGTH - len(affix) - 1 if affix else ""
         pattern = rf"[A-Za-z][\w.-]{{0,{most}}}"
@@ -301,36 +335,39 @@ class _Layout:
         self._taken.add(name)
         return name
 
-    def _new(self, subnet: str) -> str:
-        return self._fitting("" if subnet in self._taken else subnet)
+    def _choose_subnet_name(self, subnet: str) -> str:
+        return self._choose_valid_name("" if subnet in self._taken else subnet)
 
-    def _wires(self) -> list[Wire]:
+    def _list_backbone_wires(self) -> list[Wire]:
         return [wire for *_, wire in self._backbone.edges(data="wire")]
 
-    def _edges(self) -> list[Edge]:
+    def _list_edges(self) -> list[Edge]:
         names = self.names
-        return [Edge(names[a.node], names[b.node], a.out, b.out) for a, b, _ in self._wires()]
+        return [
+            Edge(names[a.node], names[b.node], a.out, b.out)
+            for a, b, _ in self._list_backbone_wires()
+        ]
 
-    def graph(self, grouping: str) -> Graph:
-        """The Graph with its groups, and with addresses of its own."""
+    def build_graph(self, grouping: str) -> Graph:
+        """Returns the Graph with its groups, and with addresses that the testbed chooses."""
         from topologies.parts import _groups  # it imports networkx
 
-        names, edges = self.names, self._edges()
+        names, edges = self.names, self._list_edges()
         routers = [Router(names[node], switch=node not in self._routers) for node in self._backbone]
         # Multicasts follow the spanning tree, so it prefers the links that the routes use.
-        paths = map(self._path, {*self._walks.values()} if self._routers else ())
+        paths = map(self._convert_walk_to_path, {*self._walks.values()} if self._routers else ())
         used = {frozenset(hop) for path in paths for hop in pairwise(path)}
         costs = [Edge(e.a, e.b, Impairment(delay_ms=int({e.a, e.b} not in used))) for e in edges]
-        tree = _mesh.spanning_tree(Mesh(routers, costs, core=self._roots()))
-        graph = self._on_tree(sorted(tree, key=lambda router: router.level))
+        tree = _mesh.build_spanning_tree(Mesh(routers, costs, core=self._choose_roots()))
+        graph = self._build_on_tree(sorted(tree, key=lambda router: router.level))
         if grouping == "subnets":
             return _groups.with_subnets_as_groups(graph)
-        return _groups.with_groups(graph, self._hierarchy, self._on_tree)
+        return _groups.assign_groups(graph, self._hierarchy, self._build_on_tree)
 
-    def _roots(self) -> list[str]:
-        """The root numbers the hosts, and says which are below a router. So it does not follow the
-        traffic: it is a named core, a backbone switch, or the router in the middle of a tree.
-        Empty for the centre of the network."""
+    def _choose_roots(self) -> list[str]:
+        """Returns the candidates for the root of the spanning tree; empty for the centre of the
+        network. The root decides the hosts' numbers, so it does not follow the traffic: it is a
+        named core, a backbone switch, or the router in the middle of a tree."""
         import networkx as nx
 
         if self._core and not self._core_is_chosen:
@@ -340,21 +377,23 @@ class _Layout:
         if self._core and {*self._core} <= {*self._hierarchy.switches}:
             return self._core
 
-        def remoteness(router: str) -> tuple[int, int]:
+        def rank_by_remoteness(router: str) -> tuple[int, int]:
             hops = nx.single_source_shortest_path_length(self._backbone, router)
             return max(hops[lan.gateway.node] for lan in self._lans), -self._net.degree[router]
 
         used = (router for router in self._routers if self.names[router] in self._hierarchy.graph)
-        return [self.names[router] for router in sorted(used, key=remoteness)[:1]]
+        return [self.names[router] for router in sorted(used, key=rank_by_remoteness)[:1]]
 
-    def _on_tree(self, routers: list[Router]) -> Graph:
-        """The Graph on the spanning tree of these routers."""
+    def _build_on_tree(self, routers: list[Router]) -> Graph:
+        """Returns the Graph on the spanning tree of these routers."""
         names = self.names
         sizes = [(names[lan.gateway.node], len(lan.hosts)) for lan in self._lans]
-        drawn = lay_out(routers, sizes, PERFECT, PERFECT, edges=self._edges())
+        drawn = lay_out(routers, sizes, PERFECT, PERFECT, edges=self._list_edges())
         place = {subnet.router: at for at, subnet in enumerate(drawn.subnets)}
         lans = sorted(self._lans, key=lambda lan: place[names[lan.gateway.node]])
-        members = [(lan.name, *self._ends(host)) for lan in lans for host in lan.hosts]
+        members = [
+            (lan.name, *self._get_host_link_ends(host)) for lan in lans for host in lan.hosts
+        ]
         hosts = tuple(
             replace(host, name=names[near.node], subnet=subnet, receive=far.out, send=near.out)
             for host, (subnet, near, far) in zip(drawn.hosts, members, strict=True)
@@ -372,9 +411,9 @@ class _Layout:
             return graph
         return replace(graph, core_routers=tuple(self._core), routing="hops")
 
-    def addressed(self, graph: Graph) -> Graph:
-        """The Graph with the script's addresses. Raises ValueError if they do not fit."""
-        ends = {self.names[host]: self._ends(host)[0] for host in self._hosts}
+    def apply_script_addresses(self, graph: Graph) -> Graph:
+        """Returns the Graph with the script's addresses. Raises ValueError if they do not fit."""
+        ends = {self.names[host]: self._get_host_link_ends(host)[0] for host in self._hosts}
         own = {name: IPv4Interface(end.address) for name, end in ends.items()}
         hosts = tuple(
             replace(host, address=address, mac=ends[host.name].mac or mac_of(address))
@@ -398,24 +437,26 @@ class _Layout:
             links.append(link)
         return replace(graph, hosts=hosts, subnets=tuple(subnets), links=tuple(links))
 
-    def numbers(self, graph: Graph) -> dict[str, int]:
-        """The node number of each host, by its name in the script."""
+    def map_node_numbers(self, graph: Graph) -> dict[str, int]:
+        """Returns the node number of each host, by its name in the script."""
         node = {host.name: host.node for host in graph.hosts}
         return {host: node[self.names[host]] for host in self._hosts}
 
-    def _path(self, walk: tuple[str, ...]) -> tuple[str, ...]:
-        """Without the switches that have become a subnet or a link."""
+    def _convert_walk_to_path(self, walk: tuple[str, ...]) -> tuple[str, ...]:
+        """Returns the routers of a walk, without the switches that have become a subnet or a
+        link."""
         return tuple(self.names[node] for node in walk if node in self.names)
 
-    def with_paths(self, graph: Graph) -> tuple[Graph, list[str]]:
-        """The Graph with the script's paths, and the pairs of hosts whose paths it cannot have."""
-        node, paths, unfit = self.numbers(graph), {}, []
+    def add_static_paths(self, graph: Graph) -> tuple[Graph, list[str]]:
+        """Returns the Graph with the script's static paths, and the pairs of hosts whose paths do
+        not fit."""
+        node, paths, unfit = self.map_node_numbers(graph), {}, []
         for (sender, receiver), walk in self._walks.items():
             a, b = node[sender], node[receiver]
             if graph.hosts[a].subnet == graph.hosts[b].subnet:
                 continue
             shortest = graph.path(a, b)
-            path = self._route(walk, shortest)
+            path = self._choose_route(walk, shortest)
             # With cycles, a shortest path might change when any other link goes down.
             if path == shortest and not (graph.has_cycles and self._routers):
                 continue
@@ -424,13 +465,20 @@ class _Layout:
                 paths[a, b] = path
             except GraphError:
                 unfit.append(f"{sender} to {receiver}")
-        return replace(graph, static_paths=aggregate(paths, graph.hosts)), unfit
+        return replace(graph, static_paths=aggregate_paths(paths, graph.hosts)), unfit
 
-    def _route(self, walk: tuple[str, ...], shortest: tuple[str, ...]) -> tuple[str, ...]:
-        return self._path(walk) if self._spanning_tree else self._with_shortcuts(walk, shortest)
+    def _choose_route(self, walk: tuple[str, ...], shortest: tuple[str, ...]) -> tuple[str, ...]:
+        return (
+            self._convert_walk_to_path(walk)
+            if self._spanning_tree
+            else self._shorten_switched_parts(walk, shortest)
+        )
 
-    def _with_shortcuts(self, walk: tuple[str, ...], shortest: tuple[str, ...]) -> tuple[str, ...]:
-        """The path of a walk, if switches take shortest paths instead of their spanning tree."""
+    def _shorten_switched_parts(
+        self, walk: tuple[str, ...], shortest: tuple[str, ...]
+    ) -> tuple[str, ...]:
+        """Returns the path of a walk, if switches take shortest paths instead of their spanning
+        tree."""
         import networkx as nx
 
         def is_switch(node: str) -> bool:
@@ -443,10 +491,11 @@ class _Layout:
         for switched, group in groupby(walk, is_switch):
             part = [*group]
             nodes += nx.shortest_path(switches, part[0], part[-1]) if switched else part
-        return self._path(tuple(nodes))
+        return self._convert_walk_to_path(tuple(nodes))
 
 
-def _found(net: Any) -> Iterator[str]:
+def _describe_network(net: Any) -> Iterator[str]:
+    """Yields phrases that count a network's nodes and impairments, such as "8 hosts"."""
     kinds = Counter(about["kind"] for about in net.nodes.values() if "added" not in about)
     for kind, several in (("host", "hosts"), ("router", "routers"), ("switch", "switches")):
         if kinds[kind]:

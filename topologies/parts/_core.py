@@ -10,7 +10,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 from typing import Annotated, Literal, TypeVar
 
-from topologies.parts._uniform_load import uniform_load
+from topologies.parts._uniform_load import compute_uniform_load
 from topologies.parts.errors import GraphError, suggest_names
 from topologies.parts.impairments import FIELDS
 from topologies.parts.parameters import Domain
@@ -28,55 +28,57 @@ Grouping = Annotated[
 
 
 def core_names(value: object) -> tuple[str, ...]:
-    """The names in a text, a list or a node of Mininet, sorted. `+` also joins names, because `mn`
-    splits its arguments at commas."""
+    """Returns the sorted router names in a text, a list or a Mininet node. `+` also joins names,
+    because `mn` splits its arguments at commas."""
     listed = value if isinstance(value, list | tuple | set | frozenset) else [value or ""]
     names = {name.strip() for each in listed for name in re.split("[,+]", str(each))}
     return tuple(sorted(names - {""}))
 
 
 def split_core(text: str) -> tuple[tuple[str, ...], str]:
-    """The names in a text, and its impairments."""
+    """Splits the setting `core` into its router names and its impairment fields."""
     parts = text.split(",")
     fields = [part for part in parts if "=" in part or part.strip().startswith(tuple(FIELDS))]
     return core_names([part for part in parts if part not in fields]), ",".join(fields)
 
 
 def only_names(value: object) -> bool:
-    """Whether a value names routers, and impairs nothing."""
+    """Returns whether a value of `core` names routers, and sets no impairment."""
     listed = value if isinstance(value, list | tuple) else [value]
     return bool(listed) and all(
         isinstance(each, str) and each and not split_core(each)[1] for each in listed
     )
 
 
-def check_names(names: Sequence[str], routers: Collection[str]) -> None:
+def check_core_names(names: Sequence[str], routers: Collection[str]) -> None:
     for name in names:
         if name not in routers:
             raise GraphError(f"core = {name!r}: no such router; {suggest_names(name, routers)}")
 
 
 def with_core(network: Network, names: Sequence[str]) -> Network:
-    """The network with this core; without names, with its own. Routes and groups stay."""
-    check_names(names, network.numbers)
+    """Returns the network with the named routers as its core, or with its default core if there are
+    no names. Routes and groups stay."""
+    check_core_names(names, network.numbers)
     if not names and network.core_routers is None and not network.core_is_chosen:
-        names = _below_idle_root(network)
+        names = _find_core_below_idle_root(network)
     if not names:
         return network
     return replace(network, core_routers=tuple(names), chosen_core=frozenset())
 
 
 def core_proposal(network: Tree) -> str:
-    """The remedy for a network without a core: its busiest routers under uniform gossip."""
-    loads, _ = uniform_load(network, 1)
+    """Returns a hint for a network without a core, which names its busiest routers under uniform
+    gossip."""
+    loads, _ = compute_uniform_load(network, 1)
     first, *others = sorted(loads, key=lambda name: (-round(loads[name], 9), name))[:3]
     alternatives = f" (next are {' and '.join(others)})" if others else ""
     return f"; name one, such as its busiest router: core={first}{alternatives}"
 
 
-def _below_idle_root(tree: Tree) -> tuple[str, ...]:
-    """The highest router that packets between subnets pass, if that is not the root. A single
-    subnet keeps the root, whose load of 0 says that no packet leaves the subnet."""
+def _find_core_below_idle_root(tree: Tree) -> tuple[str, ...]:
+    """Returns the highest router that packets between subnets pass, if that is not the root. A
+    single subnet keeps the root, whose load of 0 says that no packet leaves the subnet."""
     if len(tree.subnets) < 2:
         return ()
     # Hosts are numbered along the tree, so all others are between the first and the last.

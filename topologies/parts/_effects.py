@@ -10,10 +10,10 @@ from collections.abc import Callable, Iterable
 from functools import cache
 from operator import attrgetter
 
-from topologies.parts._impairment_field import Effect, declared
+from topologies.parts._impairment_field import Effect, collect_declarations
 from topologies.parts.impairments import PERFECT, Impairment
 
-FIELDS = declared(Impairment)
+FIELDS = collect_declarations(Impairment)
 QUEUES: tuple[Effect, ...] = ("throttles", "overflows")
 STATE: tuple[Effect, ...] = (*QUEUES, "correlates")
 """With these, the fate of a packet depends on earlier packets."""
@@ -24,33 +24,33 @@ JITTER = ("jitter_ms", "jitter_distribution", "jitter_correlation")
 
 @cache
 def fields(*effects: Effect) -> tuple[str, ...]:
-    """The fields that have one of these effects."""
+    """Returns the fields of `Impairment` that have one of these effects."""
     return tuple(name for name, each in FIELDS.items() if not each.effects.isdisjoint(effects))
 
 
 def has(way: Impairment, *effects: Effect) -> bool:
-    """Whether one direction of a link has one of these effects."""
-    return not _lacks(fields(*effects))(way)
+    """Returns whether one direction of a link has one of these effects."""
+    return not _make_unset_test(fields(*effects))(way)
 
 
 def any_has(ways: Iterable[Impairment], *effects: Effect) -> bool:
-    return not all(map(_lacks(fields(*effects)), ways))
+    return not all(map(_make_unset_test(fields(*effects)), ways))
 
 
 def used(ways: Iterable[Impairment], *effects: Effect) -> list[str]:
-    """The fields by which some of these impairments have one of these effects."""
+    """Returns the fields with one of these effects that at least one of the impairments sets."""
     ways = list(ways)
-    return [name for name in fields(*effects) if not all(map(_lacks((name,)), ways))]
+    return [name for name in fields(*effects) if not all(map(_make_unset_test((name,)), ways))]
 
 
 def only(*supported: str) -> Callable[[Impairment], bool]:
-    """A test of whether an impairment sets only these fields."""
-    return _lacks(tuple(name for name in FIELDS if name not in supported))
+    """Returns a predicate that tells whether an impairment sets only the `supported` fields."""
+    return _make_unset_test(tuple(name for name in FIELDS if name not in supported))
 
 
-def loss_ratio(way: Impairment) -> float:
-    """The share of the packets that the fields which lose some, such as loss and corruption, lose
-    together. Each such field is a ratio."""
+def compute_loss_ratio(way: Impairment) -> float:
+    """Returns the share of the packets that an impairment loses in total, by loss and
+    corruption."""
     lost = 0.0
     for name in fields("loses"):
         lost += (1 - lost) * getattr(way, name)
@@ -58,17 +58,20 @@ def loss_ratio(way: Impairment) -> float:
 
 
 def delay_ms(way: Impairment) -> float:
-    """The sum of the fields that delay a packet, such as delay and jitter."""
+    """Returns the sum of the fields that delay a packet, such as delay and jitter."""
     return float(sum(getattr(way, name) for name in fields("delays")))
 
 
 def fixed_delay_ms(way: Impairment) -> float:
-    """The same without the fields that vary from packet to packet, such as jitter."""
+    """Returns the link's delay without the fields that vary from packet to packet, such as
+    jitter."""
     return float(sum(getattr(way, n) for n in fields("delays") if n not in fields("reorders")))
 
 
 @cache
-def _lacks(names: tuple[str, ...]) -> Callable[[Impairment], bool]:
+def _make_unset_test(names: tuple[str, ...]) -> Callable[[Impairment], bool]:
+    """Returns a predicate that tells whether an impairment leaves all these fields at their
+    defaults."""
     values = attrgetter(*names)  # one call, because the simulator asks for each link of each run
     defaults = values(PERFECT)
     return lambda way: bool(values(way) == defaults)

@@ -16,7 +16,7 @@ from typing import TypeVar
 import networkx as nx
 
 from topologies.parts._hierarchy import Hierarchy
-from topologies.parts._link_settings import with_links_of
+from topologies.parts._link_settings import copy_link_impairments
 from topologies.parts._rings import Routers
 from topologies.parts.elements import Router
 from topologies.parts.tree import Tree
@@ -24,36 +24,41 @@ from topologies.parts.tree import Tree
 Network = TypeVar("Network", bound=Tree)
 
 
-def with_groups(
+def assign_groups(
     network: Network, hierarchy: Hierarchy, lay_out: Callable[[list[Router]], Network]
 ) -> Network:
-    """`lay_out` makes the same network on another spanning tree."""
+    """Returns the network with the hierarchy's groups, renumbered if a group's nodes are not
+    consecutive. `lay_out` makes the same network on another spanning tree."""
     groups = hierarchy.groups(network.cores)
     if not groups:
         return with_subnets_as_groups(network)
-    if None in _node_ranges(network, groups):
+    if None in _find_node_ranges(network, groups):
         if network.has_cycles:
-            routers = _spanning_tree(network, groups, hierarchy.top_of_groups(network.cores))
+            routers = _build_grouped_spanning_tree(
+                network, groups, hierarchy.choose_top_of_groups(network.cores)
+            )
         else:
-            routers = _with_core_last(network, {*hierarchy.graph}.difference(*groups))
-        network = _with_names_and_impairments_of(network, lay_out(routers))
-    ranges = _node_ranges(network, groups)
+            routers = _sort_core_last(network, {*hierarchy.graph}.difference(*groups))
+        network = _restore_names_and_impairments(network, lay_out(routers))
+    ranges = _find_node_ranges(network, groups)
     if split := [min(group) for group, nodes in zip(groups, ranges, strict=True) if nodes is None]:
         remark = (
             f"the groups of {', '.join(sorted(split))} (their hosts cannot be numbered in a row)"
         )
         network = replace(network, left_out=(*network.left_out, remark))
-    return _with_ranges(network, [nodes for nodes in ranges if nodes])
+    return _set_group_ranges(network, [nodes for nodes in ranges if nodes])
 
 
 def with_subnets_as_groups(network: Network) -> Network:
-    """Without levels: the only groups are the subnets, and all subnets of one router."""
-    ranges = _node_ranges(network, [frozenset({subnet.router}) for subnet in network.subnets])
-    return _with_ranges(network, [nodes for nodes in ranges if nodes])
+    """Returns the network without levels: its only groups are the subnets, and all subnets of one
+    router."""
+    ranges = _find_node_ranges(network, [frozenset({subnet.router}) for subnet in network.subnets])
+    return _set_group_ranges(network, [nodes for nodes in ranges if nodes])
 
 
-def _with_ranges(network: Network, ranges: Sequence[range]) -> Network:
-    """Keeps the network if it has these groups already, so that it equals its stored runs."""
+def _set_group_ranges(network: Network, ranges: Sequence[range]) -> Network:
+    """Returns the network with these ranges of nodes as groups. It stays unchanged if it has them
+    already, so that it equals its stored runs."""
     implied = {range(network.nodes), *(network.span(subnet.name) for subnet in network.subnets)}
     firsts = (network.span(subnet.name).start for subnet in network.subnets)
     if implied | {*ranges} == {group for node in firsts for group in network.groups(node)}:
@@ -62,8 +67,9 @@ def _with_ranges(network: Network, ranges: Sequence[range]) -> Network:
     return replace(network, group_ranges=tuple(ends))
 
 
-def _node_ranges(network: Tree, groups: Sequence[Routers]) -> list[range | None]:
-    """The nodes of each group; None if they are not consecutive."""
+def _find_node_ranges(network: Tree, groups: Sequence[Routers]) -> list[range | None]:
+    """Returns the range of nodes of each group; None for a group whose nodes are not
+    consecutive."""
     ranges: list[range | None] = []
     for group in groups:
         spans = [network.span(each.name) for router in group for each in network.subnets_of(router)]
@@ -73,9 +79,9 @@ def _node_ranges(network: Tree, groups: Sequence[Routers]) -> list[range | None]
     return ranges
 
 
-def _with_core_last(tree: Tree, core: Iterable[str]) -> list[Router]:
-    """The routers, with those on the way from the root to the core after their siblings. Then each
-    group that contains the root begins at the first node."""
+def _sort_core_last(tree: Tree, core: Iterable[str]) -> list[Router]:
+    """Returns the routers, with those on the way from the root to the core after their siblings.
+    Then each group that contains the root begins at the first node."""
     on_the_way = {*core}
     for router in sorted(tree.routers, key=lambda router: -router.level):
         if router.name in on_the_way and router.parent is not None:
@@ -83,8 +89,9 @@ def _with_core_last(tree: Tree, core: Iterable[str]) -> list[Router]:
     return sorted(tree.routers, key=lambda router: (router.level, router.name in on_the_way))
 
 
-def _with_names_and_impairments_of(usual: Tree, network: Network) -> Network:
-    """On another spanning tree, `s2`, `h3` and `core_up` would mean other places."""
+def _restore_names_and_impairments(usual: Tree, network: Network) -> Network:
+    """Returns a renumbered network with the names and impairments of the `usual` one. On another
+    spanning tree, `s2`, `h3` and `core_up` would mean other places."""
     names = {
         subnet.name: same.name
         for router in network.numbers
@@ -97,16 +104,19 @@ def _with_names_and_impairments_of(usual: Tree, network: Network) -> Network:
         for host, same in zip(network.hosts, former, strict=True)
     )
     return replace(
-        with_links_of(usual, network),
+        copy_link_impairments(usual, network),
         subnets=tuple(subnets),
         hosts=tuple(hosts),
         ungrouped_nodes=tuple(host.node for host in former),
     )
 
 
-def _spanning_tree(network: Tree, groups: Sequence[Routers], core: Routers) -> list[Router]:
-    """A tree in which each group is connected. Other routers that hang below a group come after
-    all its own routers. The root is in no group, unless the `core` is a backbone ring."""
+def _build_grouped_spanning_tree(
+    network: Tree, groups: Sequence[Routers], core: Routers
+) -> list[Router]:
+    """Returns the routers on a spanning tree in which each group is connected. Other routers that
+    hang below a group come after all its own routers. The root is in no group, unless the `core` is
+    a backbone ring."""
     member_of: defaultdict[str, list[int]] = defaultdict(list)
     for number, group in enumerate(groups):
         for router in group:
@@ -117,20 +127,22 @@ def _spanning_tree(network: Tree, groups: Sequence[Routers], core: Routers) -> l
         key=lambda name: (name not in network.cores, not network.adjacent(name), name),
     )
 
-    def shared_groups(a: str, b: str) -> int:
+    def count_shared_groups(a: str, b: str) -> int:
         return len({*member_of[a]} & {*member_of[b]})
 
-    def priority(link: tuple[str, str]) -> tuple[object, ...]:
-        return -shared_groups(*link), len(grouped & ({*link} - core)), root not in link, link
+    def rank_link(link: tuple[str, str]) -> tuple[object, ...]:
+        return -count_shared_groups(*link), len(grouped & ({*link} - core)), root not in link, link
 
     # Kruskal's algorithm. Only one router of a branch can come last, so the first pass lets only
     # one lead to further routers outside the branch.
-    links = sorted(((link.upper, link.lower) for link in network.links), key=priority)
+    links = sorted(((link.upper, link.lower) for link in network.links), key=rank_link)
     tree, joined = nx.Graph(), nx.utils.UnionFind()
     exits: dict[int, str] = {}
     for is_strict in True, False:
         for link in (link for link in links if joined[link[0]] != joined[link[1]]):
-            leaving = grouped & {*link} if root not in link and not shared_groups(*link) else ()
+            leaving = (
+                grouped & {*link} if root not in link and not count_shared_groups(*link) else ()
+            )
             if is_strict and any(
                 exits.setdefault(member_of[end][0], end) != end for end in leaving
             ):
@@ -141,10 +153,10 @@ def _spanning_tree(network: Tree, groups: Sequence[Routers], core: Routers) -> l
     parents = dict(nx.bfs_predecessors(tree, root))
     levels = nx.single_source_shortest_path_length(tree, root)
     # For each router, the fewest groups that a link in its subtree stays within.
-    kept = {name: shared_groups(name, parent) for name, parent in parents.items()}
+    kept = {name: count_shared_groups(name, parent) for name, parent in parents.items()}
     for name in reversed(parents):
         if parents[name] in core and parents[name] in grouped:  # the ring goes on after its towns
-            kept[name] = shared_groups(name, parents[name])
+            kept[name] = count_shared_groups(name, parents[name])
         elif parents[name] != root:
             kept[parents[name]] = min(kept[parents[name]], kept[name])
     routers = [

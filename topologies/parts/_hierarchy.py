@@ -32,32 +32,35 @@ from statistics import median
 
 import networkx as nx
 
-from topologies.parts._next_hops import cost
+from topologies.parts._next_hops import compute_link_cost
 from topologies.parts._rings import Routers, find_exits, find_rings, find_root, find_transit_rings
-from topologies.parts._traffic import Hop, Turn, count_turns, on_shortest_paths
+from topologies.parts._traffic import Hop, Turn, compute_link_traffic, count_turns
 from topologies.parts.tree import Tree
 
 
-def of_network(network: Tree, subnets: Mapping[str, int]) -> Hierarchy:
-    """The hierarchy of a network whose packets take shortest paths."""
+def find_hierarchy(network: Tree, subnets: Mapping[str, int]) -> Hierarchy:
+    """Returns the hierarchy of a network whose packets take shortest paths."""
     delays_ms = tuple(
         (router.name, other, link.leaving(router.name).delay_ms)
         for router in network.routers
         for other, link in network.adjacent(router.name).items()
     )
     switches = frozenset(router.name for router in network.routers if router.switch)
-    return _shared_hierarchy(delays_ms, network.routing, tuple(subnets.items()), switches)
+    return _build_hierarchy_cached(delays_ms, network.routing, tuple(subnets.items()), switches)
 
 
 @lru_cache(maxsize=8)
-def _shared_hierarchy(
+def _build_hierarchy_cached(
     delays_ms: tuple[tuple[str, str, float], ...],
     routing: str,
     subnets: tuple[tuple[str, int], ...],
     switches: Routers,
 ) -> Hierarchy:
-    """One for all sizes of an experiment, because the choice among 2,000 routers takes seconds."""
-    links = on_shortest_paths(tuple((a, b, cost(ms, routing)) for a, b, ms in delays_ms), subnets)
+    """Builds a hierarchy once for all sizes of an experiment, because choosing a core among 2,000
+    routers takes seconds."""
+    links = compute_link_traffic(
+        tuple((a, b, compute_link_cost(ms, routing)) for a, b, ms in delays_ms), subnets
+    )
     return Hierarchy(links, dict(subnets), switches, {(a, b): ms for a, b, ms in delays_ms})
 
 
@@ -81,37 +84,39 @@ class Hierarchy:
 
     @cached_property
     def chosen_core(self) -> Routers:
-        """Empty if the network has no sensible core, or only one subnet."""
-        if self._total < 2:
+        """The routers that the module's rules choose as the core; empty if the network has no
+        sensible core, or only one subnet."""
+        if self._subnet_count < 2:
             return frozenset()
-        backbone = self._without_lan_switches()
-        cables = backbone._switches_between_two_routers()
+        backbone = self._merge_lan_switches()
+        cables = backbone._find_cable_switches()
         links = {hop: n for hop, n in backbone.links.items() if cables.keys().isdisjoint(hop)}
         for switch, (a, b) in cables.items():
             links[a, b] = links.get((a, b), 0) + backbone.graph[switch][a]["packets"]
         plain = replace(backbone, links=links)
-        core = plain._first_fitting_core()
+        core = plain._find_first_fitting_core()
         for switch, ends in cables.items():
             # In a tree, the switch between the two routers of the top is the backbone.
             if {*ends} == plain._top.routers and nx.is_tree(backbone.graph):
                 return frozenset({switch})
         return core | {switch for switch, ends in cables.items() if core >= {*ends}}
 
-    def top_of_groups(self, core: Routers) -> Routers:
-        """`core` if it divides the network, and otherwise `chosen_core`."""
+    def choose_top_of_groups(self, core: Routers) -> Routers:
+        """Returns the routers below which groups form: `core` if it divides the network, and
+        otherwise `chosen_core`."""
         core = frozenset(router for router in core if router in self.graph)
-        return core if core and self._is_top(core) else self.chosen_core
+        return core if core and self._can_head_levels(core) else self.chosen_core
 
     def groups(self, core: Routers) -> list[Routers]:
-        """The routers of each group, a group before the groups inside it."""
-        if not (core := self.top_of_groups(core)):
+        """Returns the routers of each group below a core, with each group before its subgroups."""
+        if not (core := self.choose_top_of_groups(core)):
             return []
-        depth = self._depths(core)
-        falls_apart = len(self._branches(self.graph, core)) > 1
-        graph = self.graph if falls_apart else self._without_cross_links(depth)
-        groups, waiting = [], self._branches(graph, core)
-        if len(core) > 2 and core in self._without_lan_switches()._transit_rings:
-            waiting = self._regions(core)
+        depth = self._compute_depths(core)
+        falls_apart = len(self._find_branches(self.graph, core)) > 1
+        graph = self.graph if falls_apart else self._drop_cross_links(depth)
+        groups, waiting = [], self._find_branches(graph, core)
+        if len(core) > 2 and core in self._merge_lan_switches()._transit_rings:
+            waiting = self._find_ring_regions(core)
         while waiting:
             group = waiting.pop()
             groups.append(group)
@@ -127,48 +132,61 @@ class Hierarchy:
 
     # The choice of the core
 
-    def _first_fitting_core(self) -> Routers:
-        if core := self._evident_ring() or self._root_above_rings() or self._central_ring():
+    def _find_first_fitting_core(self) -> Routers:
+        if (
+            core := self._find_evident_ring()
+            or self._find_root_above_rings()
+            or self._find_central_ring()
+        ):
             return core
         rings = find_rings(self.graph)
         for ring in rings:
             has_most = ring <= self.subnets.keys() and 2 * len(ring) > len(self.subnets)
             if has_most and not self._is_below_hub(ring):
                 return ring
-        if backbone := self._backbone_switch():
+        if backbone := self._find_backbone_switch():
             return frozenset({backbone})
-        first = min(self.graph, key=self._rank)
+        first = min(self.graph, key=self._rank_router)
         busiest, (top, on_link) = frozenset({first}), self._top
         if on_link and not self._are_twins(top):
-            forks = sorted((end for end in top if len(self.graph[end]) > 2), key=self._rank)
+            forks = sorted((end for end in top if len(self.graph[end]) > 2), key=self._rank_router)
             top = frozenset(forks[:1])
         if top and self._has_levels_below(top, busiest):
             return top
-        hubs = filter(self._divides, (self._with_parallel_routers(first), busiest))
-        central = (ring for ring in rings if first in ring and self._share(ring) > 1 / 2)
-        pair = busiest | {*sorted(self.graph[first], key=self._rank)[:1]}
-        return next(chain(hubs, central, filter(self._divides, [pair])), frozenset())
+        hubs = filter(self._divides_network, (self._find_parallel_routers(first), busiest))
+        central = (
+            ring for ring in rings if first in ring and self._compute_traffic_share(ring) > 1 / 2
+        )
+        pair = busiest | {*sorted(self.graph[first], key=self._rank_router)[:1]}
+        return next(chain(hubs, central, filter(self._divides_network, [pair])), frozenset())
 
-    def _share(self, core: Routers) -> float:
-        """The share of the packets between subnets that leave these routers."""
+    def _compute_traffic_share(self, core: Routers) -> float:
+        """Returns the share of the packets between subnets that leave these routers."""
         border: float = sum(n for _, end, n in self.graph.edges(core, "packets") if end not in core)
-        own = self._count_subnets(core) * (self._total - 1)
+        own = self._count_subnets(core) * (self._subnet_count - 1)
         # Rounded, so that floating-point errors do not break a tie.
-        return round((border / 2 + own) / (self._total**2 - self._total), 9)
+        return round((border / 2 + own) / (self._subnet_count**2 - self._subnet_count), 9)
 
-    def _rank(self, router: str) -> tuple[object, ...]:
-        """The busiest first, then the top, then routers before switches, then more branches."""
-        place = -self._share(frozenset({router})), router not in self._top.routers
-        return *place, router in self.switches, -self._fan_out(router), _natural_order(router)
+    def _rank_router(self, router: str) -> tuple[object, ...]:
+        """Returns a sort key: the busiest router first, then top routers, then routers before
+        switches, then more branches."""
+        place = -self._compute_traffic_share(frozenset({router})), router not in self._top.routers
+        return (
+            *place,
+            router in self.switches,
+            -self._count_links_and_subnets(router),
+            _make_natural_sort_key(router),
+        )
 
-    def _fan_out(self, router: str) -> int:
+    def _count_links_and_subnets(self, router: str) -> int:
         return len(self.graph[router]) + self.subnets.get(router, 0)
 
     @cached_property
     def _top(self) -> Turn:
-        """Routers that only a few subnets need, such as a long arm's routers, are no top."""
+        """The place where most routes turn. Routers that only a few subnets need, such as those of
+        a long arm, do not count."""
         turns = count_turns(self.graph, self._edge_routers)
-        shares = {turn: self._share(turn.routers) for turn in turns}
+        shares = {turn: self._compute_traffic_share(turn.routers) for turn in turns}
         minor = {turn for turn in turns if turn.on_link and not self._is_trunk(turn.routers)}
         ranked = sorted(turns, key=lambda t: (-turns[t], t in minor, -shares[t], t.on_link))
         fitting = (t for t in ranked if shares[t] > 1 / 2 or not self._is_cut(t.routers))
@@ -178,40 +196,50 @@ class Hierarchy:
         return next((t for t in wider if not self._count_subnets(t.routers - top.routers)), top)
 
     def _has_levels_below(self, top: Routers, busiest: Routers) -> bool:
-        """A router below the top may be busier, because it also joins its own branches. That does
-        not count in a network that is built in levels."""
-        depth, share = self._depths(top), self._share(top)
+        """Returns whether the network is built in levels below `top`. A router below the top may
+        then be busier, because it also joins its own branches."""
+        depth, share = self._compute_depths(top), self._compute_traffic_share(top)
         has_transit_routers = not top | busiest <= self.subnets.keys()
         if has_transit_routers and share > 1 / 2:
-            return len(self._branches(self._without_cross_links(depth), top)) > 1
-        return (self._is_even_below(top) or share >= self._share(busiest)) and self._divides(top)
+            return len(self._find_branches(self._drop_cross_links(depth), top)) > 1
+        return (
+            self._has_uniform_depth(top) or share >= self._compute_traffic_share(busiest)
+        ) and self._divides_network(top)
 
     def _are_twins(self, ends: Routers) -> bool:
-        """Whether a trunk joins two equal routers with several branches each. Either of them alone
-        would miss the packets between the branches of the other. Long arms may differ."""
-        heights, fan_outs = self._heights, [*map(self._fan_out, ends)]
+        """Returns whether a trunk joins two equal routers with several branches each. Either of
+        them alone would miss the packets between the branches of the other. Long arms may
+        differ."""
+        heights, fan_outs = self._heights, [*map(self._count_links_and_subnets, ends)]
         arms = [sum(heights[other] >= heights[end] for other in self.graph[end]) for end in ends]
         is_even = fan_outs[0] - fan_outs[1] in (0, arms[0] - arms[1]) and min(fan_outs) > 2
-        forked = [b for b in self._branches(self.graph, ends) if len(b & self._edge_routers) > 1]
+        forked = [
+            b for b in self._find_branches(self.graph, ends) if len(b & self._edge_routers) > 1
+        ]
         one, other = (sum(not b.isdisjoint(self.graph[end]) for b in forked) for end in ends)
         is_even &= one == other and len(ends.difference(*self._transit_rings)) != 1
         return is_even and len(ends - {*self.switches}) != 1 and self._is_trunk(ends)
 
     def _is_trunk(self, ends: Routers) -> bool:
-        """Whether most of the traffic takes the link between two routers."""
-        return bool(2 * self.graph.subgraph(ends).size("packets") > self._total**2 - self._total)
+        """Returns whether most of the traffic takes the link between two routers."""
+        return bool(
+            2 * self.graph.subgraph(ends).size("packets")
+            > self._subnet_count**2 - self._subnet_count
+        )
 
-    def _backbone_switch(self) -> str | None:
-        for switch in sorted({*self.switches} & {*self.graph}, key=_natural_order):
+    def _find_backbone_switch(self) -> str | None:
+        for switch in sorted({*self.switches} & {*self.graph}, key=_make_natural_sort_key):
             if sum(other not in self.switches for other in self.graph[switch]) > 2:
-                branches = self._branches(self.graph, frozenset({switch}))
-                if 2 * max(map(self._count_subnets, branches)) < self._total:
+                branches = self._find_branches(self.graph, frozenset({switch}))
+                if 2 * max(map(self._count_subnets, branches)) < self._subnet_count:
                     return switch
         return None
 
-    def _with_parallel_routers(self, router: str) -> Routers:
-        """A parallel router is no nearer to the edge, and shares two neighbours or more with this
-        one. In a mesh that happens by chance, so they must be half of its neighbours at least."""
+    def _find_parallel_routers(self, router: str) -> Routers:
+        """Returns the layer of routers that are parallel to this one, such as the spines of a
+        fabric. A parallel router is no nearer to the edge, and shares two neighbours or more with
+        this one. In a mesh that happens by chance, so they must be half of its neighbours at
+        least."""
         below, layer = {*self.graph[router]}, {router}
         for other, height in self._heights.items():
             own = {*self.graph[other]} - {router}
@@ -224,37 +252,37 @@ class Hierarchy:
         is_between = is_linked_pair and nx.node_boundary(self.graph, shared) == layer
         return frozenset(shared if is_between and not self.graph.has_edge(*layer) else layer)
 
-    def _divides(self, core: Routers) -> bool:
-        """Whether the network is a hierarchy below these routers. In a mesh, they would cut off
-        at most a small part from the rest."""
-        depth = self._depths(core)
+    def _divides_network(self, core: Routers) -> bool:
+        """Returns whether the network is a hierarchy below these routers. In a mesh, they would cut
+        off at most a small part from the rest."""
+        depth = self._compute_depths(core)
 
         def is_one_level(routers: Iterable[str]) -> bool:
             return len({depth[router] for router in routers if router not in core}) == 1
 
         if is_one_level(self._edge_routers):
-            if len(self._branches(self.graph, core)) > 1:
+            if len(self._find_branches(self.graph, core)) > 1:
                 return True
             # Links across the branches may carry a few packets past the core.
-            upright = self._without_cross_links(depth)
+            upright = self._drop_cross_links(depth)
             is_regular = is_one_level(self.subnets) or nx.is_tree(upright)
-            if is_regular and len(self._branches(upright, core)) > 1:
+            if is_regular and len(self._find_branches(upright, core)) > 1:
                 return True
         if not self._is_cut(core):
             return False
         largest = max(
-            self._branches(self.graph, core), key=self._count_subnets, default=frozenset()
+            self._find_branches(self.graph, core), key=self._count_subnets, default=frozenset()
         )
         tops = sum(depth[router] == 1 for router in largest)
-        return tops < 2 or 2 * self._count_subnets(largest) < self._total
+        return tops < 2 or 2 * self._count_subnets(largest) < self._subnet_count
 
-    def _is_top(self, core: Routers) -> bool:
-        """Whether the levels can follow a core that the user has named."""
-        return self._is_cut(core) and self._divides(core)
+    def _can_head_levels(self, core: Routers) -> bool:
+        """Returns whether groups can be formed below a core that the user has named."""
+        return self._is_cut(core) and self._divides_network(core)
 
     def _is_cut(self, core: Routers) -> bool:
-        """Whether some hosts can reach others only through the core."""
-        return len(self._branches(self.graph, core)) + self._count_subnets(core) > 1
+        """Returns whether some hosts can reach others only through the core."""
+        return len(self._find_branches(self.graph, core)) + self._count_subnets(core) > 1
 
     # Backbone rings
 
@@ -262,50 +290,58 @@ class Hierarchy:
     def _transit_rings(self) -> list[Routers]:
         return find_transit_rings(self.graph, frozenset(self.subnets))
 
-    def _regions(self, ring: Routers) -> list[Routers]:
-        """Each router of a ring with its branches. A dual-homed branch is a region by itself."""
+    def _find_ring_regions(self, ring: Routers) -> list[Routers]:
+        """Returns a region for each router of a ring, with its branches. A dual-homed branch is a
+        region by itself."""
         regions, dual_homed = {router: frozenset({router}) for router in sorted(ring)}, []
-        for branch in self._branches(self.graph, ring):
+        for branch in self._find_branches(self.graph, ring):
             if len(homes := nx.node_boundary(self.graph, branch)) == 1:
                 regions[homes.pop()] |= branch
             else:
                 dual_homed.append(branch)
         return [*filter(self._count_subnets, regions.values()), *dual_homed]
 
-    def _evident_ring(self) -> Routers:
-        """The only ring that has all routers without hosts, or long links. Shape alone does not
-        tell a triangle with more levels below one router from a tree with two linked branches."""
+    def _find_evident_ring(self) -> Routers:
+        """Returns the only transit ring that consists of all routers without hosts, or has long
+        links; otherwise empty. Shape alone does not tell a triangle with more levels below one
+        router from a tree with two linked branches."""
         rings = [
             ring
             for ring in self._transit_rings
             if len(find_exits(self.graph, ring)) > 2
             if (ring == self.graph.nodes - self.subnets.keys() and not self._is_below_hub(ring))
-            or (self._has_long_links(ring, max) and self._share(ring) > 1 / 2)
+            or (self._has_long_links(ring, max) and self._compute_traffic_share(ring) > 1 / 2)
         ]
         return rings[0] if len(rings) == 1 else frozenset()
 
     def _has_long_links(self, ring: Routers, statistic: Callable[[list[float]], float]) -> bool:
-        """Whether each link of a ring has over twice this statistic of the delays that leave it."""
+        """Returns whether each link of a ring has over twice the delay of the links that leave it,
+        as summarised by `statistic`."""
         inner = (self.delays_ms.get((a, b), 0) for a in ring for b in self.graph[a] if b in ring)
         outer = (self.delays_ms.get(hop, 0) for hop in nx.edge_boundary(self.graph, ring))
         return min(inner) > 2 * statistic([*outer])
 
-    def _root_above_rings(self) -> Routers:
-        """Routes turn off-centre in a tree whose rings differ in size, so `_top` misses its root.
-        A triangle at the root is a link between two branches; a larger ring may be a backbone."""
+    def _find_root_above_rings(self) -> Routers:
+        """Returns the root of a tree that has rings in its branches; otherwise empty. Routes turn
+        off-centre if the rings differ in size, so `_top` misses that root. A triangle at the root
+        is a link between two branches; a larger ring may be a backbone."""
         if not (root := find_root(self.graph)):
             return frozenset()
         core = frozenset({root})
         joins_rings = not {*self.graph[root]}.difference(*self._transit_rings)
         own = [ring for ring in self._transit_rings if root in ring]
         is_on_backbone = len(own) < 3 and any(len(ring) > 3 for ring in own)
-        is_central = self._share(core) > 1 / 2 or (joins_rings and not own)
+        is_central = self._compute_traffic_share(core) > 1 / 2 or (joins_rings and not own)
         return core if is_central and not is_on_backbone else frozenset()
 
-    def _central_ring(self) -> Routers:
-        """Of two rings that share a router, the one with more rings at it, or the busier one."""
+    def _find_central_ring(self) -> Routers:
+        """Returns the central transit ring that touches the most other rings, or else the busiest;
+        empty if there is no single one."""
         ranks = {
-            ring: (sum(bool(ring & other) for other in self._transit_rings), self._share(ring))
+            ring: (
+                sum(bool(ring & other) for other in self._transit_rings),
+                self._compute_traffic_share(ring),
+            )
             for ring in filter(self._is_central, self._transit_rings)
         }
         rings = [ring for ring, rank in ranks.items() if rank == max(ranks.values())]
@@ -318,26 +354,28 @@ class Hierarchy:
         if len(exits | (ring & self.subnets.keys())) < 3 or self._is_below_hub(ring):
             return False
         behind = Counter({router: self.subnets.get(router, 0) for router in sorted(ring)})
-        for branch in self._branches(self.graph, ring):
+        for branch in self._find_branches(self.graph, ring):
             subnets = self._count_subnets(branch)
-            is_other_half = 2 * subnets == self._total and nx.cut_size(self.graph, branch) == 1
-            if 2 * subnets > self._total or is_other_half:
+            is_other_half = (
+                2 * subnets == self._subnet_count and nx.cut_size(self.graph, branch) == 1
+            )
+            if 2 * subnets > self._subnet_count or is_other_half:
                 return False
             behind.update(dict.fromkeys(nx.node_boundary(self.graph, branch), subnets))
         ((largest, subnets),) = behind.most_common(1)
         is_peer = self._heights[largest] <= max(self._heights[each] for each in ring - {largest})
         is_on_one_ring = sum(largest in other for other in self._transit_rings) == 1
-        return 2 * subnets <= self._total or (exits == ring and is_peer and is_on_one_ring)
+        return 2 * subnets <= self._subnet_count or (exits == ring and is_peer and is_on_one_ring)
 
     def _is_below_hub(self, ring: Routers) -> bool:
         """Whether a ring is one branch among several of a router with half of the subnets or more.
         Unlike a capital on a backbone, a hub is the ring's only router with more than a star."""
-        branches = self._branches(self.graph, ring)
+        branches = self._find_branches(self.graph, ring)
         large = (branch for branch in branches if self._count_subnets(branch) > 1)
         if len(hub := nx.node_boundary(self.graph, chain(*large))) != 1:
             return False
         own = [branch for branch in branches if nx.node_boundary(self.graph, branch) == hub]
-        is_hub = len(own) > 1 and 2 * self._count_subnets(chain(hub, *own)) >= self._total
+        is_hub = len(own) > 1 and 2 * self._count_subnets(chain(hub, *own)) >= self._subnet_count
         return is_hub and not self._has_long_links(ring, median)  # one office may be distant
 
     def _spans_levels(self, ring: Routers) -> bool:
@@ -346,17 +384,18 @@ class Hierarchy:
         if len(ring) == 4 and any(exits.issuperset(self.graph[each]) for each in ring - exits):
             return True
         top, on_link = self._top
-        return bool(top) and top < ring and not on_link and self._is_even_below(top)
+        return bool(top) and top < ring and not on_link and self._has_uniform_depth(top)
 
     # Distances and branches
 
-    def _is_even_below(self, top: Routers) -> bool:
-        depth = self._depths(top)
+    def _has_uniform_depth(self, top: Routers) -> bool:
+        depth = self._compute_depths(top)
         return len({depth[router] for router in self._edge_routers - top}) == 1
 
     @cached_property
     def _edge_routers(self) -> Routers:
-        """If routers above others have hosts too, the edge is where routers have fewest links."""
+        """The routers with hosts at the edge of the network. If higher routers have hosts too, the
+        edge is where routers have fewest links."""
         degree, with_hosts = self.graph.degree, self.graph.subgraph(self.subnets)
         peers = nx.Graph((a, b) for a, b in with_hosts.edges if degree[a] == degree[b])
         peers.add_nodes_from(self.subnets)
@@ -372,25 +411,26 @@ class Hierarchy:
 
     @cached_property
     def _heights(self) -> dict[str, int]:
-        return self._depths(self._edge_routers)
+        return self._compute_depths(self._edge_routers)
 
-    def _depths(self, start: Routers) -> dict[str, int]:
-        """The hops of each router from the nearest of these."""
+    def _compute_depths(self, start: Routers) -> dict[str, int]:
+        """Returns each router's distance in hops from the nearest router in `start`."""
         layers = enumerate(nx.bfs_layers(self.graph, [*start]))
         return {router: depth for depth, layer in layers for router in layer}
 
-    def _without_cross_links(self, depth: Mapping[str, int]) -> nx.Graph:
-        """Without the links between routers of one level."""
+    def _drop_cross_links(self, depth: Mapping[str, int]) -> nx.Graph:
+        """Returns the graph without the links between routers of equal depth."""
         graph = nx.Graph((a, b) for a, b in self.graph.edges if depth[a] != depth[b])
         graph.add_nodes_from(self.graph)
         return graph
 
-    def _branches(self, graph: nx.Graph, core: Routers) -> list[Routers]:
+    def _find_branches(self, graph: nx.Graph, core: Routers) -> list[Routers]:
+        """Returns the connected components with subnets that remain without the core."""
         parts = map(frozenset, nx.connected_components(graph.subgraph({*graph} - core)))
         return [part for part in parts if self._count_subnets(part)]
 
     @cached_property
-    def _total(self) -> int:
+    def _subnet_count(self) -> int:
         return sum(self.subnets.values())
 
     def _count_subnets(self, routers: Iterable[str]) -> int:
@@ -398,8 +438,9 @@ class Hierarchy:
 
     # Switches that are no level
 
-    def _without_lan_switches(self) -> Hierarchy:
-        """Switches behind a single router are the LAN of that router."""
+    def _merge_lan_switches(self) -> Hierarchy:
+        """Returns the hierarchy with the switches behind a single router merged into that
+        router."""
         subnets, lan_switches = dict(self.subnets), set()
         for lan in nx.connected_components(self.graph.subgraph(self.switches)):
             if len(gateways := nx.node_boundary(self.graph, lan)) == 1:
@@ -409,8 +450,8 @@ class Hierarchy:
         links = {hop: n for hop, n in self.links.items() if lan_switches.isdisjoint(hop)}
         return replace(self, links=links, subnets={name: n for name, n in subnets.items() if n})
 
-    def _switches_between_two_routers(self) -> dict[str, Hop]:
-        """The switches that only stand for a cable, each with its two routers."""
+    def _find_cable_switches(self) -> dict[str, Hop]:
+        """Returns the switches that only stand for a cable, each with its two routers."""
         return {
             switch: (ends[0], ends[1])
             for switch in self.switches
@@ -419,6 +460,6 @@ class Hierarchy:
         }
 
 
-def _natural_order(name: str) -> list[tuple[int, str]]:
-    """A key that sorts r2 before r10."""
+def _make_natural_sort_key(name: str) -> list[tuple[int, str]]:
+    """Returns a key that sorts r2 before r10."""
     return [(int(part), "") if part.isdecimal() else (0, part) for part in re.split(r"(\d+)", name)]

@@ -27,16 +27,16 @@ class _HostClass(NamedTuple):
     send: dict[str, Any]
 
 
-def layers(text: str, hosts: int) -> list[tuple[Layer, Layer]]:
-    """For each host, what its class sets on the way in and on the way out. If the shares add up to
-    less than 100%, the other hosts have no class. Raises GraphError."""
-    classes = [_parse(part.strip()) for part in text.split(";") if part.strip()]
+def make_class_layers(text: str, hosts: int) -> list[tuple[Layer, Layer]]:
+    """Returns the impairment layers (receive, send) that each host gets from its class. If the
+    shares add up to less than 100%, the other hosts have no class. Raises GraphError."""
+    classes = [_parse_host_class(part.strip()) for part in text.split(";") if part.strip()]
     total = sum(each.percent for each in classes)
     if total > 100:
         raise GraphError(f"host_classes: the shares add up to {float(total):g}%; give at most 100%")
     classes.append(_HostClass("", Fraction(100 - total), {}, {}))
     shares = [float(each.percent) for each in classes]
-    places = list(_take_turns(shares, hosts)) if text else [0] * hosts
+    places = list(_assign_classes(shares, hosts)) if text else [0] * hosts
     for place, each in enumerate(classes[:-1]):
         if each.percent and place not in places:
             raise GraphError(
@@ -48,7 +48,7 @@ def layers(text: str, hosts: int) -> list[tuple[Layer, Layer]]:
     return [by_class[place] for place in places]
 
 
-def _parse(text: str) -> _HostClass:
+def _parse_host_class(text: str) -> _HostClass:
     match = re.fullmatch(r"(\d+(?:\.\d+)?) ?%\s+([^%]+)", text)
     if match is None:
         raise GraphError(
@@ -61,8 +61,8 @@ def _parse(text: str) -> _HostClass:
     return _HostClass(text, Fraction(match[1]), both, both | up)
 
 
-def _take_turns(percents: Sequence[float], hosts: int) -> Iterator[int]:
-    """The class of each host: the one that is furthest behind its share so far."""
+def _assign_classes(percents: Sequence[float], hosts: int) -> Iterator[int]:
+    """Yields each host's class index: that of the class which is furthest behind its share."""
     behind = [0.0] * len(percents)
     for _ in range(hosts):
         behind = [each + percent for each, percent in zip(behind, percents, strict=True)]

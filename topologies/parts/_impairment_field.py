@@ -40,14 +40,16 @@ def declare(
     kind: type = float,
     **domain: Any,
 ) -> Any:
-    """Makes a field. `domain` has `low`, `high` or `choices`."""
+    """Returns a dataclass field of `Impairment` with its effects, labels and domain. `domain` has
+    `low`, `high` or `choices`."""
     info = OptionInfo("", kind, **domain)
     about = Declaration(info, frozenset(effects), words, amount, refines)
     return field(default=default, metadata={"declaration": about})
 
 
-def declared(cls: type[Any]) -> dict[str, Declaration]:
-    """Raises `TypeError` for a field that does not say what it does."""
+def collect_declarations(cls: type[Any]) -> dict[str, Declaration]:
+    """Returns the declaration of each field of a dataclass. Raises `TypeError` for a field that
+    does not say what it does."""
     by_name = {}
     for each in fields(cls):
         about = each.metadata.get("declaration")

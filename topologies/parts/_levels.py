@@ -33,7 +33,7 @@ OfLevel = Annotated[
 
 
 def routers_by_level(network: Tree) -> list[frozenset[str]]:
-    """The routers by their hops from the core, which comes first. Empty without a core."""
+    """Returns the routers by their hops from the core, which comes first. Empty without a core."""
     found, level, seen = [], network.cores, set(network.cores)
     while level:
         found.append(level)
@@ -42,11 +42,11 @@ def routers_by_level(network: Tree) -> list[frozenset[str]]:
     return found
 
 
-def layers(network: Tree, settings: Mapping[str, str]) -> dict[str, Layer]:
-    """The layer of each link that settings such as {"level1": "delay_ms=20"} impair, by the link's
-    name. Raises GraphError."""
+def make_level_layers(network: Tree, settings: Mapping[str, str]) -> dict[str, Layer]:
+    """Returns the layer of each link that settings such as {"level1": "delay_ms=20"} impair, by the
+    link's name. Raises GraphError."""
     by_link: dict[str, Layer] = {}
-    links = _links_by_level(network) if settings else {}
+    links = _group_links_by_level(network) if settings else {}
     for name, text in settings.items():
         if (number := level_number(name)) not in links:
             raise GraphError(f"{name}: {_explain_missing_level(network, links)}")
@@ -58,7 +58,7 @@ def layers(network: Tree, settings: Mapping[str, str]) -> dict[str, Layer]:
     return by_link
 
 
-def _links_by_level(network: Tree) -> dict[int, list[str]]:
+def _group_links_by_level(network: Tree) -> dict[int, list[str]]:
     levels = routers_by_level(network)
     hops = {router: number for number, routers in enumerate(levels) for router in routers}
     links: dict[int, list[str]] = {}

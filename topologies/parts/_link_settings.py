@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import TypeVar
 
 from topologies.parts import _host_classes
-from topologies.parts._precedence import Combined, General, Layer, combine, own_layer
+from topologies.parts._precedence import Combined, General, Layer, combine, make_topology_layer
 from topologies.parts.elements import GraphError, Host, Link, suggest_names
 from topologies.parts.impairments import PERFECT, Impairment, parse
 from topologies.parts.tree import Tree
@@ -19,7 +19,7 @@ UNSET = Impairment()
 """Of a link for which the topology sets nothing. It equals `PERFECT`, which sets every field."""
 
 
-def apply(
+def apply_settings(
     network: _Network,
     general: Mapping[str, General],
     classes: str,
@@ -28,42 +28,46 @@ def apply(
     levels: Mapping[str, Layer],
     built: bool = False,
 ) -> _Network:
-    """`network` has the topology's own impairments, and `levels` has layers by the names of links.
-    If the network was `built` before, `PERFECT` means nothing special, and no link is spared the
-    added loss. Raises GraphError."""
+    """Returns the network with all impairment settings combined on each link. `network` has the
+    topology's own impairments, and `levels` has layers by the names of links. If the network was
+    `built` before, `PERFECT` means nothing special, and no link is spared the added loss. Raises
+    GraphError."""
     single: defaultdict[str | Link, list[Layer]] = defaultdict(list)
     hosts = {host.name for host in network.hosts} if links else set()
     for name, text in split_entries(links):
         part = f"{name} {text}".strip()
-        layers = single[name if name in hosts else _link_named(network, name)]
+        layers = single[name if name in hosts else _find_link(network, name)]
         place = f"the later entry {part!r}" if layers else "`links`"
         layers.append(Layer(place, parse(text), spares=not built))
     combined: dict[tuple[object, ...], Combined] = {}
 
-    def impair(direction: str, own: Impairment, *later: Layer) -> Impairment:
+    def combine_layers(direction: str, own: Impairment, *later: Layer) -> Impairment:
         # Most links share their objects, and identities are much faster to hash than values.
         if (key := (direction, id(own), *map(id, later))) not in combined:
             earlier, added_loss = general[direction]
-            layer = own_layer(UNSET if built and own is PERFECT else own)
+            layer = make_topology_layer(UNSET if built and own is PERFECT else own)
             combined[key] = combine([*earlier, layer, *later], added_loss)
         return combined[key].impairment
 
-    def of_host(host: Host, its_class: tuple[Layer, Layer]) -> Host:
+    def impair_host(host: Host, its_class: tuple[Layer, Layer]) -> Host:
         named = single.get(host.name, ())
-        receive = impair("receive", host.receive, its_class[0], *named)
-        send = impair("send", host.send, its_class[1], *named)
+        receive = combine_layers("receive", host.receive, its_class[0], *named)
+        send = combine_layers("send", host.send, its_class[1], *named)
         return Host(host.name, host.node, host.subnet, host.address, host.mac, receive, send)
 
-    def of_link(link: Link) -> Link:
+    def impair_link(link: Link) -> Link:
         later = single.get(link, []) if single else []
         if levels and link.name in levels:
             later = [levels[link.name], *later]
-        down, up = impair("across", link.down, *later), impair("across_up", link.up, *later)
+        down, up = (
+            combine_layers("across", link.down, *later),
+            combine_layers("across_up", link.up, *later),
+        )
         return replace(link, down=down, up=up)
 
-    of_classes = _host_classes.layers(classes, network.nodes)
-    new_hosts = tuple(map(of_host, network.hosts, of_classes))
-    new_links = tuple(map(of_link, network.links))
+    of_classes = _host_classes.make_class_layers(classes, network.nodes)
+    new_hosts = tuple(map(impair_host, network.hosts, of_classes))
+    new_links = tuple(map(impair_link, network.links))
     overrides = (override for each in combined.values() for override in each.overrides)
     return replace(
         network, hosts=new_hosts, links=new_links, overrides=(*dict.fromkeys(overrides),)
@@ -71,13 +75,13 @@ def apply(
 
 
 def split_entries(links: str) -> list[tuple[str, str]]:
-    """The name and the impairments of each entry of the setting `links`."""
+    """Returns the name and the impairments of each entry of the setting `links`."""
     return [part.partition(" ")[::2] for part in map(str.strip, links.split(";")) if part]
 
 
-def with_links_of(same: Tree, network: _Network) -> _Network:
-    """The network with the impairments that its links have in the `same` network, which may have
-    another spanning tree."""
+def copy_link_impairments(same: Tree, network: _Network) -> _Network:
+    """Returns the network with the impairments that its links have in the `same` network, which may
+    have another spanning tree."""
     links = (
         replace(link, down=other.leaving(link.upper), up=other.leaving(link.lower))
         for link in network.links
@@ -86,8 +90,8 @@ def with_links_of(same: Tree, network: _Network) -> _Network:
     return replace(network, links=tuple(links), overrides=same.overrides)
 
 
-def _link_named(graph: Tree, name: str) -> Link:
-    """A link by its two routers or, in a tree, by the lower one."""
+def _find_link(graph: Tree, name: str) -> Link:
+    """Returns the link that is named by its two routers or, in a tree, by the lower one."""
     uplinks = {} if graph.has_cycles else {link.lower: link for link in graph.links}
     try:
         return uplinks.get(name) or graph.link_named(name)

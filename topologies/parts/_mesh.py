@@ -14,7 +14,7 @@ from fractions import Fraction
 from itertools import accumulate, pairwise
 
 from topologies.parts._core import core_names
-from topologies.parts._next_hops import cost
+from topologies.parts._next_hops import compute_link_cost
 from topologies.parts.elements import (
     LISTED,
     PERFECT,
@@ -93,16 +93,17 @@ def check_items(what: str, items: object, attribute: str, example: str) -> None:
             raise GraphError(f"{what}: {item!r} has the wrong type; write each like {example}")
 
 
-def spanning_tree(mesh: Mesh) -> list[Router]:
-    """The routers with their levels and parents. Raises GraphError if they are not one network."""
+def build_spanning_tree(mesh: Mesh) -> list[Router]:
+    """Returns the routers with their levels and parents. Raises GraphError if they are not one
+    network."""
     import networkx as nx  # it takes 0.2 s, and trees do not need it
 
-    _check(mesh)
+    _check_mesh(mesh)
     graph = nx.Graph()
     graph.add_nodes_from(router.name for router in mesh.routers)
     for edge in mesh.edges:
         delay_ms = (edge.forward or PERFECT).delay_ms
-        graph.add_edge(edge.a, edge.b, weight=cost(delay_ms, mesh.routing))
+        graph.add_edge(edge.a, edge.b, weight=compute_link_cost(delay_ms, mesh.routing))
     largest = max(nx.connected_components(graph), key=len)
     if loose := [name for name in graph if name not in largest]:
         more = f" and {len(loose) - LISTED} more" if len(loose) > LISTED else ""
@@ -120,7 +121,7 @@ def spanning_tree(mesh: Mesh) -> list[Router]:
     ]
 
 
-def _check(mesh: Mesh) -> None:
+def _check_mesh(mesh: Mesh) -> None:
     if not 1 <= len(mesh.routers) <= MOST_ROUTERS:
         raise GraphError(f"{len(mesh.routers)} routers: give 1..{MOST_ROUTERS}")
     names = Counter(router.name for router in mesh.routers)
@@ -151,10 +152,10 @@ def _check(mesh: Mesh) -> None:
         joined.add(ends)
 
 
-def populate(
+def distribute_hosts(
     mesh: Mesh, hosts: int | None, hosts_per_subnet: Sizes | None
 ) -> list[tuple[Site, int]]:
-    """The sites that get hosts, each with their number. Raises GraphError.
+    """Returns each site that gets hosts, with its number of hosts. Raises GraphError.
 
     The running sum of the weights is rounded, so that few hosts are spread over many sites: 2 hosts
     on 4 equal sites are at the first and the third.
@@ -178,8 +179,8 @@ def populate(
     return [(site, number) for site, number in zip(sites, numbers, strict=True) if number]
 
 
-def subnets_by_router(mesh: Mesh, hosts_per_subnet: Sizes | None) -> Counter[str]:
-    """The number of subnets of each router if there are enough hosts. So all sizes of an
+def count_subnets_by_router(mesh: Mesh, hosts_per_subnet: Sizes | None) -> Counter[str]:
+    """Returns the number of subnets of each router if there are enough hosts. So all sizes of an
     experiment get the same core."""
     if mesh.sites is None:
         return Counter(router.name for router in mesh.routers)

@@ -26,8 +26,9 @@ Way = tuple[int, int, int]
 """One direction of a link: the numbers of its two routers, and its cost."""
 
 
-def cost(delay_ms: float, routing: str) -> int:
-    """A whole number, so that equal paths are exactly equal: 0.1 + 0.2 ms are as long as 0.3 ms."""
+def compute_link_cost(delay_ms: float, routing: str) -> int:
+    """Returns a link's routing cost. It is an integer, so that equal paths are exactly equal: 0.1 +
+    0.2 ms are as long as 0.3 ms."""
     return 1 if routing == "hops" else round(delay_ms * 1e6) * _HOPS_IN_A_NS + 1
 
 
@@ -56,15 +57,16 @@ class NextHops:
 
 
 @lru_cache(maxsize=32)
-def next_hops(
+def compute_next_hops(
     routers: int,
     ways: tuple[Way, ...],
     subnets: tuple[tuple[int, range], ...],
     core: frozenset[int],
     direct: bool,
 ) -> NextHops:
-    """`subnets` has the router and the nodes of each subnet. With `direct`, a link to the target's
-    router is taken even if another path is shorter.
+    """Returns the table of next hops on shortest paths. `subnets` has the router and the nodes of
+    each subnet. With `direct`, a link to the target's router is taken even if another path is
+    shorter.
 
     Cached, because networks that differ only in their losses have the same routes.
     """
@@ -91,7 +93,7 @@ def next_hops(
             if paths.crossings[router] > 1:
                 twice = router, home
         for subnet in own:
-            shares = paths.deal(subnets[subnet][1], senders, owed)
+            shares = paths.balance_next_hops(subnets[subnet][1], senders, owed)
             targets += [Target(subnet, nodes, hops) for nodes, hops in shares]
     target_of = [0] * sum(senders)
     for place, target in enumerate(targets):
@@ -132,10 +134,11 @@ class _Paths:
             self._number[router], self.length[router] = number, length
             self.crossings[router] = crossings
 
-    def deal(
+    def balance_next_hops(
         self, nodes: range, senders: Sequence[int], owed: defaultdict[tuple[int, int], float]
     ) -> Iterator[tuple[range, Sequence[int]]]:
-        """Shares of the nodes of a subnet, each with its next hops.
+        """Splits a subnet's nodes into shares, and yields each with next hops that balance the load
+        over equal paths.
 
         `owed` has, for each direction of a link, how many pairs of hosts it lacks to its even
         share so far. A router chooses the link that lacks most.

@@ -13,20 +13,20 @@ _PERCENTAGE = r"(?P<number>[0-9]+\.?[0-9]*|\.[0-9]+) *%"
 
 
 def read_percentages(name: str, value: Any) -> Any:
-    """The value or list of values of a numeric setting, with 0.2 in place of "20%"."""
+    """Returns the value or list of values of a numeric setting, with 0.2 in place of "20%"."""
     if isinstance(value, list):
         return [read_percentages(name, each) for each in value]
     is_text_of_ratio = name.endswith("ratio") and isinstance(value, str)
     match = re.fullmatch(_PERCENTAGE, value) if is_text_of_ratio else None
-    return float(_write_ratio(match)) if match else value
+    return float(_format_as_ratio(match)) if match else value
 
 
 def replace_percentages(text: str) -> str:
-    """The text of impairments with ratios only, as results store it."""
+    """Returns an impairment's text with percentages replaced by ratios, as results store it."""
     pattern = rf"(?P<key>_ratio *= *){_PERCENTAGE}(?![\w.])"
-    return re.sub(pattern, lambda match: match["key"] + _write_ratio(match), text)
+    return re.sub(pattern, lambda match: match["key"] + _format_as_ratio(match), text)
 
 
-def _write_ratio(match: re.Match[str]) -> str:
+def _format_as_ratio(match: re.Match[str]) -> str:
     # With floats, 0.7 / 100 is not 0.007.
     return f"{(Decimal(match['number']) / 100).normalize():f}"

@@ -42,7 +42,8 @@ class Combined(NamedTuple):
 
 
 def combine(layers: Iterable[Layer], added_loss: float = 0.0) -> Combined:
-    """The impairment of one direction of a link. Raises GraphError if the fields do not fit.
+    """Combines layers of settings into the impairment of one direction of a link, and lists the
+    overridden settings. Raises GraphError if the fields do not fit.
 
     A class of hosts that loses 0.02, with an added loss of 0.5, loses 0.51.
     """
@@ -54,12 +55,12 @@ def combine(layers: Iterable[Layer], added_loss: float = 0.0) -> Combined:
                 values[name] not in (value, _DEFAULTS[name])
                 and setters[name].place != layer.refines
             ):
-                overrides.append(_override(name, layer, setters[name].place))
+                overrides.append(_describe_override(name, layer, setters[name].place))
             values[name], setters[name] = value, layer
     own_loss, setter = values["loss_ratio"], setters.get("loss_ratio")
     if added_loss and setter and not own_loss:
         if setter.spares:
-            overrides.append(_override("loss_ratio", setter, _EXPERIMENT))
+            overrides.append(_describe_override("loss_ratio", setter, _EXPERIMENT))
             added_loss = 0.0
         else:
             overrides.append(f"the experiment's loss_ratio also acts where {setter.place} sets 0")
@@ -70,7 +71,7 @@ def combine(layers: Iterable[Layer], added_loss: float = 0.0) -> Combined:
     if dead or not (own_loss or added_loss):
         values |= {name: _DEFAULTS[name] for name in (BURSTS if dead else general)}
     try:
-        return Combined(_with_loss(values, added_loss), overrides)
+        return Combined(_add_loss(values, added_loss), overrides)
     except GraphError:
         if setter is None or setter.general:
             raise
@@ -79,28 +80,32 @@ def combine(layers: Iterable[Layer], added_loss: float = 0.0) -> Combined:
         for name, layer in general.items()
     ]
     values |= {name: _DEFAULTS[name] for name in general}
-    return Combined(_with_loss(values, added_loss), overrides)
+    return Combined(_add_loss(values, added_loss), overrides)
 
 
-def _override(field: str, winner: Layer, loser: str) -> str:
+def _describe_override(field: str, winner: Layer, loser: str) -> str:
     return f"where both set {field}, {winner.place} overrides {loser}{winner.remark}"
 
 
-def _with_loss(values: Mapping[str, Any], added_loss: float) -> Impairment:
+def _add_loss(values: Mapping[str, Any], added_loss: float) -> Impairment:
     if not values["loss_ratio"]:  # then bursts are those of the added loss
         return Impairment(**{**values, "loss_ratio": added_loss})
     own = Impairment(**values)
-    losses: dict[str, Any] = {n: 1 - (1 - values[n]) * (1 - added_loss) for n in _losses(values)}
+    losses: dict[str, Any] = {
+        n: 1 - (1 - values[n]) * (1 - added_loss) for n in _list_loss_fields(values)
+    }
     return replace(own, **losses) if added_loss else own
 
 
-def _losses(values: Mapping[str, Any]) -> tuple[str, ...]:
-    """An independent loss acts in good spells and in bad ones."""
+def _list_loss_fields(values: Mapping[str, Any]) -> tuple[str, ...]:
+    """Returns the fields that an added loss raises. With bursts, it acts in the good and in the bad
+    state too."""
     return ("loss_ratio", *BURSTS[1:]) if values["burst_packets"] else ("loss_ratio",)
 
 
 def layer_of(place: str, impairment: Impairment, added_loss: float = 0.0) -> Layer:
-    """The fields that an impairment sets, without the loss that `combine` has added to it.
+    """Returns a layer with the fields that an impairment sets, after removing `added_loss` from its
+    loss.
 
     A field at its default is not set, but a loss always comes with its own bursts, or with none.
     """
@@ -108,15 +113,15 @@ def layer_of(place: str, impairment: Impairment, added_loss: float = 0.0) -> Lay
     if impairment.loss_ratio <= added_loss:
         values["loss_ratio"] = 0.0
     elif added_loss:
-        for name in _losses(values):
+        for name in _list_loss_fields(values):
             values[name] = max(0.0, round(1 - (1 - values[name]) / (1 - added_loss), 12))
     kept = BURSTS if values["loss_ratio"] else ()
     return Layer(place, {n: v for n, v in values.items() if v != _DEFAULTS[n] or n in kept})
 
 
-def own_layer(impairment: Impairment) -> Layer:
-    """What a topology gives a link. The constant `PERFECT` sets all fields, and keeps the added
-    loss away too."""
+def make_topology_layer(impairment: Impairment) -> Layer:
+    """Returns the layer for the impairment that a topology gives a link. The constant `PERFECT`
+    sets all fields, and keeps the added loss away too."""
     if impairment is PERFECT:
         return Layer("the topology", _DEFAULTS, spares=True)
     return layer_of("the topology", impairment)._replace(
@@ -131,7 +136,7 @@ class General(NamedTuple):
     added_loss: float = 0.0
 
 
-def general_settings(
+def make_general_settings(
     loss_ratio: float = 0.0,
     loss: LossKind = "end_to_end",
     link_loss_ratio: float = 0.0,
@@ -142,7 +147,8 @@ def general_settings(
     core: str = "",
     core_up: str = "",
 ) -> dict[str, General]:
-    """The parameters that all topologies have, by the keys of `OfLinks`. Raises GraphError."""
+    """Returns the layers and the added loss that the common parameters give each kind of link, by
+    the keys of `OfLinks`. Raises GraphError."""
     of_hosts = (
         Layer("`access_delay_ms`", {"delay_ms": access_delay_ms}, general=True),
         Layer("`access`", parse(access), general=True),
@@ -154,25 +160,26 @@ def general_settings(
         Layer("`core`", parse(core), general=True, spares=True),
     )
 
-    def upwards(layers: tuple[Layer, ...], place: str, text: str) -> tuple[Layer, ...]:
+    def add_upward_layer(layers: tuple[Layer, ...], place: str, text: str) -> tuple[Layer, ...]:
         own = Layer(place, parse(text), general=True, spares=True, refines=layers[-1].place)
         return (*layers, own)
 
     per_link = loss_ratio if loss == "per_link" else 0.0
     settings = {
         "receive": General(of_hosts, loss_ratio),
-        "send": General(upwards(of_hosts, "`access_up`", access_up), per_link),
+        "send": General(add_upward_layer(of_hosts, "`access_up`", access_up), per_link),
         "across": General(of_routers, per_link),
-        "across_up": General(upwards(of_routers, "`core_up`", core_up), per_link),
+        "across_up": General(add_upward_layer(of_routers, "`core_up`", core_up), per_link),
     }
-    if (version := _rule_version.current()) >= 3:
+    if (version := _rule_version.get_current_version()) >= 3:
         return settings
     adds = version == 2 and not per_link and bool(parse(access).get("loss_ratio"))
-    return {direction: _before_version_3(each, adds) for direction, each in settings.items()}
+    return {direction: _apply_old_loss_rule(each, adds) for direction, each in settings.items()}
 
 
-def _before_version_3(settings: General, adds: bool) -> General:
-    """For stored runs: the experiment's loss is the first layer, so that others override it."""
+def _apply_old_loss_rule(settings: General, adds: bool) -> General:
+    """Returns the settings as combined before rule version 3, in which other losses override the
+    experiment's loss unless `adds`."""
     first = Layer(_EXPERIMENT, {"loss_ratio": settings.added_loss}, True)
     impairment, _ = combine(*settings) if adds else combine([first, *settings.layers])
     return General((layer_of(_EXPERIMENT, impairment),))
@@ -198,12 +205,13 @@ def of_links(
     core: str = "",
     core_up: str = "",
 ) -> OfLinks:
-    """Impairments from the parameters that all topologies have; see `topologies.parts.parameters`.
+    """Returns the impairments of all links from the common parameters; see
+    `topologies.parts.parameters`.
 
     `access` and `core` are texts for `parse` and apply to both directions. `access_up` and
     `core_up` are added in the direction away from the hosts. Raises GraphError.
     """
-    settings = general_settings(
+    settings = make_general_settings(
         *(loss_ratio, loss, link_loss_ratio, access_delay_ms, core_delay_ms),
         *(access, access_up, core, core_up),
     )
@@ -211,7 +219,7 @@ def of_links(
 
 
 def overlay(common: Impairment, own: Impairment | None) -> Impairment:
-    """The impairment of all links, with the fields that one link sets for itself."""
+    """Returns the `common` impairment, overridden by the fields that one link sets in `own`."""
     if own is None or own is PERFECT or common.perfect:
         return own or common
-    return combine([layer_of("", common), own_layer(own)]).impairment
+    return combine([layer_of("", common), make_topology_layer(own)]).impairment

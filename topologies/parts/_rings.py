@@ -8,7 +8,7 @@ Routers = frozenset[str]
 
 
 def find_rings(graph: nx.Graph) -> list[Routers]:
-    """The rings and full meshes that are no part of a larger mesh, the largest first."""
+    """Returns the rings and full meshes that are no part of a larger mesh, the largest first."""
     return [block for block in _find_meshes(graph) if _is_ring(graph, block)]
 
 
@@ -24,7 +24,7 @@ def find_transit_rings(graph: nx.Graph, with_hosts: Routers) -> list[Routers]:
         if _is_ring(graph, mesh):
             if len(exits) > 1:
                 rings.append(mesh)
-        elif _is_ring_of_mesh(graph, upper := exits | (mesh - with_hosts), mesh):
+        elif _is_backbone_of_mesh(graph, upper := exits | (mesh - with_hosts), mesh):
             rings.append(upper)
     return rings
 
@@ -41,9 +41,9 @@ def find_exits(graph: nx.Graph, ring: Routers) -> Routers:
 
 
 def find_root(graph: nx.Graph) -> str | None:
-    """The router that is equally far from all leaves, and two hops or more, if a ring counts as one
-    hop. None without such a router, without rings, or with any other mesh. A router on
-    the way to a single distant leaf is no root."""
+    """Returns the router that is equally far from all leaves, and at least two hops, where a ring
+    counts as one hop. None without such a router, without rings, or with any other mesh. A router
+    on the way to a single distant leaf is no root."""
     if not (meshes := _find_meshes(graph)) or meshes != find_rings(graph):
         return None
     blocks = map(frozenset, nx.biconnected_components(graph))
@@ -71,7 +71,7 @@ def _is_ring(graph: nx.Graph, mesh: Routers) -> bool:
     return {len(mesh.intersection(graph[router])) for router in mesh} in ({2}, {len(mesh) - 1})
 
 
-def _is_ring_of_mesh(graph: nx.Graph, ring: Routers, mesh: Routers) -> bool:
+def _is_backbone_of_mesh(graph: nx.Graph, ring: Routers, mesh: Routers) -> bool:
     inner = graph.subgraph(ring)
     if len(ring) < 3 or find_exits(graph, ring) != ring or not nx.is_biconnected(inner):
         return False

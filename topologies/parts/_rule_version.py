@@ -21,13 +21,13 @@ _finds_hierarchy = ContextVar("finds_hierarchy", default=True)
 
 
 def finds_hierarchy() -> bool:
-    """Whether a `Mesh` gets a core and levels from its routes."""
+    """Returns whether a `Mesh` gets a core and levels from its routes."""
     return _finds_hierarchy.get()
 
 
 @contextmanager
 def as_stored(parameters: Collection[str]) -> Iterator[None]:
-    """Builds the shipped topology of a cell with the core and groups with which it ran. A cell
+    """Makes topologies in this block get the core and groups with which a stored cell ran. A cell
     without the parameter `grouping` is older than the rule that finds them."""
     token = _finds_hierarchy.set("grouping" in parameters)
     try:
@@ -36,13 +36,13 @@ def as_stored(parameters: Collection[str]) -> Iterator[None]:
         _finds_hierarchy.reset(token)
 
 
-def current() -> int:
+def get_current_version() -> int:
     return _version.get()
 
 
 @contextmanager
 def using(version: int) -> Iterator[None]:
-    """Topologies that are built in this block follow that version."""
+    """Makes topologies that are built in this block follow this version of the impairment rule."""
     token = _version.set(version)
     try:
         yield

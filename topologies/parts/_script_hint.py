@@ -10,7 +10,7 @@ from collections.abc import Callable
 
 
 def print_if_only_defined(shape: Callable[..., object]) -> None:
-    """Prints the hint if the main program defines `build`, and calls nothing afterwards."""
+    """Prints how to use a topology file if it runs as a script that only defines `build`."""
     if (shape.__module__, getattr(shape, "__qualname__", "")) != ("__main__", "build"):
         return
     try:

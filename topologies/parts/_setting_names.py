@@ -10,12 +10,12 @@ from decimal import Decimal
 from typing import Any, TypeVar
 
 from agents.options import OptionInfo
-from topologies.parts._impairment_field import declared
+from topologies.parts._impairment_field import collect_declarations
 from topologies.parts.errors import GraphError
 from topologies.parts.impairments import Impairment, field_value
 
 _LEVEL = re.compile(r"level(0|[1-9][0-9]{0,8})")
-_FIELDS = {name: each.domain for name, each in declared(Impairment).items()}
+_FIELDS = {name: each.domain for name, each in collect_declarations(Impairment).items()}
 
 
 class WithFields:
@@ -42,24 +42,27 @@ _Setting = TypeVar("_Setting", bound=NamedSetting)
 
 
 def level_number(name: str) -> int | None:
-    """2 for "level2"; None for a name that is not that of a level."""
+    """Returns 2 for "level2", and None for a name that is not a level's."""
     return int(match[1]) if (match := _LEVEL.fullmatch(name)) else None
 
 
 def impairs_level(name: str, value: object) -> bool:
-    """Whether a stored parameter is a level. A user's own `level1` is none, unless its value is
-    written like an impairment."""
+    """Returns whether a stored parameter is a level's impairment. A user's own `level1` is none,
+    unless its value is written like an impairment."""
     return level_number(name) is not None and isinstance(value, str) and "=" in value
 
 
 def first_free_level(taken: Iterable[str]) -> str:
-    """The name under which a topology lists its levels. Its own parameters keep their names."""
+    """Returns the first of "level1", "level2", ... that is not among a topology's own parameters.
+    Its own parameters keep their names."""
     numbers = {*map(level_number, taken)}
     return f"level{min({*range(1, len(numbers) + 2)} - numbers)}"
 
 
-def with_named(parameters: Iterable[_Setting], names: Iterable[str]) -> dict[str, _Setting]:
-    """The parameters by name, with the further levels that `names` mention. If a name has an
+def add_named_parameters(
+    parameters: Iterable[_Setting], names: Iterable[str]
+) -> dict[str, _Setting]:
+    """Returns the parameters by name, plus the levels that `names` mention. If a name has an
     impairment before a dot, all fields of that impairment are added too."""
     known = {each.name: each for each in parameters}
     listed_level = next((each for each in known.values() if each.is_level), None)
@@ -74,9 +77,9 @@ def with_named(parameters: Iterable[_Setting], names: Iterable[str]) -> dict[str
     return known
 
 
-def with_fields(name: str, text: str, fields: Mapping[str, Any]) -> str:
-    """The text of the impairment `name` with these fields, in place of any that it has already.
-    Raises GraphError for a value that the field does not take."""
+def set_impairment_fields(name: str, text: str, fields: Mapping[str, Any]) -> str:
+    """Returns the `text` of the impairment `name`, with `fields` added or replaced. Raises
+    GraphError for a value that the field does not take."""
     parts = {part.partition("=")[0].strip(): part for part in text.split(",") if part.strip()}
     for key, value in fields.items():
         written = "none" if value is None else str(value)

@@ -21,10 +21,10 @@ class StaticPath(NamedTuple):
     routers: tuple[str, ...]
 
 
-def aggregate(
+def aggregate_paths(
     paths: Mapping[tuple[int, int], tuple[str, ...]], hosts: Sequence[Host]
 ) -> tuple[StaticPath, ...]:
-    """Joins the pairs (sender, receiver) that have the same subnets and the same routers."""
+    """Merges the pairs (sender, receiver) with the same subnets and routers into static paths."""
     receivers, senders = defaultdict(list), defaultdict(list)
     for (sender, receiver), routers in sorted(paths.items()):
         receivers[sender, hosts[receiver].subnet, routers].append(receiver)
@@ -33,7 +33,9 @@ def aggregate(
     return tuple(StaticPath(tuple(nodes), *key[1:]) for key, nodes in senders.items())
 
 
-def refine(groups: list[Sequence[int]], sets: Iterable[tuple[int, ...]]) -> list[Sequence[int]]:
+def refine_groups(
+    groups: list[Sequence[int]], sets: Iterable[tuple[int, ...]]
+) -> list[Sequence[int]]:
     """Splits groups of nodes until each group is inside or outside of each set."""
     member_of = defaultdict(list)
     for number, nodes in enumerate(set(sets)):
@@ -48,8 +50,8 @@ def refine(groups: list[Sequence[int]], sets: Iterable[tuple[int, ...]]) -> list
     return [*parts.values()]
 
 
-def group_numbers(groups: Sequence[Sequence[int]]) -> list[int]:
-    """For each node, the place of its group."""
+def index_nodes_by_group(groups: Sequence[Sequence[int]]) -> list[int]:
+    """Returns the index of each node's group."""
     numbers = [0] * sum(map(len, groups))
     for number, group in enumerate(groups):
         for node in group:

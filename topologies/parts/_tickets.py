@@ -18,7 +18,7 @@ SUPPORTED = ("loss_ratio", "delay_ms", "jitter_ms", "jitter_distribution", "reor
 """The fields of `Impairment` that need no memory of earlier packets."""
 
 MODULUS = 2**31
-"""A link loses a datagram if its hash, scaled to this range, is below `loss_threshold`."""
+"""A link loses a datagram if its hash, scaled to this range, is below `compute_loss_threshold`."""
 
 HOST_SEEDS = 64
 """The links into hosts share so many seeds, because a rule for each of 512 hosts is too long for
@@ -35,7 +35,7 @@ _STEP = 0x9E3779B97F4A7C15
 
 def first_ticket(seed: int, sender: int, restarts: int) -> int:
     """Returns the ticket of a node's first datagram in a run, or after a restart."""
-    return _digest("ticket", seed, sender, restarts)
+    return _hash_names("ticket", seed, sender, restarts)
 
 
 def next_ticket(ticket: int) -> int:
@@ -48,13 +48,13 @@ def to_host(node: int) -> str:
 
 
 def loss_seed(name: str) -> int:
-    """Returns the seed of "r1>r0", `FROM_HOST` or `to_host`. It is never 0, for which older
-    kernels draw a random seed."""
-    return _digest("loss", name) % (2**31 - 1) + 1
+    """Returns the seed of a link's loss, from a name such as "r1>r0". It is never 0, for which
+    older kernels draw a random seed."""
+    return _hash_names("loss", name) % (2**31 - 1) + 1
 
 
-def loss_threshold(loss_ratio: float) -> int:
-    """loss_threshold(0.3) = 644245094"""
+def compute_loss_threshold(loss_ratio: float) -> int:
+    """Returns the hash value below which a datagram is lost: 644245094 for a ratio of 0.3."""
     return round(loss_ratio * MODULUS)
 
 
@@ -79,13 +79,16 @@ class HashedLink:
     def __init__(self, port: str, impairment: Impairment, loss_name: str = "") -> None:
         """`port` is "h3", "h3>" or "r1>r0". `loss_name` replaces it for `loss_seed`."""
         self._impairment = impairment
-        self._threshold = loss_threshold(impairment.loss_ratio)
+        self._threshold = compute_loss_threshold(impairment.loss_ratio)
         self._loss_seed = loss_seed(loss_name or port)
         self.fixed_ns: int | None = round(impairment.delay_ms * NS_A_MS)
         """The delay; None if it differs between datagrams."""
         if _effects.has(impairment, "reorders"):
             self.fixed_ns = None
-            self._jitter_seed, self._reorder_seed = _digest("jitter", port), _digest("order", port)
+            self._jitter_seed, self._reorder_seed = (
+                _hash_names("jitter", port),
+                _hash_names("order", port),
+            )
 
     def pass_ns(self, ticket: int) -> int:
         """Returns the delay of a datagram, or `LOST`."""
@@ -97,17 +100,17 @@ class HashedLink:
         if self.fixed_ns is not None:
             return self.fixed_ns
         link = self._impairment
-        if link.reorder_ratio and _uniform(ticket, self._reorder_seed) < link.reorder_ratio:
+        if link.reorder_ratio and _hash_to_uniform(ticket, self._reorder_seed) < link.reorder_ratio:
             return 0
-        jitter = quantile(link.jitter_distribution, _uniform(ticket, self._jitter_seed))
+        jitter = quantile(link.jitter_distribution, _hash_to_uniform(ticket, self._jitter_seed))
         return round(max(link.delay_ms + link.jitter_ms * jitter, 0.0) * NS_A_MS)
 
 
-def _digest(*names: object) -> int:
+def _hash_names(*names: object) -> int:
     return int.from_bytes(sha256(":".join(map(str, names)).encode()).digest()[:8], "big")
 
 
-def _uniform(ticket: int, seed: int) -> float:
+def _hash_to_uniform(ticket: int, seed: int) -> float:
     """Returns a number from 0 to 1, by the output function of SplitMix64."""
     z = ticket ^ seed
     z = (z ^ z >> 30) * 0xBF58476D1CE4E5B9 & _MASK

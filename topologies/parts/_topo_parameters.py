@@ -8,7 +8,7 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from topologies.parts._lists import count_list_levels, nested
+from topologies.parts._lists import convert_nested, count_list_levels
 from topologies.parts.errors import GraphError
 from topologies.parts.parameters import Parameter
 
@@ -30,7 +30,7 @@ class UntypedParameter(Parameter):
     list_levels: int = 0
 
     def check(self, value: Any) -> Any:
-        return nested(tuple, value)
+        return convert_nested(tuple, value)
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,7 +44,8 @@ class NumberParameter(Parameter):
 def describe_topo(
     declared: Iterable[inspect.Parameter], taken: Collection[str], has_defaults: bool
 ) -> list[Parameter]:
-    """Without `has_defaults`, a script gives the values, so the Topo's defaults do not count."""
+    """Returns the parameters of a Mininet Topo from its signature. Without `has_defaults`, a script
+    gives the values, so the Topo's defaults do not count."""
     parameters: list[Parameter] = []
     for each in declared:
         if each.kind in (each.VAR_POSITIONAL, each.VAR_KEYWORD):
@@ -53,7 +54,7 @@ def describe_topo(
         if kind in (int, float, str, tuple):
             default = each.default if has_defaults and name == each.name else None
             make = {int: NumberParameter, tuple: UntypedParameter}.get(kind, Parameter)
-            parameters.append(make(name, kind, nested(tuple, default)))
+            parameters.append(make(name, kind, convert_nested(tuple, default)))
         elif kind is list:
             levels = count_list_levels(each.default)
             parameters.append(UntypedParameter(name, tuple, None, list_levels=levels))
@@ -63,29 +64,30 @@ def describe_topo(
 
 
 def size_parameter(parameters: Sequence[Parameter]) -> str:
-    """The name of the parameter that evidently sets the number of hosts; "" if there is none."""
+    """Returns the name of the parameter that evidently sets the number of hosts; "" if there is
+    none."""
     numbers = [
         each.name
         for each in parameters
         if each.kind is int or (isinstance(each, UntypedParameter) and each.kind is float)
     ]
     for pattern in _SIZES:
-        if found := [name for name in numbers if re.fullmatch(pattern, _plain(name))]:
+        if found := [name for name in numbers if re.fullmatch(pattern, _normalize_name(name))]:
             return found[0] if len(found) == 1 else ""
     return ""
 
 
-def _plain(name: str) -> str:
+def _normalize_name(name: str) -> str:
     return name.removeprefix(PREFIX).replace("_", "").lower()
 
 
 def value_for_size(name: str, nodes: int, start: int, count_hosts: Callable[[int], int]) -> int:
-    """The value of a parameter that gives so many hosts. Raises GraphError.
+    """Returns the value of a Topo's size parameter that gives `nodes` hosts. Raises GraphError.
 
     The parameter may count the hosts of each subnet, or leave out a server. So the search begins
     at `start`, and assumes that the hosts grow linearly with the value.
     """
-    value = nodes if _TOTAL.fullmatch(_plain(name)) else start
+    value = nodes if _TOTAL.fullmatch(_normalize_name(name)) else start
     tried = [(0, 0)]
     while value > 0 and value not in dict(tried) and len(tried) <= _MOST_READINGS:
         if (hosts := count_hosts(value)) == nodes:

@@ -26,12 +26,13 @@ class Turn(NamedTuple):
 
 
 @lru_cache(maxsize=32)
-def on_shortest_paths(
+def compute_link_traffic(
     costs: tuple[tuple[str, str, int], ...],
     subnets: tuple[tuple[str, int], ...],
     skipped: frozenset[Hop] = frozenset(),
 ) -> Mapping[Hop, float]:
-    """The packets in both directions of each link in use, by its sorted ends.
+    """Returns the packets on each used link, keyed by its sorted ends, if every subnet sends one to
+    every other on shortest paths.
 
     `costs` has each direction of each link, and `subnets` each router with its number of subnets.
     The `skipped` pairs of routers send nothing. Cached, because all sizes share their routers.
@@ -39,7 +40,9 @@ def on_shortest_paths(
     network, counts = nx.DiGraph(), dict(subnets)
     network.add_nodes_from(counts)
     network.add_weighted_edges_from(costs)
-    stand_in = _stand_ins(network, counts, {router for pair in skipped for router in pair})
+    stand_in = _find_representatives(
+        network, counts, {router for pair in skipped for router in pair}
+    )
     copies = Counter(stand_in.values())
     totals: defaultdict[Hop, float] = defaultdict(float)
     for source in (router for router in counts if router in copies):
@@ -60,9 +63,11 @@ def on_shortest_paths(
     }
 
 
-def _stand_ins(network: nx.DiGraph, subnets: Mapping[str, int], unique: set[str]) -> dict[str, str]:
-    """For each router, the first one with the same links and subnets. Such routers have the same
-    traffic, so a fat-tree needs one search for each pod."""
+def _find_representatives(
+    network: nx.DiGraph, subnets: Mapping[str, int], unique: set[str]
+) -> dict[str, str]:
+    """Maps each router to the first router with the same links and subnets. Such routers have the
+    same traffic, so a fat-tree needs one search for each pod."""
     first: dict[object, str] = {}
     stand_in = {}
     for router in network:
@@ -76,7 +81,8 @@ def _stand_ins(network: nx.DiGraph, subnets: Mapping[str, int], unique: set[str]
 
 
 def count_turns(graph: nx.Graph, ends: Iterable[str]) -> dict[Turn, int]:
-    """The most frequent turns, each with its number of pairs of `ends`.
+    """Returns the most frequent midpoints of the paths between `ends`, each with its number of
+    pairs.
 
     A hierarchy has fewer turns than routers, but a mesh may have millions. The routers of a turn
     must be the ends of one link, or a layer: most of the `ends` are equally far from them all.
@@ -86,7 +92,7 @@ def count_turns(graph: nx.Graph, ends: Iterable[str]) -> dict[Turn, int]:
     neighbours = {router: {*graph[router]} for router in graph}
     hops, around = {}, {}
     for end in sorted(ends):
-        layers = [*_layers(neighbours, end)]
+        layers = [*_iterate_bfs_layers(neighbours, end)]
         hops[end] = {router: away for away, layer in enumerate(layers) for router in layer}
         around[end] = [sum(map(bits.__getitem__, layer)) for layer in layers]
     turns: Counter[tuple[int, bool]] = Counter()
@@ -103,8 +109,9 @@ def count_turns(graph: nx.Graph, ends: Iterable[str]) -> dict[Turn, int]:
     return frequent
 
 
-def _layers(neighbours: Mapping[str, set[str]], start: str) -> Iterator[set[str]]:
-    """As `networkx.bfs_layers`, but by unions of sets, which are faster in a dense fabric."""
+def _iterate_bfs_layers(neighbours: Mapping[str, set[str]], start: str) -> Iterator[set[str]]:
+    """Yields the layers of a breadth-first search. It is faster in a dense fabric than
+    `networkx.bfs_layers`."""
     previous, layer = set[str](), {start}
     while layer:
         yield layer

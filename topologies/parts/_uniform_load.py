@@ -14,7 +14,7 @@ Load = tuple[dict[str, float], dict[tuple[str, str], float]]
 """Packets a round by router, and by the two routers (from, to) of a link."""
 
 
-def uniform_load(graph: Tree, fan_out: float) -> Load:
+def compute_uniform_load(graph: Tree, fan_out: float) -> Load:
     routers = {router.name: 0.0 for router in graph.routers}
     links = {(here, there): 0.0 for here in routers for there in graph.adjacent(here)}
     for senders in graph.sender_groups:

@@ -41,7 +41,7 @@ class Block:
 
 
 def power_of_two(number: int) -> int:
-    """The smallest power of two that is not below a number; 0 for 0."""
+    """Returns the smallest power of two that is not below a number; 0 for 0."""
     return 1 << (number - 1).bit_length() if number else 0
 
 
@@ -56,13 +56,13 @@ def plan(root: Block, space: IPv4Network, what: str) -> dict[str, IPv4Network]:
                 "ask for fewer or smaller subnets"
             )
         root = Block(parts=leaves)
-    return dict(_place(root, int(space.network_address)))
+    return dict(_place_block(root, int(space.network_address)))
 
 
-def _place(block: Block, start: int) -> Iterator[tuple[str, IPv4Network]]:
+def _place_block(block: Block, start: int) -> Iterator[tuple[str, IPv4Network]]:
     if not block.parts and block.size:
         yield block.key, IPv4Network((start, 33 - block.size.bit_length()))
     # The largest first, so that each part starts at a multiple of its size without gaps.
     for part in sorted(block.parts, key=lambda part: -part.size):
-        yield from _place(part, start)
+        yield from _place_block(part, start)
         start += part.size

@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from itertools import pairwise
 from typing import get_args
 
-from topologies.parts._next_hops import cost
+from topologies.parts._next_hops import compute_link_cost
 from topologies.parts._static_paths import StaticPath
 from topologies.parts.addresses import NOT_HOSTS
 from topologies.parts.elements import (
@@ -44,7 +44,7 @@ _MAC = re.compile(r"[0-9a-f][02468ace](:[0-9a-f]{2}){5}")
 
 
 def check(graph: Tree) -> None:
-    """Raises GraphError unless everything of a graph fits together."""
+    """Raises GraphError unless a graph's tree, subnets, hosts, names and routes are valid."""
     if graph.lan not in ("routed", "switched"):
         raise GraphError(f"lan = {graph.lan!r}: choose 'routed' or 'switched'")
     if len(graph.hosts) < 2:
@@ -62,7 +62,7 @@ def check(graph: Tree) -> None:
 def _check_tree(graph: Tree) -> None:
     levels = {router.name: router.level for router in graph.routers}
     if len(levels) < len(graph.routers):
-        _unique("router name", (router.name for router in graph.routers))
+        _check_unique("router name", (router.name for router in graph.routers))
     cores = [router.name for router in graph.routers if router.parent is None]
     if len(cores) != 1:
         raise GraphError(
@@ -151,8 +151,8 @@ def _check_hosts(graph: Tree) -> None:
                 f"host {host.name}: {host.mac!r} is not a unicast MAC address; "
                 "write it like 02:00:0a:00:00:01"
             )
-    _unique("address", (host.address for host in graph.hosts))
-    _unique("MAC address", (host.mac for host in graph.hosts))
+    _check_unique("address", (host.address for host in graph.hosts))
+    _check_unique("MAC address", (host.mac for host in graph.hosts))
 
 
 def _check_names(graph: Tree) -> None:
@@ -162,7 +162,7 @@ def _check_names(graph: Tree) -> None:
     for name in names:
         if not _NAME.fullmatch(name):
             raise GraphError(f"name {name!r}: use a letter, then letters, digits, '_', '.' or '-'")
-    _unique("name", names)
+    _check_unique("name", names)
     devices = [bridge_device(subnet) for subnet in graph.subnets]
     devices += [link.device(end) for link in graph.links for end in (link.upper, link.lower)]
     for host in graph.hosts:
@@ -209,7 +209,7 @@ def _check_routes(graph: Tree) -> None:
 
 def _check_route_lengths(graph: Tree) -> None:
     # Finding the routes takes time, and most networks are too small to have a long one.
-    if graph.most_hops <= LONGEST or _bound_on_routers(graph) <= LONGEST:
+    if graph.most_hops <= LONGEST or _bound_route_length(graph) <= LONGEST:
         return
     length, *ends = graph.next_hops().longest
     if length > LONGEST:
@@ -220,10 +220,11 @@ def _check_route_lengths(graph: Tree) -> None:
         )
 
 
-def _bound_on_routers(graph: Tree) -> float:
-    """No shortest path has more routers, because none costs more than the way over the root."""
+def _bound_route_length(graph: Tree) -> float:
+    """Returns an upper bound on the routers of a shortest path, which costs no more than the way
+    over the root."""
     ways = (way for link in graph.links for way in (link.up, link.down))
-    costs = {cost(way.delay_ms, graph.routing) for way in ways}
+    costs = {compute_link_cost(way.delay_ms, graph.routing) for way in ways}
     return 2 * max(router.level for router in graph.routers) * max(costs) / min(costs) + 1
 
 
@@ -251,7 +252,7 @@ def check_path(graph: Tree, path: StaticPath) -> None:
         raise GraphError(f"{name} is too long for the highest TTL; take at most {LONGEST} routers")
 
 
-def _unique(what: str, values: Iterable[object]) -> None:
+def _check_unique(what: str, values: Iterable[object]) -> None:
     value, times = Counter(values).most_common(1)[0]
     if times > 1:
         raise GraphError(f"{what} {value}: given {times} times; make each unique")

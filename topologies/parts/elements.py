@@ -67,7 +67,7 @@ class Edge:
     """From `b` to `a`. None: the same as `forward`."""
 
     def leaving(self, router: str) -> Impairment | None:
-        """The impairment of the direction away from one of its routers."""
+        """Returns the impairment of the direction away from one of its routers."""
         return self.forward if router == self.a or self.backward is None else self.backward
 
 
@@ -115,16 +115,16 @@ class Link:
         return "-".join(sorted((self.upper, self.lower)))
 
     def leaving(self, router: str) -> Impairment:
-        """The impairment of the direction away from one of its routers."""
+        """Returns the impairment of the direction away from one of its routers."""
         return self.down if router == self.upper else self.up
 
     def device(self, router: str) -> str:
-        """Its interface at one of its routers."""
+        """Returns the name of the link's interface at one of its routers."""
         return link_device(self, "upper" if router == self.upper else "lower")
 
     def side(self, router: str) -> str:
-        """Its name in the counts of one of its routers: "up" for the link to the parent, or else
-        the name of the other router."""
+        """Returns the link's name in the packet counts of one of its routers: "up" for the link to
+        the parent, or else the other router's name."""
         return self.lower if router == self.upper else "up" if self.in_tree else self.upper
 
     @property
@@ -133,7 +133,8 @@ class Link:
 
 
 def mac_of(address: IPv4Address) -> str:
-    """The hardware address that belongs to this IP address. 02 marks it as locally administered.
+    """Returns the hardware address that belongs to this IP address. 02 marks it as locally
+    administered.
 
     10.0.1.2 is 02:00:0a:00:01:02.
     """
@@ -144,30 +145,31 @@ def mac_of(address: IPv4Address) -> str:
 
 
 def host_device(host: Host) -> str:
-    """The host's only interface, in its own namespace. Mininet uses the same name."""
+    """Returns the host's only interface, in its own namespace. Mininet uses the same name."""
     return f"{host.name}-eth0"
 
 
 def router_port(host: Host) -> str:
-    """The other end of `host_device`: a port of the subnet's bridge, in the router's namespace."""
+    """Returns the name of the router's interface to a host: a port of the subnet's bridge."""
     return f"p{host.node}"
 
 
 def bridge_device(subnet: Subnet) -> str:
-    """The bridge that holds a subnet together, in its router's namespace."""
+    """Returns the name of a subnet's bridge, in its router's namespace."""
     return f"br-{subnet.name}"
 
 
 def link_device(link: Link, side: Literal["upper", "lower"]) -> str:
-    """One end of a link: `up` leads to a router's parent, `u-` to another router above it, and `d-`
-    to a router below it."""
+    """Returns the interface name at one end of a link: `up` leads to a router's parent, `u-` to
+    another router above it, and `d-` to a router below it."""
     if side == "upper":
-        return f"d-{_short(link.lower)}"
-    return "up" if link.in_tree else f"u-{_short(link.upper)}"
+        return f"d-{_shorten_router_name(link.lower)}"
+    return "up" if link.in_tree else f"u-{_shorten_router_name(link.upper)}"
 
 
-def _short(router: str) -> str:
-    """At most 13 characters. A checksum tells ap_southeast_1 from ap_southeast_2."""
+def _shorten_router_name(router: str) -> str:
+    """Returns a router's name in at most 13 characters. A checksum tells ap_southeast_1 from
+    ap_southeast_2."""
     return router if len(router) <= 13 else f"{router[:5]}{zlib.crc32(router.encode()):08x}"
 
 

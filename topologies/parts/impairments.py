@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, fields
 from typing import Any, Literal, get_args
 
-from topologies.parts._impairment_field import declare, declared
+from topologies.parts._impairment_field import collect_declarations, declare
 from topologies.parts._percent import read_percentages
 from topologies.parts.errors import GraphError, suggest_names
 
@@ -93,11 +93,11 @@ class Impairment:
             raise GraphError(f"rate_mbit = {self.rate_mbit}: give a rate over 0, or none")
         if not 0 <= self.jitter_correlation < 1:
             raise GraphError(f"jitter_correlation = {self.jitter_correlation}: give 0 to below 1")
-        self._check_company()
+        self._check_dependent_fields()
         if self.burst_packets is not None:
             self._check_burst(self.burst_packets)
 
-    def _check_company(self) -> None:
+    def _check_dependent_fields(self) -> None:
         if self.reorder_ratio and not self.delay_ms:
             raise GraphError(
                 f"reorder_ratio = {self.reorder_ratio}: without delay_ms there is nothing to "
@@ -143,18 +143,19 @@ class Impairment:
 
     @property
     def perfect(self) -> bool:
-        """True when there is nothing to shape."""
+        """Whether no field is set, so that the link needs no shaping."""
         return self == PERFECT
 
 
 FIELDS = frozenset(field.name for field in fields(Impairment))
 _MAY_LACK = frozenset(field.name for field in fields(Impairment) if field.default is None)
-_DOMAINS = {name: each.domain for name, each in declared(Impairment).items()}
+_DOMAINS = {name: each.domain for name, each in collect_declarations(Impairment).items()}
 PERFECT = Impairment()
 
 
 def parse(text: str) -> dict[str, Any]:
-    """The fields that a text like `delay_ms=20,rate_mbit=none` names. Raises GraphError."""
+    """Parses a text such as `delay_ms=20,rate_mbit=none` into fields of `Impairment`. Raises
+    GraphError."""
     values: dict[str, Any] = {}
     for part in filter(None, (each.strip() for each in text.split(","))):
         name, equals, value = (each.strip() for each in part.partition("="))
@@ -165,14 +166,14 @@ def parse(text: str) -> dict[str, Any]:
 
 
 def field_value(name: str, value: str) -> Any:
-    """The value of one field of an impairment, from its text. Raises GraphError."""
+    """Returns the value of one field of an impairment, from its text. Raises GraphError."""
     if name not in FIELDS:
         raise GraphError(f"unknown impairment {name!r}; {suggest_names(name, FIELDS)}")
-    return value if _DOMAINS[name].kind is str else _number(name, value)
+    return value if _DOMAINS[name].kind is str else _parse_number(name, value)
 
 
-def _number(name: str, value: str) -> float | int | None:
-    """The number in a text, or None for `none` if the field may be None."""
+def _parse_number(name: str, value: str) -> float | int | None:
+    """Returns the number in a text, or None for `none` if the field may be None."""
     may_lack = name in _MAY_LACK
     if may_lack and value == "none":
         return None
@@ -196,12 +197,12 @@ The kernel ignores the correlation."""
 
 
 def of_tclink(options: Mapping[str, Any]) -> Impairment:
-    """The impairment that the options of Mininet's `TCLink` stand for. Raises GraphError.
+    """Returns the impairment that the options of Mininet's `TCLink` stand for. Raises GraphError.
 
     `bw=10, delay="5ms", loss=2` are a rate of 10 Mbit/s, a delay of 5 ms and a loss of 0.02. Other
     options are left out.
     """
-    percent = _amount("loss", options, {"": 1, "%": 1})
+    percent = _parse_tclink_option("loss", options, {"": 1, "%": 1})
     if percent > 100:
         raise GraphError(f"loss = {options['loss']}: give a percentage from 0 to 100")
     unlimited = options.get("max_queue_size") is None
@@ -213,15 +214,20 @@ def of_tclink(options: Mapping[str, Any]) -> Impairment:
     return Impairment(
         jitter_distribution=distribution,
         loss_ratio=percent / 100,
-        delay_ms=_amount("delay", options, _MS),
-        jitter_ms=_amount("jitter", options, _MS),
-        rate_mbit=_amount("bw", options, {"": 1}) or None,
-        queue_packets=None if unlimited else int(_amount("max_queue_size", options, {"": 1})),
+        delay_ms=_parse_tclink_option("delay", options, _MS),
+        jitter_ms=_parse_tclink_option("jitter", options, _MS),
+        rate_mbit=_parse_tclink_option("bw", options, {"": 1}) or None,
+        queue_packets=None
+        if unlimited
+        else int(_parse_tclink_option("max_queue_size", options, {"": 1})),
     )
 
 
-def _amount(name: str, options: Mapping[str, Any], units: Mapping[str, float]) -> float:
-    """The value of an option in the unit that counts as 1; 0 if it is missing."""
+def _parse_tclink_option(
+    name: str, options: Mapping[str, Any], units: Mapping[str, float]
+) -> float:
+    """Returns the number in a TCLink option times the factor of its unit; 0 if the option is
+    missing."""
     value = options.get(name) or 0
     match = _AMOUNT.fullmatch(str(value).strip().lower())
     if match is None or match[2] not in units:
@@ -231,7 +237,7 @@ def _amount(name: str, options: Mapping[str, Any], units: Mapping[str, float]) -
 
 
 def in_series(parts: Iterable[Impairment]) -> Impairment:
-    """One impairment for the queues of an interface, which a packet passes one after the other.
+    """Returns one impairment for several queues that a packet passes one after the other.
 
     Two losses of 0.5 are one of 0.75, delays add up, and the lowest rate and the shortest queue
     count. Raises GraphError if two parts set one of the other fields.

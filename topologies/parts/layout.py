@@ -79,21 +79,23 @@ def lay_out(
             further[upper].append(Block(f"{upper} {lower}", 2))
     planned: list[tuple[str, str, int]] = []
 
-    def hosts_below(router: Router) -> Block:
+    def plan_host_blocks(router: Router) -> Block:
         parts = []
         for size in sizes_of[router.name]:
             name = f"s{len(planned) + 1}"
             planned.append((name, router.name, size))
             parts.append(Block(name, power_of_two(size + NOT_HOSTS)))
-        return Block(parts=[*parts, *map(hosts_below, children[router.name])])
+        return Block(parts=[*parts, *map(plan_host_blocks, children[router.name])])
 
-    def links_below(router: Router) -> Block:
-        below = [Block(parts=[Block(c.name, 2), links_below(c)]) for c in children[router.name]]
+    def plan_link_blocks(router: Router) -> Block:
+        below = [
+            Block(parts=[Block(c.name, 2), plan_link_blocks(c)]) for c in children[router.name]
+        ]
         return Block(parts=[*below, *further[router.name]])
 
     core = children[None][0]
-    prefixes = plan(hosts_below(core), HOST_SPACE, "hosts")
-    pairs = plan(links_below(core), LINK_SPACE, "router links")
+    prefixes = plan(plan_host_blocks(core), HOST_SPACE, "hosts")
+    pairs = plan(plan_link_blocks(core), LINK_SPACE, "router links")
     subnets = []
     hosts: list[Host] = []
     for name, router_name, size in planned:

@@ -74,7 +74,8 @@ class LinkModel:
         self.redraw_state()
 
     def redraw_state(self) -> None:
-        """Draws the spell and the last jitter anew, from their distributions in the long run."""
+        """Redraws the state of burst loss and the last jitter from their stationary
+        distributions."""
         what = self.impairment
         self._score = self._gauss(0.0, 1.0) if what.jitter_correlation else 0.0
         self._bad = False
@@ -90,16 +91,16 @@ class LinkModel:
         """Whether each packet becomes one copy or none, independently of the others. Then `pass_ns`
         is enough."""
         is_fixed = not impairment.loss_ratio and _has_fixed_delay(impairment)
-        self._fixed_ns = self._wait_ns() if is_fixed else None
+        self._fixed_ns = self._draw_delay_ns() if is_fixed else None
         """The delay, if the link has nothing but a delay and a rate."""
 
     def pass_ns(self) -> int:
-        """For a `plain` link: the delay of a packet, or `LOST`."""
-        return LOST if self._loses() else self._wait_ns()
+        """Draws a packet's delay in nanoseconds, or `LOST`. The link must be `plain`."""
+        return LOST if self._draw_loss() else self._draw_delay_ns()
 
     def meet(self, now_ns: int, size: int, held: int = 0) -> Sequence[Copy]:
-        """The copies of an IP packet of `size` bytes that enters now. Calls must be in the order of
-        time.
+        """Passes an IP packet of `size` bytes through the link, and returns its copies with their
+        release times. Calls must be in the order of time.
 
         `held` is the number of packets that the link already holds, for `queue_packets`.
         """
@@ -107,19 +108,19 @@ class LinkModel:
         copies = 1
         if what.duplicate_ratio and self._random() < what.duplicate_ratio:
             copies = 2
-        if self._loses():
+        if self._draw_loss():
             copies -= 1
         if not copies:
             return ()
-        first = self._pass(now_ns, size, held)
-        if copies == 1 or self._loses():
+        first = self._pass_copy(now_ns, size, held)
+        if copies == 1 or self._draw_loss():
             return (first,)
-        return (first, self._pass(now_ns, size, held + (first.release_ns > now_ns)))
+        return (first, self._pass_copy(now_ns, size, held + (first.release_ns > now_ns)))
 
-    def _pass(self, now_ns: int, size: int, held: int) -> Copy:
+    def _pass_copy(self, now_ns: int, size: int, held: int) -> Copy:
         what = self.impairment
         corrupt = bool(what.corrupt_ratio) and self._random() < what.corrupt_ratio
-        release_ns = now_ns + self._wait_ns()
+        release_ns = now_ns + self._draw_delay_ns()
         # This comes after the draws, so that the fate of later packets does not depend on the room.
         # It comes before the rate, because a dropped packet takes no time on the link.
         if what.queue_packets is not None and held >= what.queue_packets:
@@ -127,7 +128,7 @@ class LinkModel:
         return Copy(self._transmit(release_ns, size + FRAME_BYTES), corrupt)
 
     def _transmit(self, ready_ns: int, frame_bytes: int) -> int:
-        """When the link has sent a frame at its rate."""
+        """Queues a frame at the link's rate, and returns the time at which it has been sent."""
         if not (rate_mbit := self.impairment.rate_mbit):
             return ready_ns
         if ready_ns > self._released_ns:
@@ -135,7 +136,7 @@ class LinkModel:
         self._released_ns += round(frame_bytes * 8e3 / rate_mbit)  # 1 Mbit/s is 1 bit a microsecond
         return self._released_ns
 
-    def _loses(self) -> bool:
+    def _draw_loss(self) -> bool:
         what = self.impairment
         if what.burst_packets is None:
             return bool(what.loss_ratio) and self._random() < what.loss_ratio
@@ -145,16 +146,16 @@ class LinkModel:
             self._bad = not bad
         return self._random() < (what.bad_loss_ratio if bad else what.good_loss_ratio)
 
-    def _wait_ns(self) -> int:
+    def _draw_delay_ns(self) -> int:
         what = self.impairment
         if what.reorder_ratio and self._random() < what.reorder_ratio:
             return 0
         late_ms = what.delay_ms
         if what.jitter_ms:
-            late_ms += what.jitter_ms * self._jitter()
+            late_ms += what.jitter_ms * self._draw_jitter()
         return round(max(late_ms, 0.0) * NS_A_MS)
 
-    def _jitter(self) -> float:
+    def _draw_jitter(self) -> float:
         what = self.impairment
         if what.jitter_correlation:
             self._score = what.jitter_correlation * self._score + self._correlated * self._gauss(
@@ -171,12 +172,13 @@ class LinkModel:
 
 
 def share_below(score: float) -> float:
-    """The distribution function of the standard normal. share_below(1.96) = 0.975"""
+    """Returns the standard normal distribution function: 0.975 for a score of 1.96."""
     return 0.5 * math.erfc(-score / math.sqrt(2))
 
 
 def quantile(distribution: Distribution, share: float) -> float:
-    """The jitter, in units of `jitter_ms`, below which this share (0..1) of all jitters lies.
+    """Returns the jitter, in units of `jitter_ms`, below which this share (0..1) of all jitters
+    lies.
 
     quantile("uniform", 0.75) = 0.5; quantile("pareto", 0.5) = -0.277, the mean is 0.
     """

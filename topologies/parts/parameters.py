@@ -28,14 +28,14 @@ from typing import (
 )
 
 from agents.options import OptionInfo
-from topologies.parts._lists import count_list_levels, nested
+from topologies.parts._lists import convert_nested, count_list_levels
 from topologies.parts._percent import read_percentages, replace_percentages
 from topologies.parts._setting_names import (
     NamedSetting,
     OfAnyLevel,
     WithFields,
-    with_fields,
-    with_named,
+    add_named_parameters,
+    set_impairment_fields,
 )
 from topologies.parts.elements import GraphError, suggest_names
 from topologies.parts.impairments import LossKind
@@ -164,17 +164,18 @@ class Parameter(NamedSetting):
         if (self.name, self.kind) == ("core", str) and isinstance(value, list | tuple):
             value = ",".join(map(str, value))
         if self.has_fields and isinstance(value, Mapping):
-            value = with_fields(self.name, "", value)
+            value = set_impairment_fields(self.name, "", value)
         if self.replaces and self.kind is str and type(value) is int:  # 12, beside 3x4
             value = str(value)
-        value = self._respell(value)
+        value = self._normalize_spelling(value)
         if not self.accepts(value):
             example = ", such as loss_ratio=0.2,delay_ms=5" if self.has_fields else ""
             raise GraphError(self.refusal(value) + example)
         return self.kind(value) if self.kind is float or isinstance(value, list) else value
 
-    def _respell(self, value: Any) -> Any:
-        """The usual spelling of a value, so that all spellings give the same cell and seeds."""
+    def _normalize_spelling(self, value: Any) -> Any:
+        """Returns the usual spelling of a value, so that all spellings give the same cell and
+        seeds."""
         if not isinstance(value, str):
             return value
         if self.kind is float:
@@ -186,7 +187,8 @@ class Parameter(NamedSetting):
         return value
 
     def parse(self, text: str) -> Any:
-        """Like `check`, for a string. The numbers of a list are joined by `,` or `+`."""
+        """Parses and checks a value from a string. The numbers of a list are joined by `,` or
+        `+`."""
         if self.kind is str or text.endswith("%"):
             return self.check(text)
         parts = re.split("[,+]", text) if self.kind is tuple else [text]
@@ -217,7 +219,7 @@ class _ListParameter(Parameter):
 
     @property
     def default_words(self) -> str:
-        return str(nested(list, self.default))
+        return str(convert_nested(list, self.default))
 
     def accepts(self, value: Any) -> bool:
         items = value if isinstance(value, list | tuple) else [value]
@@ -229,7 +231,7 @@ class _ListParameter(Parameter):
         if not self.accepts(value):
             raise GraphError(self.refusal(value))
         is_complete = self.takes_single or isinstance(value, list | tuple)
-        return nested(tuple, value if is_complete else [value])
+        return convert_nested(tuple, value if is_complete else [value])
 
     def parse(self, text: str) -> Any:
         try:
@@ -244,23 +246,23 @@ class _ListParameter(Parameter):
 
 @functools.cache
 def describe(build: Callable[..., Any]) -> tuple[Parameter, ...]:
-    """The parameters of a `build`, in the order of its signature."""
+    """Returns the parameters of a `build`, in the order of its signature."""
     if isinstance(known := getattr(build, "parameters", None), tuple):
         return known
     hints = get_type_hints(build, include_extras=True)
     signature = inspect.signature(build).parameters.values()
     return tuple(
-        _parameter(each.name, hints.get(each.name, type(each.default)), each.default)
+        _make_parameter(each.name, hints.get(each.name, type(each.default)), each.default)
         for each in signature
     )
 
 
-def _parameter(name: str, hint: Any, default: Any) -> Parameter:
+def _make_parameter(name: str, hint: Any, default: Any) -> Parameter:
     about = Domain()
     if get_origin(hint) is Annotated:
         hint, about = get_args(hint)
     is_sizes = hint in (Sizes, Sizes | None) and not isinstance(default, list)
-    if not is_sizes and (parameter := _list_parameter(name, hint, default, about)):
+    if not is_sizes and (parameter := _make_list_parameter(name, hint, default, about)):
         return parameter
     options = [kind for kind in get_args(hint) or (hint,) if kind is not type(None)]
     choices = tuple(options) if get_origin(hint) is Literal else ()
@@ -274,8 +276,9 @@ def _parameter(name: str, hint: Any, default: Any) -> Parameter:
     )
 
 
-def _list_parameter(name: str, hint: Any, default: Any, about: Domain) -> Parameter | None:
-    """None unless the hint allows a list: `list[int]`, `float | Sequence[float]`, `tuple`."""
+def _make_list_parameter(name: str, hint: Any, default: Any, about: Domain) -> Parameter | None:
+    """Returns a list parameter if the hint allows a list, as `list[int]` or `float |
+    Sequence[float]` do; otherwise None."""
     options = get_args(hint) if get_origin(hint) in (Union, UnionType) else (hint,)
     by_kind = {get_origin(each) or each: each for each in options if each is not type(None)}
     kind = next((each for each in by_kind if each in (list, tuple, Sequence)), None)
@@ -284,13 +287,13 @@ def _list_parameter(name: str, hint: Any, default: Any, about: Domain) -> Parame
     item = None
     match [*{*get_args(by_kind[kind])} - {...}]:
         case [only] if get_origin(only) is Annotated:
-            item = _parameter(name, only, None)
+            item = _make_parameter(name, only, None)
         case [only] if only in (int, float, str) or get_origin(only) is Literal:
-            item = _parameter(name, Annotated[only, about], None)
+            item = _make_parameter(name, Annotated[only, about], None)
     return _ListParameter(
         name,
         tuple,
-        nested(tuple, default),
+        convert_nested(tuple, default),
         about.unit,
         help=about.help,
         item=item,
@@ -305,13 +308,14 @@ def _list_parameter(name: str, hint: Any, default: Any, about: Domain) -> Parame
 def fill(
     build: Callable[..., Any], values: Mapping[str, Any], *, only_used: bool = False
 ) -> dict[str, Any]:
-    """All parameters of a `build`, checked, defaults filled in; GraphError for an unknown one.
+    """Returns all parameters of a `build`, checked and with defaults filled in. Raises GraphError
+    for an unknown one.
 
     A default that an alternative replaces becomes None. With `only_used`, it is left out, and so
     are levels and alternatives that are not given. A single field, such as `access.delay_ms`, joins
     its impairment.
     """
-    known = with_named(describe(build), values)
+    known = add_named_parameters(describe(build), values)
     for name in values:
         if name not in known:
             raise GraphError(f"no parameter {name!r}; {suggest_names(name, known)}")
@@ -331,7 +335,7 @@ def fill(
             filled[name] = value
     for name in (name for name in values if "." in name):
         head, _, single = name.partition(".")
-        filled[head] = with_fields(head, filled[head], {single: values[name]})
+        filled[head] = set_impairment_fields(head, filled[head], {single: values[name]})
     if not only_used:
         return filled
     unused = replaced | {
@@ -346,8 +350,8 @@ def fill(
 def suggest_ratio_name(
     name: str, value: Any, known: Collection[str], *, as_option: bool = False
 ) -> Iterator[None]:
-    """If the body refuses a number for a parameter such as `loss`, names `loss_ratio` instead, and
-    with `as_option` also `--loss-ratio`."""
+    """Adds a hint at `loss_ratio` to the error if the block refuses a number for a parameter such
+    as `loss`. With `as_option`, the hint also names `--loss-ratio`."""
     try:
         yield
     except GraphError as error:
@@ -361,7 +365,7 @@ def suggest_ratio_name(
 
 
 def checked(build: Callable[_P, _T]) -> Callable[_P, _T]:
-    """Makes a `build` check what it is given against its own annotations."""
+    """Decorates a `build` so that it checks its arguments against its annotations."""
 
     @functools.wraps(build)
     def wrapper(*args: _P.args, **kwargs: _P.kwargs) -> _T:
@@ -372,8 +376,8 @@ def checked(build: Callable[_P, _T]) -> Callable[_P, _T]:
 
 
 def sizes(hosts: int | None, hosts_per_subnet: Sizes | None, subnets: int) -> list[int]:
-    """The number of hosts in each subnet. They differ by at most 1: 7 hosts in 2 subnets are 4 and
-    3.
+    """Returns the number of hosts in each subnet. They differ by at most 1: 7 hosts in 2 subnets
+    are 4 and 3.
 
     If `hosts_per_subnet` is given, it decides, and `hosts` must agree with it. Raises GraphError.
     """

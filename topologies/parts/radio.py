@@ -22,8 +22,8 @@ TRIES = 100
 
 
 def in_grid(nodes: int) -> Near:
-    """Fills a square grid with the nodes, row by row. A node hears its four neighbours, or fewer at
-    the edges."""
+    """Returns each node's neighbours in a square grid that is filled row by row. A node hears its
+    four neighbours, or fewer at the edges."""
     row = ceil(sqrt(nodes))
     neighbours: list[set[int]] = [set() for _ in range(nodes)]
     for node in range(nodes):
@@ -35,8 +35,8 @@ def in_grid(nodes: int) -> Near:
 
 
 def scattered(nodes: int, neighbours: int) -> Near:
-    """Places the nodes at random in a square. The same number of nodes always gives the same
-    places.
+    """Returns each node's neighbours after placing the nodes at random in a square. The same number
+    of nodes always gives the same places.
 
     The radius is such that a node away from the edges hears `neighbours` others on average. Raises
     `GraphError` if some nodes are out of reach in each of `TRIES` drawings.
@@ -45,15 +45,15 @@ def scattered(nodes: int, neighbours: int) -> Near:
     for attempt in range(TRIES):
         rng = Random(nodes * TRIES + attempt)
         places = sorted((rng.random(), rng.random()) for _ in range(nodes))
-        near = _within(places, radius)
-        if _connected(near):
+        near = _find_neighbours(places, radius)
+        if _is_connected(near):
             return near
     raise GraphError(
         f"neighbours = {neighbours}: {nodes} nodes at random places are not connected; give more"
     )
 
 
-def _within(places: Sequence[tuple[float, float]], radius: float) -> Near:
+def _find_neighbours(places: Sequence[tuple[float, float]], radius: float) -> Near:
     """Finds the nodes within the radius of each node. `places` are sorted, so the search stops at
     the first place that is too far away in x."""
     neighbours: list[set[int]] = [set() for _ in places]
@@ -68,7 +68,7 @@ def _within(places: Sequence[tuple[float, float]], radius: float) -> Near:
     return tuple(map(frozenset, neighbours))
 
 
-def _connected(near: Near) -> bool:
+def _is_connected(near: Near) -> bool:
     reached, edge = {0}, {0}
     while edge:
         edge = {other for node in edge for other in near[node]} - reached

@@ -30,8 +30,8 @@ class Route(NamedTuple):
 
 
 def routes(graph: Tree, router: str) -> list[Route]:
-    """A router's static routes: one for each router below it, a default route upwards, and the
-    routes that leave the spanning tree.
+    """Returns a router's static routes: one for each router below it, a default route upwards, and
+    the routes that leave the spanning tree.
 
     The core of `two_subnets` with 8 hosts has 10.0.0.0/29 and 10.0.0.8/29; the other two routers
     have the default route.
@@ -40,21 +40,21 @@ def routes(graph: Tree, router: str) -> list[Route]:
     for child in graph.children(router):
         link = graph.link_above(child.name)
         assert link is not None
-        for network in _blocks_below(graph, child):
+        for network in _cover_subtree(graph, child):
             if network != link.prefix:
                 table.append(Route(network, link.lower_address, link_device(link, "upper")))
     above = graph.link_above(router)
     if above:
         table.append(Route(DEFAULT, above.upper_address, link_device(above, "lower")))
-    for network, link in _off_the_tree(graph, router).items():
+    for network, link in _find_off_tree_routes(graph, router).items():
         via = link.lower_address if router == link.upper else link.upper_address
         table.append(Route(network, via, link.device(router)))
     return list({route.network: route for route in table}.values())
 
 
 def unreachable(graph: Tree, router: str) -> list[IPv4Network]:
-    """The blocks that other routers send down to a router. It must refuse them if it has no better
-    route.
+    """Returns the address blocks that other routers send down to a router, which must reject them
+    if it has no better route.
 
     Otherwise a datagram to an unused address would travel down by the block's route and up by the
     default route until its TTL ends, and be counted each time. Give these routes the highest
@@ -63,17 +63,17 @@ def unreachable(graph: Tree, router: str) -> list[IPv4Network]:
     The routes that leave the spanning tree are here too. If their link is down, their packets must
     not take a wider route.
     """
-    prefixes = list(_off_the_tree(graph, router))
+    prefixes = list(_find_off_tree_routes(graph, router))
     if link := graph.link_above(router):
         prefixes += [
-            net for net in _blocks_below(graph, graph.router(router)) if net != link.prefix
+            net for net in _cover_subtree(graph, graph.router(router)) if net != link.prefix
         ]
     return list(dict.fromkeys(prefixes))
 
 
-def _off_the_tree(graph: Tree, router: str) -> dict[IPv4Network, Link]:
-    """The subnets whose next hop is not that of the spanning tree, and the hosts whose next hop is
-    not that of their subnet."""
+def _find_off_tree_routes(graph: Tree, router: str) -> dict[IPv4Network, Link]:
+    """Returns the outgoing link for each subnet whose next hop leaves the spanning tree, and for
+    each host whose next hop differs from its subnet's."""
     if not graph.has_cycles:
         return {}
     here, links = graph.numbers[router], graph.adjacent(router)
@@ -95,20 +95,20 @@ def _off_the_tree(graph: Tree, router: str) -> dict[IPv4Network, Link]:
     return entries
 
 
-def _blocks_below(graph: Tree, router: Router) -> list[IPv4Network]:
-    """Covers the subnets and the links from a router's own link upwards to all below it."""
+def _cover_subtree(graph: Tree, router: Router) -> list[IPv4Network]:
+    """Returns address blocks that cover a router's uplink, and all subnets and links below it."""
     above = graph.link_above(router.name)
-    prefixes = _prefixes_below(graph, router)
-    links = [above.prefix, *_links_below(graph, router)] if above else []
+    prefixes = _list_subnet_prefixes_below(graph, router)
+    links = [above.prefix, *_list_link_prefixes_below(graph, router)] if above else []
     return [
-        *_cover(prefixes, graph.starts),
-        *_cover(links, graph.starts),
+        *_cover_prefixes(prefixes, graph.starts),
+        *_cover_prefixes(links, graph.starts),
     ]
 
 
-def _cover(wanted: Sequence[IPv4Network], starts: list[int]) -> list[IPv4Network]:
-    """A single block around these prefixes if no other prefix starts in it, or else the fewest
-    exact blocks."""
+def _cover_prefixes(wanted: Sequence[IPv4Network], starts: list[int]) -> list[IPv4Network]:
+    """Returns a single block around these prefixes if no other prefix starts in it, or else the
+    fewest exact blocks."""
     if not wanted:
         return []
     first = min(int(network.network_address) for network in wanted)
@@ -121,18 +121,18 @@ def _cover(wanted: Sequence[IPv4Network], starts: list[int]) -> list[IPv4Network
     return [block] if inside == len(wanted) else list(collapse_addresses(wanted))
 
 
-def _prefixes_below(graph: Tree, router: Router) -> list[IPv4Network]:
+def _list_subnet_prefixes_below(graph: Tree, router: Router) -> list[IPv4Network]:
     prefixes = [subnet.prefix for subnet in graph.subnets_of(router.name)]
     for child in graph.children(router.name):
-        prefixes += _prefixes_below(graph, child)
+        prefixes += _list_subnet_prefixes_below(graph, child)
     return prefixes
 
 
-def _links_below(graph: Tree, router: Router) -> list[IPv4Network]:
+def _list_link_prefixes_below(graph: Tree, router: Router) -> list[IPv4Network]:
     links = graph.adjacent(router.name).values()
     prefixes = [link.prefix for link in links if link.upper == router.name and not link.in_tree]
     for child in graph.children(router.name):
         link = graph.link_above(child.name)
         assert link is not None
-        prefixes += [link.prefix, *_links_below(graph, child)]
+        prefixes += [link.prefix, *_list_link_prefixes_below(graph, child)]
     return prefixes

@@ -12,8 +12,8 @@ from functools import cached_property
 from itertools import pairwise, product
 from typing import TypeVar
 
-from topologies.parts._next_hops import NextHops, cost, next_hops
-from topologies.parts._static_paths import StaticPath, group_numbers, refine
+from topologies.parts._next_hops import NextHops, compute_link_cost, compute_next_hops
+from topologies.parts._static_paths import StaticPath, index_nodes_by_group, refine_groups
 from topologies.parts.elements import (
     GraphError,
     Host,
@@ -77,8 +77,9 @@ class Tree:
         return bool(self.chosen_core) and self.chosen_core == self.cores
 
     def leaves_core(self, router: str, came_from: str, goes_to: str) -> bool:
-        """Whether a packet adds 1 to the core's load at this router. It comes from a subnet or
-        router, and goes to one. A chosen core does not count the packets within its own subnets."""
+        """Returns whether a packet that goes from `came_from` to `goes_to` adds 1 to the core's
+        load at this router. Both are subnets or routers. A chosen core does not count the packets
+        within its own subnets."""
         if router not in self.cores or goes_to in self.cores:
             return False
         return not (self.core_is_chosen and came_from == goes_to and goes_to in self._subnets)
@@ -119,13 +120,13 @@ class Tree:
 
     @property
     def most_hops(self) -> int:
-        """No route has more routers, whichever links are down."""
+        """An upper bound on the number of routers on a route, whichever links are down."""
         if not self.follows_tree:
             return max([len(self.routers), *(len(path.routers) for path in self.static_paths)])
         return min(len(self.routers), 2 * max(router.level for router in self.routers) + 1)
 
     def adjacent(self, router: str) -> Mapping[str, Link]:
-        """All links of a router, by the router at their other end."""
+        """Returns all links of a router, by the router at their other end."""
         return _look_up(self._adjacent, router, "router")
 
     def link(self, a: str, b: str) -> Link:
@@ -133,7 +134,7 @@ class Tree:
         return _look_up(self._adjacent[self.router(a).name], b, f"link from {a} to")
 
     def link_named(self, name: str) -> Link:
-        """The link "A-B" or "B-A", by the names of its routers or by their labels."""
+        """Returns the link "A-B" or "B-A", by the names of its routers or by their labels."""
         for at in (at for at, letter in enumerate(name) if letter == "-"):
             if link := self._adjacent.get(name[:at], {}).get(name[at + 1 :]):
                 return link
@@ -161,7 +162,7 @@ class Tree:
         return self.hosts[node]
 
     def children(self, router: str) -> tuple[Router, ...]:
-        """The routers joined to a router from below."""
+        """Returns a router's children in the spanning tree."""
         return self._children[self.router(router).name]
 
     def neighbours(self, router: str) -> tuple[str, ...]:
@@ -171,11 +172,11 @@ class Tree:
         return below if above is None else (*below, above)
 
     def span(self, subnet: str) -> range:
-        """The nodes of a subnet."""
+        """Returns the range of a subnet's node numbers."""
         return self._spans[self.subnet(subnet).name]
 
     def below(self, router: str) -> range:
-        """The nodes below a router, also those of its own subnets."""
+        """Returns the nodes below a router, also those of its own subnets."""
         return self._spans[self.router(router).name]
 
     def subnets_of(self, router: str) -> tuple[Subnet, ...]:
@@ -190,7 +191,7 @@ class Tree:
         return self._routers[self._subnets[host.subnet].router]
 
     def groups(self, node: int) -> tuple[range, ...]:
-        """The nested groups of a node, from its subnet to all nodes. Each appears once.
+        """Returns the nested groups of a node, from its subnet to all nodes. Each appears once.
 
         In a tree they are all nodes below its router, below the next router, and so on. A network
         without a core has only the subnet, all subnets of the same router, and all nodes.
@@ -203,7 +204,7 @@ class Tree:
             own = [self._spans[each.name] for each in self._subnets_of[self.router_of(host).name]]
             together = range(min(each.start for each in own), max(each.stop for each in own))
             return tuple(dict.fromkeys((*spans, together, range(self.nodes))))
-        for router in self._upwards(self.router_of(host)):
+        for router in self._walk_to_root(self.router_of(host)):
             if self._spans[router.name] != spans[-1]:
                 spans.append(self._spans[router.name])
         return tuple(spans)
@@ -213,7 +214,11 @@ class Tree:
         if avoided not in self._next_hops:
             number = self.numbers
             ways = tuple(
-                (number[here], number[there], cost(link.leaving(here).delay_ms, self.routing))
+                (
+                    number[here],
+                    number[there],
+                    compute_link_cost(link.leaving(here).delay_ms, self.routing),
+                )
                 for here, links in self._adjacent.items()
                 for there, link in links.items()
                 if not (avoided and link in avoided)
@@ -221,7 +226,7 @@ class Tree:
             subnets = tuple((number[each.router], self._spans[each.name]) for each in self.subnets)
             core = frozenset(number[name] for name in self.cores)
             direct = self.routing == "direct"
-            self._next_hops[avoided] = next_hops(len(number), ways, subnets, core, direct)
+            self._next_hops[avoided] = compute_next_hops(len(number), ways, subnets, core, direct)
         return self._next_hops[avoided]
 
     def path(self, a: int, b: int, avoided: frozenset[Link] = frozenset()) -> tuple[str, ...]:
@@ -232,7 +237,7 @@ class Tree:
         here, there = self.host(a), self.host(b)
         if a == b or (self.lan == "switched" and here.subnet == there.subnet):
             return ()
-        if (static := self._static.get((a, b))) and not (
+        if (static := self._static_path_by_pair.get((a, b))) and not (
             avoided
             and self.has_cycles
             and any(self.link(*hop) in avoided for hop in pairwise(static))
@@ -247,8 +252,8 @@ class Tree:
             while hops[path[-1]] != path[-1]:
                 path.append(hops[path[-1]])
             return tuple(self.routers[number].name for number in path)
-        up = [router.name for router in self._upwards(self.router_of(here))]
-        down = [router.name for router in self._upwards(self.router_of(there))]
+        up = [router.name for router in self._walk_to_root(self.router_of(here))]
+        down = [router.name for router in self._walk_to_root(self.router_of(there))]
         # The two ways to the core have the same end. The first router that both have is the turning
         # point.
         while len(up) > 1 and len(down) > 1 and up[-2] == down[-2]:
@@ -257,7 +262,8 @@ class Tree:
         return (*up, *reversed(down[:-1]))
 
     def islands(self, down: frozenset[Link]) -> list[int]:
-        """For each node, the number of its connected component while some links are down."""
+        """Returns the number of each node's connected component while the links in `down` are
+        down."""
         if down not in self._islands:
             import networkx as nx  # it takes 0.2 s, and trees do not need it
 
@@ -287,12 +293,16 @@ class Tree:
         If the hosts of a subnet have different losses, each of them is a class of its own, by name.
         So are hosts with different paths, if links between routers lose packets.
         """
-        senders = self._classes(lambda host: host.send.loss_ratio)
-        receivers = self._classes(lambda host: host.receive.loss_ratio)
+        senders = self._group_hosts_by_loss(lambda host: host.send.loss_ratio)
+        receivers = self._group_hosts_by_loss(lambda host: host.receive.loss_ratio)
         if any(each.up.loss_ratio or each.down.loss_ratio for each in self.links):
             sending, receiving = self.sender_group, self.receiver_group
-            senders = self._classes(lambda host: (host.send.loss_ratio, sending[host.node]))
-            receivers = self._classes(lambda host: (host.receive.loss_ratio, receiving[host.node]))
+            senders = self._group_hosts_by_loss(
+                lambda host: (host.send.loss_ratio, sending[host.node])
+            )
+            receivers = self._group_hosts_by_loss(
+                lambda host: (host.receive.loss_ratio, receiving[host.node])
+            )
         classes = {}
         for (source, nodes), (target, (receiver, *_)) in product(senders, receivers):
             others = [node for node in (nodes[0], nodes[-1]) if node != receiver]
@@ -300,9 +310,11 @@ class Tree:
                 classes[source, target] = self.path_loss(others[0], receiver)
         return classes
 
-    def _classes(self, loss: Callable[[Host], object]) -> list[tuple[str, Sequence[int]]]:
-        """The nodes of each subnet, by its name. If their losses differ, each node by its own
-        name."""
+    def _group_hosts_by_loss(
+        self, loss: Callable[[Host], object]
+    ) -> list[tuple[str, Sequence[int]]]:
+        """Returns a class of nodes for each subnet, or for each of its hosts if their losses
+        differ, with its name. If their losses differ, each node by its own name."""
         classes: list[tuple[str, Sequence[int]]] = []
         for subnet in self.subnets:
             hosts = self.hosts_of(subnet.name)
@@ -316,7 +328,7 @@ class Tree:
         """The link that joins a router to the one above it; None for the core."""
         return self._link_above.get(self.router(router).name)
 
-    def _upwards(self, router: Router) -> Iterator[Router]:
+    def _walk_to_root(self, router: Router) -> Iterator[Router]:
         yield router
         while router.parent is not None:
             router = self._routers[router.parent]
@@ -328,7 +340,7 @@ class Tree:
     def sender_groups(self) -> list[Sequence[int]]:
         """Groups of nodes of one subnet that have the same path to every other node."""
         spans: list[Sequence[int]] = [self._spans[subnet.name] for subnet in self.subnets]
-        return refine(spans, (path.senders for path in self.static_paths))
+        return refine_groups(spans, (path.senders for path in self.static_paths))
 
     @cached_property
     def receiver_groups(self) -> list[Sequence[int]]:
@@ -336,17 +348,17 @@ class Tree:
         groups: list[Sequence[int]] = [self._spans[subnet.name] for subnet in self.subnets]
         if self.has_cycles:
             groups = [target.nodes for target in self.next_hops().targets]
-        return refine(groups, (path.receivers for path in self.static_paths))
+        return refine_groups(groups, (path.receivers for path in self.static_paths))
 
     @cached_property
     def sender_group(self) -> list[int]:
-        """The place of each node in `sender_groups`."""
-        return group_numbers(self.sender_groups)
+        """The index of each node's group in `sender_groups`."""
+        return index_nodes_by_group(self.sender_groups)
 
     @cached_property
     def receiver_group(self) -> list[int]:
-        """The place of each node in `receiver_groups`."""
-        return group_numbers(self.receiver_groups)
+        """The index of each node's group in `receiver_groups`."""
+        return index_nodes_by_group(self.receiver_groups)
 
     @cached_property
     def _groups_of_subnets(self) -> dict[str, tuple[range, ...]]:
@@ -359,7 +371,7 @@ class Tree:
         }
 
     @cached_property
-    def _static(self) -> dict[tuple[int, int], tuple[str, ...]]:
+    def _static_path_by_pair(self) -> dict[tuple[int, int], tuple[str, ...]]:
         return {
             pair: routers
             for senders, receivers, routers in self.static_paths
@@ -410,7 +422,7 @@ class Tree:
 
     @cached_property
     def numbers(self) -> dict[str, int]:
-        """The place of each router in `routers`."""
+        """The index of each router in `routers`, by its name."""
         return {router.name: number for number, router in enumerate(self.routers)}
 
     @cached_property

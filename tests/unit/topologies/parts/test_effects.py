@@ -6,7 +6,7 @@ from random import Random
 import pytest
 
 from topologies.parts import _effects
-from topologies.parts._impairment_field import declare, declared
+from topologies.parts._impairment_field import collect_declarations, declare
 from topologies.parts.impairments import Impairment
 from topologies.parts.link_model import FULL, LinkModel
 
@@ -49,7 +49,7 @@ def test_a_field_without_effects_or_words_is_refused(field):
         gap_ratio: float = field
 
     with pytest.raises(TypeError, match="gap_ratio: define this field with declare"):
-        declared(Extended)
+        collect_declarations(Extended)
 
 
 def test_a_fast_path_takes_no_refinement_that_it_does_not_name():
