@@ -53,12 +53,12 @@ class Bound:
 
     @property
     def of_mean(self) -> bool:
-        """Whether it bounds the mean of the runs, and has no `share`."""
+        """Whether the bound applies to the mean of all runs, and so has no `share`."""
         return self.metric in OF_MEAN or bool(self.grows or self.baseline)
 
     def keeps(self, value: float) -> bool:
-        """Whether a run with this value keeps the bounds. NaN keeps none. A value that differs from
-        a limit only by rounding, as 7 * 0.1 does from 0.7, is at that limit."""
+        """Returns whether a run with this value is within the bounds. NaN keeps none. A value that
+        differs from a limit only by rounding, as 7 * 0.1 does from 0.7, is at that limit."""
         low, high = (math.nan if each is None else each for each in (self.least, self.most))
         if any(math.isclose(value, limit, rel_tol=1e-12) for limit in (low, high)):
             return not self.strict
@@ -84,7 +84,8 @@ def list_limits(bound: Bound) -> list[tuple[str, float]]:
 
 
 def is_number(bound: Bound) -> bool:
-    """Whether each cell is held against a number, and not against a law or a baseline."""
+    """Returns whether the bound is a fixed number, and not a growth law or a factor of a
+    baseline."""
     return not (bound.grows or bound.baseline)
 
 

@@ -33,7 +33,7 @@ def raise_repeats(cells: Sequence[Cell], bounds: Sequence[Bound]) -> tuple[Cell,
     )
 
 
-def fix_rounds(cells: Sequence[Cell], bounds: Sequence[Bound]) -> tuple[Cell, ...]:
+def resolve_auto_round(cells: Sequence[Cell], bounds: Sequence[Bound]) -> tuple[Cell, ...]:
     """Returns the cells with the simulator's round in place of "auto", if a verdict depends on the
     round. On hosts, "auto" follows the speed of the machine."""
     if not bounds or all(cell.run.round_s for cell in cells):
@@ -53,7 +53,8 @@ def _has_times_in_seconds(cell: Cell) -> bool:
 
 
 def fit_metrics(bounds: Sequence[Bound], cells: Sequence[Cell]) -> tuple[Bound, ...]:
-    """Returns the bounds with the metric by which these cells count the figure that is meant."""
+    """Returns the bounds with each metric replaced by its equivalent for the cells' kind of run,
+    such as `delivery_ratio` for `coverage` in a stream."""
     kinds = {cell.run.kind for cell in cells} - {"saturated"}
     if len(kinds) != 1:
         return tuple(bounds)

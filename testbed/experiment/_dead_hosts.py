@@ -32,25 +32,28 @@ def add_fault(source: str, tables: list[dict[str, Any]], values: Sequence[Any]) 
 
 
 def find(faults: Sequence[Fault]) -> Fault:
-    """The fault that the setting stands for, in a cell that has the setting above 0."""
+    """Returns the kill fault that `dead_ratio` stands for. The cell's ratio must be above 0."""
     return next(fault for fault in faults if _kills_a_share(asdict(fault)))
 
 
-def resolve(faults: tuple[Fault, ...]) -> tuple[float, tuple[Fault, ...]]:
-    """The setting's value and a cell's faults, from those after `add_fault`. 0 is no fault."""
+def split_dead_ratio(faults: tuple[Fault, ...]) -> tuple[float, tuple[Fault, ...]]:
+    """Returns a cell's `dead_ratio` and its faults, given the faults after `add_fault`. For a ratio
+    of 0, the setting's fault is dropped."""
     share = cast(float, find(faults).nodes)
     return share, faults if share else list_others(faults, share)
 
 
 def list_others(faults: Sequence[Fault], dead_ratio: float | None) -> tuple[Fault, ...]:
-    """The faults without that of the setting, which stored results may have even for 0."""
+    """Returns the faults except the one that `dead_ratio` stands for. Stored results may have that
+    fault even for a ratio of 0."""
     own = next((f for f in faults if f.nodes == dead_ratio and _kills_a_share(asdict(f))), None)
     return tuple(fault for fault in faults if fault is not own)
 
 
 @contextmanager
-def named_in_errors(faults: Sequence[Fault], dead_ratio: float | None) -> Iterator[None]:
-    """Adds the setting to an error about its fault, which the user has never written."""
+def name_setting_in_errors(faults: Sequence[Fault], dead_ratio: float | None) -> Iterator[None]:
+    """Prefixes `dead_ratio` to a `UsageError` about its fault, because the user never wrote that
+    fault."""
     try:
         yield
     except UsageError as error:

@@ -33,30 +33,37 @@ def has_own_size(topology: str) -> bool:
     return getattr(catalog.builder(topology), "fixed", False)
 
 
-def is_ours(tables: Document, key: str, values: Mapping[str, Any]) -> bool:
+def is_left_to_default(tables: Document, key: str, values: Mapping[str, Any]) -> bool:
+    """Returns whether the user has not set `key`: it is missing from `values`, or comes from a
+    shipped experiment."""
     return key not in values or tables.is_default(key)
 
 
-def parameters(tables: Document, topology: str, values: dict[str, Any]) -> dict[str, Any]:
-    """A shipped topology gets as many subnets as `hosts_per_subnet` has numbers, and no more than
-    the user's smallest size."""
+def adjust_subnet_count(tables: Document, topology: str, values: dict[str, Any]) -> dict[str, Any]:
+    """Returns a shipped topology's parameters with the default number of subnets adjusted to
+    `hosts_per_subnet`, or lowered to the user's smallest `nodes`."""
     listed = values.get("hosts_per_subnet")
-    given = [] if is_ours(tables, "nodes", tables.grid) else as_list(tables.grid["nodes"])
+    given = (
+        [] if is_left_to_default(tables, "nodes", tables.grid) else as_list(tables.grid["nodes"])
+    )
     least = min((size for size in given if type(size) is int), default=None)
     for each in () if catalog.is_file(topology) else catalog.parameters(topology):
-        if each.name in ("subnets", "leaves") and is_ours(tables, each.name, values):
+        if each.name in ("subnets", "leaves") and is_left_to_default(tables, each.name, values):
             subnets = values.get(each.name, each.default)
             if isinstance(listed, list):
                 return {**values, each.name: len(listed)}
-            if least and 1 < least < subnets and _objection_of_network(topology, values, least):
-                _say(f"{each.name} is lowered from {subnets} to {least}, because nodes = {least}")
+            if least and 1 < least < subnets and _find_network_error(topology, values, least):
+                _issue_notice(
+                    f"{each.name} is lowered from {subnets} to {least}, because nodes = {least}"
+                )
                 return {**values, each.name: least}
     return values
 
 
 def pool_rounds(tables: Document) -> None:
-    """Gives a network of one size the datagrams that a shipped experiment spreads over its sizes,
-    because the margins of a load need that many. The longest series limits the rounds."""
+    """Raises a shipped experiment's `rounds` for a network of fixed size, so that it sends as many
+    datagrams as all shipped sizes together. The margins of a load need that many. The longest
+    series limits the rounds."""
     rounds = tables.run.get("rounds")
     if not (tables.is_default("rounds") and isinstance(rounds, dict)):
         return
@@ -67,7 +74,8 @@ def pool_rounds(tables: Document) -> None:
         each.update({nodes: min(most, host_rounds // nodes) for nodes in each})
 
 
-def _objection_of_network(topology: str, values: Mapping[str, Any], nodes: int) -> str:
+def _find_network_error(topology: str, values: Mapping[str, Any], nodes: int) -> str:
+    """Returns why the topology cannot be built with `nodes` hosts; "" if it can."""
     try:
         filled = catalog.fill(topology, values, only_used=True)
         build_graph(topology, nodes, 0.0, (*sorted(filled.items()),))
@@ -76,7 +84,7 @@ def _objection_of_network(topology: str, values: Mapping[str, Any], nodes: int) 
     return ""
 
 
-def sizes(
+def choose_sizes(
     tables: Document,
     protocol: str,
     options: Mapping[str, Any],
@@ -85,7 +93,8 @@ def sizes(
     fault_sets: Sequence[Sequence[Fault]],
     network: bool,
 ) -> list[Any]:
-    """The numbers of nodes for one point of the grid."""
+    """Returns the numbers of nodes for one point of the grid. Default sizes that are too small for
+    the user's settings are dropped or replaced."""
     listed = as_list(tables.grid.get("nodes", Grid().nodes))
     if "nodes" not in tables.grid and (own := catalog.own_size(topology, parameters)):
         return [own]
@@ -93,36 +102,37 @@ def sizes(
         return listed
     if parameters.get("hosts_per_subnet") is not None:
         return [catalog.build(topology, **parameters).nodes]
-    if of_overlays := _sizes_of_overlays(tables):
+    if of_overlays := _read_overlay_sizes(tables):
         return of_overlays
 
-    def objection(nodes: int) -> str:
+    def find_size_error(nodes: int) -> str:
         sources = str(tables.run.get("sources"))
         if sources.isdecimal() and int(sources) > nodes:
             return f"sources = {sources}"
         built = network and not catalog.is_file(topology)
-        of_network = _objection_of_network(topology, parameters, nodes) if built else ""
+        of_network = _find_network_error(topology, parameters, nodes) if built else ""
         return (
             of_network
-            or _objection_of_protocol(protocol, options, nodes)
-            or _objection_of_faults(tables, fault_sets, nodes)
+            or _find_protocol_error(protocol, options, nodes)
+            or _find_fault_error(tables, fault_sets, nodes)
         )
 
-    if not (reason := objection(min(listed)).partition(";")[0]):
+    if not (reason := find_size_error(min(listed)).partition(";")[0]):
         return listed
     larger = [size for size in _LARGER_SIZES if size > max(listed)]
-    least = next((size for size in (*sorted(listed), *larger) if not objection(size)), None)
+    least = next((size for size in (*sorted(listed), *larger) if not find_size_error(size)), None)
     if least is None:  # the size is not the mistake, and making the cell names it
         return listed
     fitting = [size for size in listed if size >= least] or [least]
-    _say(f"nodes = {_joined(fitting)} instead of {_joined(listed)}, because of {reason}")
+    _issue_notice(
+        f"nodes = {_join_numbers(fitting)} instead of {_join_numbers(listed)}, because of {reason}"
+    )
     return fitting
 
 
-def _objection_of_faults(
-    tables: Document, fault_sets: Sequence[Sequence[Fault]], nodes: int
-) -> str:
-    """Names a share that is less than one host. All cells count, so that they keep equal sizes."""
+def _find_fault_error(tables: Document, fault_sets: Sequence[Sequence[Fault]], nodes: int) -> str:
+    """Returns a message if a fault's share of `nodes` is less than one host; otherwise "". All
+    cells count, so that they keep equal sizes."""
     for faults in fault_sets:
         for fault in faults:
             shares = (
@@ -135,32 +145,37 @@ def _objection_of_faults(
     return ""
 
 
-def _sizes_of_overlays(tables: Document) -> list[int]:
-    """The size of the overlays, if they have one. Protocols without an overlay take it too."""
+def _read_overlay_sizes(tables: Document) -> list[int]:
+    """Returns the overlays' common number of nodes as a list of one; empty if there is none.
+    Protocols without an overlay take it too."""
     named = tables.run.get("overlay")
     names = named.values() if isinstance(named, dict) else [named]
-    files = (tables._path("overlay", name) for name in names if name and isinstance(name, str))
-    numbers = {_overlays.read(file).nodes for file in files}
+    files = (
+        tables._locate_data_file("overlay", name)
+        for name in names
+        if name and isinstance(name, str)
+    )
+    numbers = {_overlays.read_overlay(file).nodes for file in files}
     return [*numbers] if len(numbers) == 1 else []
 
 
-def options(tables: Document, grid: Grid, values: dict[str, Any]) -> dict[str, Any]:
-    """The options, with our own lowered if the network has too few hosts for them."""
-    if not (
-        has_own_size(grid.topology) or _objection_of_protocol(grid.protocol, values, grid.nodes)
-    ):
+def lower_default_options(tables: Document, grid: Grid, values: dict[str, Any]) -> dict[str, Any]:
+    """Returns a protocol's options with a default `fan_out` or `neighbours` lowered if the network
+    has too few hosts."""
+    if not (has_own_size(grid.topology) or _find_protocol_error(grid.protocol, values, grid.nodes)):
         return values
     lowered, others = dict(values), grid.nodes - 1
     for info in experiment_file.describe_owner("protocol", grid.protocol):
         value = values.get(info.name, info.default)
         is_count = info.name in ("fan_out", "neighbours") and type(value) is int
-        if is_count and value > others and is_ours(tables, info.name, values):
+        if is_count and value > others and is_left_to_default(tables, info.name, values):
             lowered[info.name] = others
             warn_of_lowering(info.name, value, others, grid)
     return lowered
 
 
-def _objection_of_protocol(protocol: str, values: Mapping[str, Any], nodes: int) -> str:
+def _find_protocol_error(protocol: str, values: Mapping[str, Any], nodes: int) -> str:
+    """Returns why the protocol refuses these options with `nodes` hosts; "" if it accepts them."""
     plugin = programs.load(protocol).protocol
     try:
         for info in describe(plugin.Options):
@@ -173,21 +188,22 @@ def _objection_of_protocol(protocol: str, values: Mapping[str, Any], nodes: int)
 
 def warn_of_lowering(key: str, old: int, new: int, grid: Grid) -> None:
     because = f"{Path(grid.topology).stem} has {grid.nodes} hosts"
-    _say(f"{key} is lowered from {old} to {new}, because {because}")
+    _issue_notice(f"{key} is lowered from {old} to {new}, because {because}")
 
 
-def _joined(numbers: Sequence[int]) -> str:
+def _join_numbers(numbers: Sequence[int]) -> str:
     return ",".join(map(str, numbers))
 
 
-def _say(note: str) -> None:
+def _issue_notice(note: str) -> None:
     warnings.warn(note, Notice, stacklevel=1)
 
 
 def warn_of_misfits(
     name: str, protocol: type[Protocol], given: Mapping[str, Any], round_s: float
 ) -> None:
-    """Names the `given` options of a protocol that do not fit rounds of this length."""
+    """Warns of each `given` option that the protocol reports as unsuitable for rounds of
+    `round_s`."""
     if not knows_options(protocol, "misfits"):
         return
     misfits = get_hook(protocol, "misfits")(make(protocol.Options, given), round_s)

@@ -31,22 +31,25 @@ count."""
 
 
 def find_early_loads(protocol: type[api.Protocol], cell: Cell) -> tuple[str, ...]:
-    """Returns those of "core", "link" and "router" that have an early load. A protocol that fails
-    in the dry run has none."""
+    """Returns which of "core", "link" and "router" carry more packets while a multicast spreads
+    than a saturated run measures. A protocol that fails in the dry run has none."""
     round_s = cell.run.planned_round_s
     warm_up = cell.run.warmup_rounds + _saturation.plan_timer_warm_up(cell)
     rounds = min(max(_EARLY_ROUNDS, warm_up), _dry_run.MAX_ROUNDS)
-    places = _find_places(protocol, cell, rounds)
+    places = _find_early_places(protocol, cell, rounds)
     periods = (each.warm_up_rounds(round_s) + each.period_rounds(round_s) for each in cell.timers)
     if places and (period := min(ceil(max(periods, default=0)), _dry_run.MAX_ROUNDS)) > rounds:
         # The early peak may be the first of a schedule, which the runs do count.
-        longer = _find_places(protocol, cell, period)
+        longer = _find_early_places(protocol, cell, period)
         return places if longer is None else longer
     return places or ()
 
 
-def _find_places(protocol: type[api.Protocol], cell: Cell, rounds: int) -> tuple[str, ...] | None:
-    """Compares so many early rounds with as many late ones. Returns None if the protocol fails."""
+def _find_early_places(
+    protocol: type[api.Protocol], cell: Cell, rounds: int
+) -> tuple[str, ...] | None:
+    """Returns the kinds of place with an early load, from a dry run of `rounds` early and `rounds`
+    late rounds. Returns None if the protocol fails."""
     # Small subnets may lack the peers that the protocol draws, and a large group may take too long.
     for max_nodes in _MAX_NODES, _dry_run.MAX_NODES, _LARGEST_GROUP:
         setup = _dry_run.make_setups(protocol, cell, max_nodes)[0]
@@ -81,6 +84,8 @@ def _list_places(graph: Graph, sender: int, receiver: int) -> tuple[str, ...]:
 
 
 def _compare_loads(setup: Setup) -> tuple[str, ...]:
+    """Returns the kinds of place that carry forwarded first copies, or a clearly higher peak in the
+    first half of the dry run."""
     loads, forwarded = _count_loads(setup)
     half = setup.rounds // 2
     late = {place: by_round[half:] for place, by_round in loads.items()}
@@ -131,7 +136,8 @@ def _list_calls(setup: Setup, seed: int) -> Iterator[tuple[int, _dry_run.Call]]:
 
 
 def has_higher_peak(early: Sequence[int], late: Sequence[int]) -> bool:
-    """Returns whether some early rounds carried clearly more packets than any as many late ones."""
+    """Returns whether the busiest window of `early` rounds has clearly more packets than the
+    busiest equally long window of `late` rounds."""
 
     def find_peak(loads: Sequence[int], width: int) -> int:
         return max(sum(loads[at : at + width]) for at in range(len(loads) - width + 1))

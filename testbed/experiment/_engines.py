@@ -31,12 +31,12 @@ _FOR_ONE_SIDE = ("agents", "transport", "congestion_control")
 
 
 def check_experiment(cells: Sequence[Cell], asked: Collection[str] = ()) -> None:
-    """Checks what holds for any command: the settings of programs, and those that no engine of
-    protocols honours. `asked` are the user's own settings. Raises `UsageError`."""
+    """Checks that the changed `[run]` settings can take effect: for a program, or with at least one
+    engine of protocols. `asked` are the user's own settings. Raises `UsageError`."""
     programs = [catalog.find(cell.protocol_source) for cell in cells]
     is_mixed = any(programs) and not all(programs)
 
-    def unhonoured() -> Iterator[tuple[str, str, Cell, OptionInfo]]:
+    def find_unhonoured_settings() -> Iterator[tuple[str, str, Cell, OptionInfo]]:
         for cell, program in zip(cells, programs, strict=True):
             engines = ("programs",) if program else PROTOCOL_ENGINES
             subject = f"program {program.name}" if program else "protocols"
@@ -48,12 +48,12 @@ def check_experiment(cells: Sequence[Cell], asked: Collection[str] = ()) -> None
                 if is_set and not is_for_others and {*engines}.isdisjoint(info.honoured_by):
                     yield subject, engines[0], cell, info
 
-    _refuse_or_warn(unhonoured())
+    _refuse_or_warn(find_unhonoured_settings())
 
 
 def check_engine(cells: Sequence[Cell], engine: str) -> None:
-    """Checks the rest, for protocols on "hosts" or on an engine of `testbed simulate`. Raises
-    `UsageError`."""
+    """Checks that `engine` honours the changed `[run]` settings of each protocol's cell. It is
+    "hosts" or an engine of `testbed simulate`. Raises `UsageError`."""
     subject = (
         ENGINE_DESCRIPTIONS[engine] if engine == "hosts" else _spelling.option("engine", engine)
     )
@@ -68,6 +68,8 @@ def check_engine(cells: Sequence[Cell], engine: str) -> None:
 
 
 def _refuse_or_warn(unhonoured: Iterable[tuple[str, str, Cell, OptionInfo]]) -> None:
+    """Raises `UsageError` for a setting that its engine ignores, or only warns if it is in
+    `_TOLERATED`."""
     remarks: dict[tuple[str, str], str] = {}
     for subject, engine, cell, info in unhonoured:
         setting = f"{info.name} = {getattr(cell.run, info.name)}".removesuffix(".0")

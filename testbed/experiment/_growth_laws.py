@@ -65,7 +65,8 @@ def read(text: str, place: str) -> str:
 
 
 def space_out(sizes: Collection[int]) -> list[int]:
-    """Returns the sizes that count, from the smallest. Of two close ones, the larger counts."""
+    """Returns the sizes that are at least a factor of `_MIN_STEP` apart, in ascending order. Of two
+    close sizes, the larger is kept."""
     spaced: list[int] = []
     for nodes in sorted(sizes, reverse=True):
         if not spaced or _MIN_STEP * nodes <= spaced[0]:
@@ -74,7 +75,7 @@ def space_out(sizes: Collection[int]) -> list[int]:
 
 
 def describe_lack(sizes: Collection[int]) -> str:
-    """Says what these sizes lack for a verdict; "" if they are enough."""
+    """Returns why these group sizes allow no verdict on a growth law; "" if they do."""
     if len(sizes) < MIN_SIZES or max(sizes) < MIN_SPAN * min(sizes):
         return f"a verdict needs {MIN_SIZES} sizes, the largest {MIN_SPAN} times the smallest"
     if len(space_out(sizes)) < _MIN_SPACED:

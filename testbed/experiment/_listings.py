@@ -31,7 +31,8 @@ def is_output(name: str) -> bool:
 
 
 def list_folder(folder: str | Path, pattern: str) -> Listing:
-    """Returns the present fingerprint. A missing folder counts as empty."""
+    """Returns the count and the hash of the names in a folder that match the pattern. A missing
+    folder counts as empty."""
     matches = glob.glob(pattern, root_dir=folder, recursive=True)
     names = sorted(name for name in matches if not is_output(name))
     digest = hashlib.sha256(os.fsencode("\0".join(names))).hexdigest()
@@ -39,9 +40,9 @@ def list_folder(folder: str | Path, pattern: str) -> Listing:
 
 
 def choose_patterns(folder: Path, pattern: str, data: Collection[Path]) -> set[str]:
-    """Returns the patterns that matter in a folder with code or outputs, where unrelated files come
-    and go. Code that lists all of it filters the names itself, so the suffixes of the `data` that
-    it has opened there stand for its filter."""
+    """Returns the glob patterns to fingerprint in a folder that also holds code or outputs. They
+    are empty unless a `data` file was opened below it. The pattern `*` is narrowed to the suffixes
+    of those files, because code that lists everything filters the names itself."""
     below = [file.relative_to(folder) for file in data if folder in file.parents]
     if pattern != "*":
         return {pattern} if below else set()

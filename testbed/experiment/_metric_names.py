@@ -19,8 +19,8 @@ _FILLERS = ("the", "live", "remaining")
 
 
 def check(typed: Sequence[str], place: str = "") -> tuple[str, ...]:
-    """Returns each name once. A text may have several names with commas between them. Raises
-    `UsageError` for an unknown name; `place` begins its message."""
+    """Returns the metric names in the typed texts, each once. A text may have several names with
+    commas between them. Raises `UsageError` for an unknown name; `place` begins its message."""
     names = tuple(dict.fromkeys(name.strip() for text in typed for name in text.split(",")))
     known = [entry["name"] for entry in plugin_index.entries("metrics")] if names else []
     for name in names:
@@ -43,16 +43,18 @@ def read_traits(metric: str) -> Traits:
 def find_metric(text: str, place: str) -> str:
     """Returns the metric that a name or the head of a column stands for; "" if there is none.
     Raises `UsageError` if it stands for several; `place` begins that message."""
-    declarations, words = read_declarations(), _sort_words(text)
+    declarations, words = read_declarations(), _normalize_name(text)
     if text in declarations:
         return text
     if not words:
         return ""
     for head, metric in _PREFERRED.items():
-        if _sort_words(head) == words:
+        if _normalize_name(head) == words:
             return metric
     for key in ("name", "head", "shown_as", "words"):
-        found = [n for n, each in declarations.items() if _sort_words(each.get(key, "")) == words]
+        found = [
+            n for n, each in declarations.items() if _normalize_name(each.get(key, "")) == words
+        ]
         if len(found) > 1:
             raise UsageError(f"{place}: {text} stands for {join_words(found)}; name one of them")
         if found:
@@ -76,7 +78,8 @@ def split_words(text: str) -> list[str]:
     return [_SYNONYMS.get(word, word) for word in singulars if word not in _FILLERS]
 
 
-def _sort_words(text: str) -> str:
-    """Tables put the words of a metric in several orders, and may add whom a time is about."""
+def _normalize_name(text: str) -> str:
+    """Returns a metric's name or column head as sorted words, so that its spellings compare
+    equal."""
     plain = re.sub(r"\b(all|half) (of )?host$", r"\1", " ".join(split_words(text)))
     return " ".join(sorted(plain.split()))

@@ -30,12 +30,14 @@ RATE_MBIT = Quantity(lambda link: link.rate_mbit or np.inf, np.minimum)
 
 
 def over_paths(graph: Graph, quantity: Quantity) -> tuple[float, float]:
+    """Returns the minimum and the maximum of a quantity over the paths between all pairs of
+    hosts."""
     of_link = quantity.of_link
     amounts = {of_link(direction) for link in graph.links for direction in (link.up, link.down)}
     if graph.follows_tree or amounts <= {of_link(PERFECT)}:
-        candidates = _Extremes.along_the_tree
+        candidates = _Extremes.walk_tree
     else:
-        candidates = _Extremes.along_paths if graph.static_paths else _Extremes.along_next_hops
+        candidates = _Extremes.walk_static_paths if graph.static_paths else _Extremes.walk_next_hops
     low, high = (float(pick(candidates(_Extremes(graph, quantity, pick)))) for pick in (min, max))
     return low, high
 
@@ -49,11 +51,12 @@ class _Extremes:
         self._send = [self._amount(host.send) for host in graph.hosts]
         self._receive = [self._amount(host.receive) for host in graph.hosts]
 
-    def along_the_tree(self) -> Iterator[float]:
+    def walk_tree(self) -> Iterator[float]:
+        """Yields candidate path values for a network whose packets follow the spanning tree."""
         graph, pick, join = self._graph, self._pick, self._join
         branches: defaultdict[str, list[tuple[float, float]]] = defaultdict(list)
         for subnet in graph.subnets:
-            branches[subnet.router] += self._of_hosts(graph.span(subnet.name))
+            branches[subnet.router] += self._list_host_values(graph.span(subnet.name))
         for router in sorted(graph.routers, key=lambda router: -router.level):
             if own := branches[router.name]:
                 yield from self._join_branches(own)
@@ -62,9 +65,10 @@ class _Extremes:
                     onward = join(up, self._amount(link.up)), join(down, self._amount(link.down))
                     branches[link.upper].append(onward)
 
-    def along_paths(self) -> Iterator[float]:
+    def walk_static_paths(self) -> Iterator[float]:
+        """Yields candidate path values for a network with static paths."""
         graph = self._graph
-        yield from self._within_subnets()
+        yield from self._walk_subnets()
         senders = [self._pick(each, key=self._send.__getitem__) for each in graph.sender_groups]
         receivers = [
             self._pick(each, key=self._receive.__getitem__) for each in graph.receiver_groups
@@ -76,9 +80,10 @@ class _Extremes:
                     self._join, (self._receive[b], self._send[a], *map(self._amount, links))
                 )
 
-    def along_next_hops(self) -> Iterator[float]:
+    def walk_next_hops(self) -> Iterator[float]:
+        """Yields candidate path values for a network that routes by its table of next hops."""
         graph, pick, join, number = self._graph, self._pick, self._join, self._graph.numbers
-        yield from self._within_subnets()
+        yield from self._walk_subnets()
         links = np.full((len(number), len(number)), self._amount(PERFECT))
         for link in graph.links:
             links[number[link.upper], number[link.lower]] = self._amount(link.down)
@@ -94,17 +99,20 @@ class _Extremes:
             receive = pick(self._receive[node] for node in target.nodes)
             yield join(receive, pick(others.min(), others.max()))
 
-    def _within_subnets(self) -> Iterator[float]:
+    def _walk_subnets(self) -> Iterator[float]:
+        """Yields candidate values of the paths between two hosts of one subnet."""
         for subnet in self._graph.subnets:
-            yield from self._join_branches(self._of_hosts(self._graph.span(subnet.name)))
+            yield from self._join_branches(self._list_host_values(self._graph.span(subnet.name)))
 
-    def _of_hosts(self, nodes: Iterable[int]) -> list[tuple[float, float]]:
-        """The amounts out of hosts and into them. Two hosts stand for all equal ones."""
+    def _list_host_values(self, nodes: Iterable[int]) -> list[tuple[float, float]]:
+        """Returns the (send, receive) values of these hosts' links, each distinct pair at most
+        twice. Two hosts stand for all equal ones."""
         kinds = Counter((self._send[node], self._receive[node]) for node in nodes)
         return [kind for kind, hosts in kinds.items() for _ in range(min(hosts, 2))]
 
     def _join_branches(self, branches: list[tuple[float, float]]) -> Iterator[float]:
-        """Up one branch of a router, and down another one."""
+        """Yields candidate values of the paths that go up one branch of a router and down
+        another."""
         best_up, best_down = branches[0]
         for up, down in branches[1:]:
             yield from (self._join(down, best_up), self._join(best_down, up))

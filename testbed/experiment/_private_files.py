@@ -20,11 +20,11 @@ _SYSTEM = ("/usr/", "/bin/", "/sbin/", "/etc/")
 def why_private(file: Path, folders: Iterable[Path]) -> str:
     """Returns why a file must not be copied; "" if it may be copied from one of the user's
     `folders`. A symbolic link is judged by its own path and by its target."""
-    reasons = [_why_private_in(folder, file) for folder in folders]
+    reasons = [_explain_private_in_folder(folder, file) for folder in folders]
     return min(reasons, key=lambda reason: (bool(reason), reason == OUTSIDE))
 
 
-def _why_private_in(folder: Path, file: Path) -> str:
+def _explain_private_in_folder(folder: Path, file: Path) -> str:
     real_folder, target = folder.resolve(), file.resolve()
     if not (file.is_relative_to(folder) and target.is_relative_to(real_folder)):
         return OUTSIDE
@@ -35,8 +35,8 @@ def _why_private_in(folder: Path, file: Path) -> str:
     return "" if can_enter and target.stat().st_mode & stat.S_IROTH else UNREADABLE
 
 
-def is_users(file: Path) -> bool:
-    """Whether a file is the user's own, and not part of the system."""
+def is_user_file(file: Path) -> bool:
+    """Returns whether a file is the user's own, and not part of the system."""
     return not str(file).startswith(_SYSTEM)
 
 

@@ -29,8 +29,9 @@ _SIZES = [4, 8, 16, 32, 64]
 
 
 def replace_saturation(tables: Document, asked: Mapping[str, Any]) -> None:
-    """Lets the shipped experiment core_load count whole multicasts, if it has a program.
-    Protocols then stop by themselves, so that all costs are totals. `asked` stays as it is."""
+    """Changes the shipped experiment core_load from saturated runs to single multicasts, if its
+    grid has a program. Protocols then stop by themselves, so that all costs are totals. `asked`
+    stays as it is."""
     if tables.name != "core_load" or not tables.is_default("kind"):
         return
     if not any(map(catalog.find, tables.names("protocol"))):
@@ -52,8 +53,10 @@ def replace_saturation(tables: Document, asked: Mapping[str, Any]) -> None:
     warnings.warn(remark, Notice, stacklevel=2)
 
 
-def for_program(program: Program, run: RunSettings, faults: Sequence[Fault]) -> RunSettings:
-    """The settings of a run with a program, which has its own gossip period.
+def fit_settings_to_program(
+    program: Program, run: RunSettings, faults: Sequence[Fault]
+) -> RunSettings:
+    """Returns the run's settings with the program's gossip period and concurrency.
 
     Raises `UsageError` for settings that do not work with programs.
     """
@@ -74,9 +77,9 @@ def for_program(program: Program, run: RunSettings, faults: Sequence[Fault]) -> 
     return replace(run, round_s=program.period_s or catalog.SECOND, concurrent=at_once)
 
 
-def with_their_period(cells: Sequence[Cell]) -> tuple[Cell, ...]:
-    """The cells with the period of their programs in place of `round_s = "auto"`, if these have
-    one period that agents can keep."""
+def apply_program_period(cells: Sequence[Cell]) -> tuple[Cell, ...]:
+    """Returns the cells with `round_s = "auto"` replaced by the programs' gossip period, if they
+    share one that is long enough for agents."""
     programs = filter(None, map(catalog.find, {cell.protocol_source for cell in cells}))
     periods = {program.period_s for program in programs if program.period_s}
     if len(periods) != 1 or min(periods) < _SHORTEST_PERIOD_S:
@@ -87,8 +90,8 @@ def with_their_period(cells: Sequence[Cell]) -> tuple[Cell, ...]:
     )
 
 
-def warn_of_unused(cells: Sequence[Cell], asked: Mapping[str, Any]) -> None:
-    """Names each setting that does not reach a program. `asked` are the user's own values."""
+def warn_of_unused_settings(cells: Sequence[Cell], asked: Mapping[str, Any]) -> None:
+    """Warns of each setting that does not reach a program. `asked` are the user's own values."""
     programs = [catalog.find(cell.protocol_source) for cell in cells]
     # Beside a protocol, the settings of agents are meant for that protocol.
     of_agents = asked if all(programs) else {}
@@ -96,13 +99,15 @@ def warn_of_unused(cells: Sequence[Cell], asked: Mapping[str, Any]) -> None:
         f"warning: program {program.name}: {remark}"
         for cell, program in zip(cells, programs, strict=True)
         if program
-        for remark in _unused(program, cell, of_agents)
+        for remark in _describe_unused_settings(program, cell, of_agents)
     )
     for remark in dict.fromkeys(remarks):
         warnings.warn(remark, Notice, stacklevel=2)
 
 
-def _unused(program: Program, cell: Cell, asked: Mapping[str, Any]) -> Iterator[str]:
+def _describe_unused_settings(
+    program: Program, cell: Cell, asked: Mapping[str, Any]
+) -> Iterator[str]:
     run = cell.run
     if run.messages and (
         "payload_bytes" in asked or run.payload_bytes != RunSettings().payload_bytes

@@ -60,13 +60,14 @@ def with_timers(cell: Cell, *, has_bounds: bool = True) -> Cell:
 
 
 def knows_options(protocol: type[Protocol], hook: str) -> bool:
-    """Whether a class method can read the protocol's options. A subclass may have replaced them."""
+    """Returns whether the protocol's `Options` still derive from those of the class that defines
+    `hook`. Otherwise the hook cannot read them."""
     return issubclass(protocol.Options, getattr(find_owner(protocol, hook), "Options", object))
 
 
 def forgets(cell: Cell) -> bool:
-    """Whether a restarted node is known to lack its earlier multicasts. A program may have them in
-    its files."""
+    """Returns whether a restarted node is known to lack its earlier multicasts. A program may have
+    them in its files."""
     if catalog.find(cell.protocol_source):
         return False
     classes = catalog.load(cell.protocol_source).protocol.__mro__

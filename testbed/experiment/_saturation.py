@@ -20,8 +20,8 @@ from testbed.experiment import _steady_state, _timers
 from testbed.experiment._steady_state import (
     DEFAULT_RUNS,
     LONG_RUN_ROUNDS,
+    compute_longest_delay_s,
     default_warm_up,
-    longest_delay_s,
 )
 from testbed.experiment.cells import Cell
 
@@ -93,7 +93,8 @@ def _find_max_rounds(cell: Cell, real_round_s: float | None) -> float:
 
 
 def limit_run_rounds(cells: tuple[Cell, ...]) -> tuple[Cell, ...]:
-    """Returns the cells of an experiment whose `rounds` the user has set."""
+    """Returns the cells with `max_run_rounds` set to the user's `rounds`, in each saturated cell
+    with timers."""
     return tuple(
         replace(cell, max_run_rounds=cell.run.rounds)
         if cell.timers and cell.run.kind == "saturated"
@@ -112,14 +113,15 @@ def plan_timer_warm_up(cell: Cell) -> int:
 
 
 def with_runs(cell: Cell, runs: int, periods: int) -> Cell:
-    """Returns the cell with settings for which `plan_runs` gives these runs."""
+    """Returns the cell with `repeats` and `rounds` set so that `plan_runs` gives `runs` runs of
+    `periods` rounds."""
     is_divided = periods >= LONG_RUN_ROUNDS or is_steady(cell)
     rounds = runs * periods if is_divided else periods
     return replace(cell, run=replace(cell.run, repeats=runs, rounds=rounds))
 
 
 def min_run_rounds(cell: Cell) -> int:
-    """Returns the rounds that each run lasts, however many runs there are."""
+    """Returns the fewest rounds that a run of this cell lasts, however many runs there are."""
     return plan_runs(replace(cell, run=replace(cell.run, repeats=cell.run.rounds)), 1)[1]
 
 
@@ -139,16 +141,17 @@ def extend_rounds(cells: tuple[Cell, ...]) -> tuple[Cell, ...]:
 
 
 def shortest_round_s(cell: Cell) -> float:
-    """Returns how far hosts may shorten the planned round, so that the warm-up still covers the
+    """Returns the shortest round that hosts may choose, so that the warm-up still covers the
     longest delay and the start of the timers."""
     if any(timer.warm_up_s and not timer.round_s for timer in cell.timers):
         return cell.run.planned_round_s
-    round_s = longest_delay_s(cell.graph()) / max(1, cell.run.warmup_rounds)
+    round_s = compute_longest_delay_s(cell.graph()) / max(1, cell.run.warmup_rounds)
     return min(round_s, cell.run.planned_round_s)
 
 
 def extend_warm_up(cells: tuple[Cell, ...]) -> tuple[Cell, ...]:
-    """Returns the cells, each saturated one with its `default_warm_up` plus that of its timers."""
+    """Returns the cells, with each saturated cell's warm-up set to cover the network's delay and
+    the start of its timers."""
     cells = tuple(
         replace(cell, run=replace(cell.run, warmup_rounds=default_warm_up(cell.graph(), cell.run)))
         if cell.run.kind == "saturated"
@@ -158,10 +161,10 @@ def extend_warm_up(cells: tuple[Cell, ...]) -> tuple[Cell, ...]:
     if (rounds := max(cell.run.warmup_rounds for cell in cells)) > 1:
         text = f"warmup_rounds is raised to {rounds} where packets take that long between hosts"
         warnings.warn(text, Notice, stacklevel=2)
-    return tuple(map(_wait_for_timers, cells))
+    return tuple(map(_add_timer_warm_up, cells))
 
 
-def _wait_for_timers(cell: Cell) -> Cell:
+def _add_timer_warm_up(cell: Cell) -> Cell:
     if cell.run.kind != "saturated":
         return cell
     # With the larger of the two, a timer would fire just as the count ends.

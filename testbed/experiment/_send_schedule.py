@@ -34,7 +34,7 @@ def find_periods(setup: Setup) -> dict[tuple[str, int], Timer]:
     A shuffle with a fixed random state also repeats, but then another state gives another period.
     """
     first = dict(_list_periods(setup, state=0))
-    second = dict(_list_periods(shorten(setup, first.values()), state=1)) if first else {}
+    second = dict(_list_periods(shorten_setup(setup, first.values()), state=1)) if first else {}
     return {
         key: timer
         for key, timer in first.items()
@@ -42,13 +42,15 @@ def find_periods(setup: Setup) -> dict[tuple[str, int], Timer]:
     }
 
 
-def shorten(setup: Setup, timers: Iterable[Timer]) -> Setup:
+def shorten_setup(setup: Setup, timers: Iterable[Timer]) -> Setup:
     """Returns a setup with only the rounds that `find_periods` needs to find these timers again."""
     needed_s = max(timer.warm_up_s + 1.5 * timer.period_s for timer in timers)
     return replace(setup, rounds=ceil(needed_s / setup.round_s))
 
 
 def _list_periods(setup: Setup, state: int) -> Iterator[tuple[tuple[str, int], Timer]]:
+    """Yields the periods of the sends in one dry run with a fixed random `state`, keyed by their
+    source and rank."""
     group = Group(setup, seed=0)
     group.start()
     for k in range(1, _SPREAD_ROUNDS + MIN_PERIODS * min(setup.rounds, _dry_run.MAX_ROUNDS) + 1):
@@ -78,7 +80,8 @@ def _list_periods(setup: Setup, state: int) -> Iterator[tuple[tuple[str, int], T
 
 
 def _find_period(calls: Sequence[Call], groups: Sequence[range]) -> Timer | None:
-    """Returns the longest period of the number, the distance and the size of one node's sends."""
+    """Returns the longest period with which the count, the distance or the size of one node's sends
+    repeats; None if there is none."""
     by_quantity = (
         [len(call.sends) for call in calls],
         [sum(to not in group for to, _ in call.sends for group in groups) for call in calls],

@@ -37,9 +37,10 @@ _TOPICS = (
 """Guesses whose spelling is far from the setting's, each as a pattern with its hint."""
 
 
-def for_unknown_key(key: str, known: Collection[str]) -> str:
-    """The remedy for a key that an experiment lacks. The `known` keys are too many to list."""
-    if hint := for_impairment(key, known):
+def suggest_setting(key: str, known: Collection[str]) -> str:
+    """Returns the remedy for an unknown key: the likely setting, or the pages that list them all.
+    The `known` keys are too many to list."""
+    if hint := suggest_impairment_key(key, known):
         return hint
     name = key.rpartition(".")[2].casefold()
     guess, _, _ = suggest_names(key, known).rpartition("there are")
@@ -48,9 +49,10 @@ def for_unknown_key(key: str, known: Collection[str]) -> str:
     return (guess if is_misspelt else next(topics, guess)) + _PAGES
 
 
-def for_impairment(key: str, known: Collection[str]) -> str:
-    """The remedy for a key that means a level or a field of an impairment, such as `Level2_loss`
-    or `burst_packets`; otherwise "". Similar spellings would lead to keys for other links."""
+def suggest_impairment_key(key: str, known: Collection[str]) -> str:
+    """Returns the remedy for a key that means a level or a field of an impairment, such as
+    `Level2_loss` or `burst_packets`; otherwise "". Similar spellings would lead to keys for other
+    links."""
     names = {each.rpartition(".")[2] for each in known}
     words = re.sub(r"[-. ]", "_", key.casefold().removeprefix("topology."))
     place = re.search(_PLACE, words)
@@ -79,7 +81,8 @@ def _guess_field(words: str) -> str:
 
 
 def explain_mistake(info: OptionInfo, value: object) -> str:
-    """The whole error for a value that is a common mistake; otherwise ""."""
+    """Returns the full error message if an option's value is a known common mistake; otherwise
+    ""."""
     is_number = type(value) is int and not {value, str(value)} & {*info.choices}
     if info.name == "retention" and "counter" in info.choices and is_number:
         return f"{info.refusal(value)}; {_STOPPING}"

@@ -38,7 +38,8 @@ def with_clock(cell: Cell, clock: str) -> Cell:
 
 
 def limits(cell: Cell) -> list[str]:
-    """The limits that the cell's links have, by the names that the user wrote."""
+    """Returns the rate and queue limits that the cell's links have, named as the user wrote
+    them."""
     return [
         _spelling.link_field(name, cell.parameters)
         for name in _LIMITS
@@ -47,8 +48,9 @@ def limits(cell: Cell) -> list[str]:
 
 
 def obstacle(cell: Cell, *, without_limits: bool = False) -> str:
-    """The part of a cell that needs real time, such as "a link with rate_mbit"; empty if none.
-    Only a user who asks hosts to skip gets runs `without_limits`."""
+    """Returns the feature of a cell that needs real time, such as "a link with rate_mbit"; "" if
+    none. With `without_limits`, rates and queue limits do not count, which only a user may ask
+    for."""
     run = cell.run
     if catalog.find(cell.protocol_source):
         return f"the program {cell.protocol}"
@@ -79,7 +81,7 @@ def obstacle(cell: Cell, *, without_limits: bool = False) -> str:
 
 
 def check(cells: Iterable[Cell], *, pcap: bool = False) -> None:
-    """Raises `UsageError` for a cell that is to skip, but cannot."""
+    """Raises `UsageError` for a cell that has `clock = "skip"` but needs real time."""
     for cell in filter(skips, cells):
         if why := _spelling.option("pcap", True) if pcap else obstacle(cell, without_limits=True):
             raise UsageError(

@@ -27,7 +27,7 @@ from testbed.experiment._private_files import (
     HIDDEN,
     OUTSIDE,
     find_environment,
-    is_users,
+    is_user_file,
     why_private,
 )
 from testbed.experiment.files import text
@@ -83,7 +83,7 @@ class Sources:
     """The digests of the variables that were set in a protocol's modules before the runs."""
 
     def digests(self) -> dict[str, str]:
-        """The SHA-256 of each file, by its name."""
+        """Returns the SHA-256 of each file, by its name."""
         copies = {name: hashlib.sha256(each).hexdigest() for name, each in self.contents.items()}
         return copies | self.left_out
 
@@ -92,7 +92,7 @@ class Sources:
         return {path: name for path, name in self.names.items() if name in self.opened}
 
     def describe(self) -> dict[str, Any]:
-        """Returns the manifest's entries on these files."""
+        """Returns the manifest's entries on the user's files: their hashes, origins and uses."""
         digests = self.digests()
         originals = {name: str(path) for path, name in self.names.items()}
         needs_originals = self.reasons or self.environments or any(n[-3:] == ".py" for n in digests)
@@ -126,7 +126,7 @@ class Sources:
             if reason := private.get(path) or ("" if has_place else OUTSIDE):
                 group.left_out[name], group.reasons[name] = file_digest(path), reason
             else:
-                group.contents[name] = _shared(path.read_bytes())
+                group.contents[name] = _intern_bytes(path.read_bytes())
                 group.modes[name] = path.stat().st_mode & 0o777
         folder = self.merge(group)
         return {path: os.path.join(folder, name) for path, name in names.items()}
@@ -140,18 +140,18 @@ class Sources:
             number += 1
             folder = f"{number}/"
 
-        def moved(by_name: Mapping[str, Any]) -> dict[str, Any]:
+        def prefix_keys(by_name: Mapping[str, Any]) -> dict[str, Any]:
             return {os.path.join(folder, name): value for name, value in by_name.items()}
 
-        self.contents |= moved(other.contents)
-        self.modes |= moved(other.modes)
-        self.left_out |= moved(other.left_out)
-        self.reasons |= moved(other.reasons)
+        self.contents |= prefix_keys(other.contents)
+        self.modes |= prefix_keys(other.modes)
+        self.left_out |= prefix_keys(other.left_out)
+        self.reasons |= prefix_keys(other.reasons)
         self.names |= {path: os.path.join(folder, name) for path, name in other.names.items()}
         self.opened |= {os.path.join(folder, name) for name in other.opened}
-        self.listed |= moved(other.listed)
+        self.listed |= prefix_keys(other.listed)
         self.written |= {os.path.join(folder, name) for name in other.written}
-        self.rewritten |= moved(other.rewritten)
+        self.rewritten |= prefix_keys(other.rewritten)
         self.stale_data |= other.stale_data
         self.variables |= other.variables
         self.environments |= other.environments
@@ -162,25 +162,27 @@ class Sources:
         """Copies a topology script or a protocol with its files. The files `beside` it keep their
         paths from the script, and the `relative` files their paths from the working directory. The
         names begin at the folder `top`, or above it if a file needs that."""
-        private = _find_private([*beside, *relative], script)
+        private = _explain_private_files([*beside, *relative], script)
         inside = (file.parent for file in beside if private[file] != OUTSIDE)
         root = Path(os.path.commonpath([top, *inside]))
-        self._note_data(self.add([script, *beside], root, private))
-        self._note_data(self.add(relative, Path.cwd(), private) if relative else {})
+        self._record_data_files(self.add([script, *beside], root, private))
+        self._record_data_files(self.add(relative, Path.cwd(), private) if relative else {})
 
     def add_opened_in_runs(self, protocol: Path) -> None:
         """Copies the files that a protocol has opened since the experiment was loaded."""
         copies = (name for name in self.contents if Path(name).name == protocol.name)
         # On another machine, the protocol has another path. Cells made in Python have no copy yet.
         copy = Path(self.names.get(protocol) or next(copies, "") or self.add([protocol])[protocol])
-        modules, known = [*map(Path, _user_modules.files(protocol))], {*self.names}
-        beside, relative = _divide_opened(protocol, modules)
+        modules, known = [*map(Path, _user_modules.list_module_files(protocol))], {*self.names}
+        beside, relative = _split_opened_files(protocol, modules)
         for file in (*beside, *relative):
             if file.resolve() not in self.names:
                 root = protocol.parents[len(copy.parts) - 1]
                 if file in relative or not file.is_relative_to(root):
                     root = Path.cwd()
-                self._note_data(self.add([file], root, _find_private([file], protocol)))
+                self._record_data_files(
+                    self.add([file], root, _explain_private_files([file], protocol))
+                )
         self.add_modules(protocol, modules, known)
         self.note_folders([protocol, *modules])
         self.note_stale_data(modules, only_of_import=False)
@@ -193,9 +195,9 @@ class Sources:
         opened beside itself. Files with a real path in `known` are skipped."""
         for module in modules:
             root = next(up for up in module.parents if not (up / "__init__.py").exists())
-            data = (file for file in _divide_opened(module, ())[0] if root in file.parents)
+            data = (file for file in _split_opened_files(module, ())[0] if root in file.parents)
             files = [file for file in (module, *data) if file.resolve() not in known]
-            self._note_data(self.add(files, root, _find_private(files, protocol)))
+            self._record_data_files(self.add(files, root, _explain_private_files(files, protocol)))
             self.has_modules = True
 
     def note_folders(self, code: Collection[Path], *, only_with_data: bool = False) -> None:
@@ -220,7 +222,8 @@ class Sources:
                     self.listed[str(Path(name, pattern))] = _listings.list_folder(folder, pattern)
 
     def _name_folder(self, reader: Path, access: _opened_files.Access) -> str:
-        """The place of a folder among the copies, or its absolute path if it has none."""
+        """Returns a folder's path among the copies, or its absolute path if it lies outside
+        them."""
         name = os.path.relpath(access.path)
         if not access.working_directory:
             beside = os.path.dirname(self.names.get(reader.resolve(), ""))
@@ -243,19 +246,21 @@ class Sources:
                         stacklevel=1,
                     )
 
-    def _note_data(self, names: Mapping[Path, str]) -> None:
+    def _record_data_files(self, names: Mapping[Path, str]) -> None:
         self.opened |= {name for name in names.values() if not name.endswith(".py")}
 
     def relocate(self, typed: str) -> str:
-        """Replaces the path of a copied file by that of its copy. Other words stay."""
+        """Returns the path of the copy if `typed` is the path of a copied file, and otherwise
+        `typed`."""
         if typed.startswith(prefix := f"{MAELSTROM}:"):
             words = map(self.relocate, shlex.split(typed.removeprefix(prefix)))
             return prefix + shlex.join(words)
-        name = self._name_of(text.user_path(typed)) if "." in typed or "/" in typed else None
+        name = self._find_copy_name(text.user_path(typed)) if "." in typed or "/" in typed else None
         return f"{PLACEHOLDER}/{name}" if name else typed
 
     def relocate_setting(self, setting: str) -> str:
-        """`relocate` for the paths in `key=value`. A key may have one, too."""
+        """Returns a setting `key=value` with the paths of copied files replaced by those of their
+        copies. The key may contain a path, too."""
         key, _, typed = (part.strip() for part in setting.partition("="))
         if owned := re.fullmatch(r"(protocol|topology)\.(.+)\.(\w+)", key):
             key = f"{owned[1]}.{self.relocate(owned[2])}.{owned[3]}"
@@ -272,7 +277,9 @@ class Sources:
         typed = match[1] or match[2]
         return match[0].replace(typed, self.relocate(typed))
 
-    def _name_of(self, path: Path) -> str | None:
+    def _find_copy_name(self, path: Path) -> str | None:
+        """Returns the name of a file's copy; None if it has none, or if its path needs no
+        rewriting."""
         name = self.names.get(path.resolve()) if os.path.isfile(path) else None
         if name in self.opened and not path.is_absolute():
             return None  # a repeat runs in the folder of the copies, so this path stays right
@@ -283,17 +290,17 @@ class Sources:
         self.add([file])
         self.experiment = self.names[file.resolve()]
 
-        def rewrite(match: re.Match[str]) -> str:
+        def rewrite_path(match: re.Match[str]) -> str:
             typed = match[1] or match[2]
             beside = file.parent / text.user_path(typed)
-            name = self._name_of(beside if os.path.isfile(beside) else text.user_path(typed))
+            name = self._find_copy_name(beside if os.path.isfile(beside) else text.user_path(typed))
             wanted = name and os.path.relpath(name, os.path.dirname(self.experiment) or ".")
             if not wanted or wanted == os.path.normpath(typed):
                 return match[0]
             return json.dumps(f"./{wanted}", ensure_ascii=False)
 
         original = text.read(file)
-        if (rewritten := _QUOTED.sub(rewrite, original)) != original:
+        if (rewritten := _QUOTED.sub(rewrite_path, original)) != original:
             self.contents[self.experiment] = rewritten.encode()
             self.rewritten[self.experiment] = file_digest(file)
 
@@ -329,7 +336,7 @@ def collect_sources(document: experiment_file.Document, protocols: Iterable[str]
 
 
 def file_digest(file: Path) -> str:
-    """The SHA-256 of a file; "" if it cannot be read."""
+    """Returns the SHA-256 of a file; "" if it cannot be read."""
     with suppress(OSError), file.open("rb") as stream:
         return hashlib.file_digest(stream, "sha256").hexdigest()
     return ""
@@ -339,22 +346,22 @@ def _add_topology_script(sources: Sources, script: Path) -> None:
     if any(script.resolve().parent in Path(f).parents for f in _opened_files.opened_by(script)):
         script = script.resolve()  # the modules of a symbolic link lie beside its target
     # A module that this process has imported is not opened again for the script.
-    modules = _user_modules.follow_loaded(script)
-    beside, relative = _divide_opened(script, modules)
+    modules = _user_modules.track_script_modules(script)
+    beside, relative = _split_opened_files(script, modules)
     sources.add_script(script, [*beside, *modules], relative, script.parent)
     sources.note_folders([script, *modules], only_with_data=True)  # scripts clear their old logs
 
 
 def _add_protocol(sources: Sources, protocol: Path) -> None:
-    modules = [*map(Path, _user_modules.files(protocol))]
-    sources.add_script(protocol, *_divide_opened(protocol, modules), _find_top(protocol))
+    modules = [*map(Path, _user_modules.list_module_files(protocol))]
+    sources.add_script(protocol, *_split_opened_files(protocol, modules), _find_copy_root(protocol))
     sources.add_modules(protocol, modules)
     sources.note_folders([protocol, *modules])
     sources.note_stale_data(modules, only_of_import=True)
     sources.variables |= _user_modules.hash_variables(modules)
 
 
-def _find_top(protocol: Path) -> Path:
+def _find_copy_root(protocol: Path) -> Path:
     """Returns the folder at which the name of a protocol's copy begins. That is the working
     directory if possible, so that `../data/x`, first opened in the runs, also has a place."""
     folders = Path(os.path.abspath(protocol)).parents
@@ -366,7 +373,7 @@ def _find_top(protocol: Path) -> Path:
     return folders[0]
 
 
-def _divide_opened(script: Path, modules: Iterable[Path]) -> tuple[list[Path], list[Path]]:
+def _split_opened_files(script: Path, modules: Iterable[Path]) -> tuple[list[Path], list[Path]]:
     """Returns the user's files that a script or its modules have opened by an absolute path, and
     the files opened by a path from the working directory."""
     modules = [*modules]
@@ -380,41 +387,44 @@ def _divide_opened(script: Path, modules: Iterable[Path]) -> tuple[list[Path], l
         file
         for file in sorted(opened)
         if os.path.isfile(file) and file.resolve() not in code
-        if is_users(file) or why_private(file, _list_folders(script)) != OUTSIDE
+        if is_user_file(file) or why_private(file, _list_user_folders(script)) != OUTSIDE
     ]
     relative = [file for file in files if opened[file] == os.getcwd()]
     return [file for file in files if file not in relative], relative
 
 
-def _list_folders(script: Path) -> list[Path]:
-    """The user's folders: a script's folder, the working directory, and PYTHONPATH's folders."""
+def _list_user_folders(script: Path) -> list[Path]:
+    """Returns the user's folders: a script's folder, the working directory, and PYTHONPATH's
+    folders."""
     on_path = os.environ.get("PYTHONPATH", "").split(os.pathsep)
     others = {os.path.abspath(each) for each in (".", *on_path)} - {"/"}  # a container starts in /
     return [script.parent, *map(Path, sorted(others))]
 
 
-def _find_private(files: Iterable[Path], script: Path) -> dict[Path, str]:
+def _explain_private_files(files: Iterable[Path], script: Path) -> dict[Path, str]:
     """Returns why each of a script's files must not be copied; "" if it may."""
     return {
-        file: why_private(file, _list_folders(script))
+        file: why_private(file, _list_user_folders(script))
         or (TOO_LARGE if file.stat().st_size > text.MOST_BYTES else "")
         for file in files
     }
 
 
 def _add_program(sources: Sources, program: str, description: Path) -> None:
+    """Copies the files of a user's program, or records only their hashes if they are private, too
+    large or outside its folder."""
     is_command = program.startswith(f"{MAELSTROM}:")
     if _SHIPPED in description.parents and not is_command:
         return
     code = {Path(os.path.normpath(file)) for file in catalog.files(program)}
-    code = {file for file in code if is_users(file) and _SHIPPED not in file.parents}
+    code = {file for file in code if is_user_file(file) and _SHIPPED not in file.parents}
     if is_command:
         environments = {*filter(None, map(find_environment, code))}
         named = {file for file in code if os.path.isfile(file) and not find_environment(file)}
-        files, private, others = _program_files.divide_command(named)
+        files, private, others = _program_files.classify_command_files(named)
     else:
-        environments = _program_files.environments(description)
-        files, private, others = _program_files.divide(description)
+        environments = _program_files.find_environments(description)
+        files, private, others = _program_files.classify_files(description)
     private |= {file: HIDDEN for file in others if file.name[0] == "." and file.is_file()}
     sources.environments |= {*map(str, environments)}
     files = {file for file in files if os.path.isfile(file)}
@@ -429,6 +439,6 @@ def _add_program(sources: Sources, program: str, description: Path) -> None:
 
 
 @lru_cache(maxsize=256)
-def _shared(content: bytes) -> bytes:
+def _intern_bytes(content: bytes) -> bytes:
     """Returns the first equal object, so that the trials of a sweep share one copy in memory."""
     return content

@@ -46,16 +46,16 @@ def is_steady(
     sent_mbit = 8e-6 * messages * message_bytes / settings.planned_round_s
     if any(sent_mbit >= (each.rate_mbit or inf) for each in graph.impairments()):
         return False
-    return ceil(longest_delay_s(graph) / settings.planned_round_s) <= settings.warmup_rounds
+    return ceil(compute_longest_delay_s(graph) / settings.planned_round_s) <= settings.warmup_rounds
 
 
 def default_warm_up(graph: Graph, settings: RunSettings) -> int:
     """Returns the rounds in which packets cross a network. With a shorter warm-up, the first
     measured rounds of each run would lack packets."""
-    return max(1, ceil(longest_delay_s(graph) / settings.planned_round_s))
+    return max(1, ceil(compute_longest_delay_s(graph) / settings.planned_round_s))
 
 
-def longest_delay_s(graph: Graph) -> float:
+def compute_longest_delay_s(graph: Graph) -> float:
     from testbed.experiment._path_ranges import DELAY_MS, over_paths  # NumPy is slow to import
 
     return over_paths(graph, DELAY_MS)[1] / 1e3

@@ -51,7 +51,7 @@ def find_timers(protocol: type[api.Protocol], cell: Cell) -> tuple[Timer, ...]:
     if protocol.on_timer is api.Protocol.on_timer:
         return ()
     setup = _dry_run.choose_setup(_watch_timers, _dry_run.make_setups(protocol, cell))
-    timers = _search_cell(_watch_timers, setup, cell)
+    timers = _search_timers(_watch_timers, setup, cell)
     has_outages = bool(timers and (cell.faults or cell.losses()))
     return tuple(
         timer
@@ -66,7 +66,7 @@ def add_send_periods(protocol: type[api.Protocol], cell: Cell) -> tuple[Timer, .
     setups = smallest, *_dry_run.make_setups(protocol, cell)
     setup = _dry_run.choose_setup(_send_schedule.find_periods, setups)
     timers = [*cell.timers]
-    for period in _search_cell(_send_schedule.find_periods, setup, cell):
+    for period in _search_timers(_send_schedule.find_periods, setup, cell):
         # A timer may leave its sends to the next round. Only a random period has no whole rounds.
         rounds = period.period_s / setup.round_s
         tolerance = 0.01 if isclose(rounds, round(rounds)) else _RANDOM_TOLERANCE
@@ -75,26 +75,27 @@ def add_send_periods(protocol: type[api.Protocol], cell: Cell) -> tuple[Timer, .
     return tuple(sorted(timers, key=lambda timer: -timer.period_s))
 
 
-def _search_cell(search: _Search, setup: Setup, cell: Cell) -> list[Timer]:
-    """Returns the timers of a small group, with the periods that they have in the whole cell."""
+def _search_timers(search: _Search, setup: Setup, cell: Cell) -> list[Timer]:
+    """Returns the timers that `search` finds in a small group, with their periods corrected for the
+    cell's full size."""
 
-    def run(setup: Setup) -> dict[tuple[str, int], Timer]:
+    def run_search(setup: Setup) -> dict[tuple[str, int], Timer]:
         return _dry_run.call_in_child(search, setup) or {}
 
-    found = run(setup)
+    found = run_search(setup)
     timers = {**found}
     if timers and cell.nodes > setup.nodes:
         # A period may grow with the group. The sampled nodes get hardly any message, so their
         # period counts only if such silence does not change it in the small group.
         groups = tuple(map(cell.graph().groups, range(cell.nodes)))
         sample = replace(setup, nodes=min(_SAMPLED_NODES, setup.nodes // 2))
-        for key, timer in run(replace(sample, groups=groups)).items():
+        for key, timer in run_search(replace(sample, groups=groups)).items():
             has_changed = key in found and timer != found[key]
-            if has_changed and _has_period(run(sample).get(key), found[key].period_s):
+            if has_changed and _has_period(run_search(sample).get(key), found[key].period_s):
                 timers[key] = timer
     if timers and cell.run.round_s is None:
-        slower = run(
-            replace(_send_schedule.shorten(setup, found.values()), round_s=2 * setup.round_s)
+        slower = run_search(
+            replace(_send_schedule.shorten_setup(setup, found.values()), round_s=2 * setup.round_s)
         )
         for key, timer in found.items():
             if _has_period(slower.get(key), 2 * timer.period_s):
@@ -107,11 +108,14 @@ def _has_period(timer: Timer | None, period_s: float) -> bool:
 
 
 def _watch_timers(setup: Setup) -> dict[tuple[str, int], Timer]:
+    """Runs a group, and returns its recurring timers by their kind and rank."""
     return {
         (kind, rank): timer
         for kind, series in _WatchedGroup(setup, seed=0).find_recurring().items()
         for rank, timer in enumerate(
-            timer for alike in _group_by_pace(series) for timer in _summarise(alike, setup.round_s)
+            timer
+            for alike in _group_by_period(series)
+            for timer in _summarise_series(alike, setup.round_s)
         )
     }
 
@@ -137,7 +141,8 @@ class _Series:
         return self.find_fixed_period() or fmean(self.list_intervals())
 
     def merge_cycles(self) -> _Series:
-        """Keeps one firing of each cycle if the intervals repeat, as 1, 59, 1, 59 do."""
+        """Returns the series with one firing for each cycle, if its intervals repeat as 1, 59, 1,
+        59 do."""
         intervals = self.list_intervals()
         for length in range(1, len(self.times_s) // _WATCHED_FIRINGS + 1):
             if intervals[length:] == intervals[:-length]:
@@ -148,16 +153,17 @@ class _Series:
         return all(a < b for a, b in pairwise(self.list_intervals()[-(_MAX_FIRINGS // 2) :]))
 
     def recurs_at(self, now_s: float) -> bool:
-        """Whether it still fires, at a pace of its own and not at that of some messages."""
+        """Returns whether the timer still fires at `now_s`, with a period of its own and not
+        triggered by messages."""
         if not (intervals := self.list_intervals()):
             return False
         period_s = fmean(intervals)
         return now_s - self.times_s[-1] <= period_s <= 2 * self.max_delay_s
 
 
-def _group_by_pace(series: Sequence[_Series]) -> list[list[_Series]]:
-    """Divides the series of one kind, with the slowest first. In one mean, the many firings of a
-    fast timer would hide a slow one."""
+def _group_by_period(series: Sequence[_Series]) -> list[list[_Series]]:
+    """Groups the series of one kind of timer by similar periods, with the slowest first. In one
+    mean, the many firings of a fast timer would hide a slow one."""
     ordered = sorted(series, key=_Series.compute_period, reverse=True)
     groups = [ordered[:1]]
     for slower, faster in pairwise(ordered):
@@ -167,7 +173,7 @@ def _group_by_pace(series: Sequence[_Series]) -> list[list[_Series]]:
     return groups
 
 
-def _summarise(series: Sequence[_Series], round_s: float) -> Iterator[Timer]:
+def _summarise_series(series: Sequence[_Series], round_s: float) -> Iterator[Timer]:
     """Yields a timer for each fixed period of one kind, or else one with the mean interval."""
     periods = {each.find_fixed_period() or 0.0 for each in series}
     if all(periods) and len(periods) <= _MAX_FIXED_PERIODS:
@@ -234,18 +240,18 @@ class _WatchedGroup(_dry_run.Group):
             self.run_round(k)
             if self.sent > _dry_run.MAX_MESSAGES or time.process_time() > _dry_run.TIMEOUT_S / 2:
                 return
-            firings = (len(self._series[key].times_s) for key in self._list_awaited())
+            firings = (len(self._series[key].times_s) for key in self._list_pending_timers())
             if k > LONG_RUN_ROUNDS and all(each >= _WATCHED_FIRINGS for each in firings):
                 return
 
-    def _list_awaited(self) -> list[tuple[int, str]]:
+    def _list_pending_timers(self) -> list[tuple[int, str]]:
         """Returns the timers that are set, without the timeouts that are always cancelled."""
         cancelled = {kind for kind, at_s in self._cancelled_s.items() if at_s > self.now / 3}
         timeouts = cancelled - self._fired_kinds
         return [key for key in self.timers if strip_numbers(key[1]) not in timeouts]
 
     def _run_timers_alone(self) -> None:
-        self.timers = {key: self.timers[key] for key in self._list_awaited()}
+        self.timers = {key: self.timers[key] for key in self._list_pending_timers()}
         awaited_kinds = self._fired_kinds | {strip_numbers(name) for _, name in self.timers}
         timeouts = self._cancelled_s.keys() - awaited_kinds
         self.receivers = frozenset()

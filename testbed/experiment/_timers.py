@@ -39,9 +39,11 @@ class Timer:
     """The round for which both times hold, if they follow a round that is "auto"."""
 
     def period_rounds(self, round_s: float) -> float:
+        """Returns the timer's period in rounds of `round_s`."""
         return self.period_s / (self.round_s or round_s)
 
     def warm_up_rounds(self, round_s: float) -> int:
+        """Returns the timer's warm-up in whole rounds of `round_s`."""
         return round(self.warm_up_s / (self.round_s or round_s))
 
     def compute_bias(self, rounds: int, round_s: float) -> float:
@@ -69,8 +71,8 @@ def strip_numbers(name: str) -> str:
 def find_bias(
     timers: Sequence[Timer], rounds: int, round_s: float, warm_up_rounds: float = inf
 ) -> dict[str, Any]:
-    """Returns a timer that such a run counts too often or too seldom, as `slow_timer` in
-    docs/reference/json.md. The result is empty if there is none."""
+    """Returns the first timer that a run of `rounds` counts too often or too seldom, as
+    `slow_timer` in docs/reference/json.md. The result is empty if there is none."""
     for timer in timers:
         if timer.compute_bias(rounds, round_s) > _MAX_BIAS:
             needs = {"rounds": fit_periods(max(rounds, LONG_RUN_ROUNDS), timers, round_s)}
@@ -101,7 +103,8 @@ def read_timers(cell: Mapping[str, Any]) -> tuple[Timer, ...]:
 def fit_periods(
     rounds: int, timers: Sequence[Timer], round_s: float, max_rounds: float = inf
 ) -> int:
-    """Returns the first length from `rounds` on that has whole periods of all timers.
+    """Returns the shortest run length, of at least `rounds`, that covers whole periods of all
+    timers.
 
     If that length is above `max_rounds`, only the slowest timer gets whole periods. If even
     `MIN_PERIODS` of that timer are above `max_rounds`, the result is `rounds`.

@@ -12,19 +12,20 @@ from testbed.errors import Notice
 from testbed.experiment.experiment_file import DEFAULT, Document, as_list
 from topologies import catalog
 from topologies.graph import GraphError
-from topologies.parts._setting_names import sets_field, with_fields, with_named
+from topologies.parts._setting_names import add_named_parameters, set_impairment_fields, sets_field
 
 
-def without_foreign_values(
+def drop_foreign_values(
     document: Document, topology: str, values: Mapping[str, Any]
 ) -> dict[str, Any]:
-    """Leaves out the values of the table for all topologies that are not meant for this one.
+    """Returns a topology's parameter values without the shared ones that are meant for another
+    topology.
 
     If a user's topology in the grid has its own `branches` or `level1`, the value is for that one.
     A single field yields to a whole impairment that sets it for this topology alone.
     """
     own_table = document.topology.get(topology, {}) if topology != DEFAULT else {}
-    known = with_named(catalog.parameters(topology), values)
+    known = add_named_parameters(catalog.parameters(topology), values)
     declared = {
         each.name
         for name in document.names("topology")
@@ -51,7 +52,8 @@ def warn_of_listed_branches(topology: str, axes: Mapping[str, list[Any]]) -> Non
 
 
 def warn_of_divided_lists(topology: str, axes: Mapping[str, list[Any]]) -> None:
-    """Warns of `fans=4,3`, which is two networks, if the parameter would also take one list."""
+    """Warns that a list such as `fans=4,3` makes two networks, if the parameter could also take it
+    as one value."""
     for parameter in catalog.parameters(topology):
         values = axes.get(parameter.name, [])
         is_flat = not any(isinstance(each, list | tuple) for each in values)
@@ -62,20 +64,20 @@ def warn_of_divided_lists(topology: str, axes: Mapping[str, list[Any]]) -> None:
             warnings.warn(f"warning: {message}; {remedy}", Notice, stacklevel=1)
 
 
-def with_joined_fields(
+def merge_field_axes(
     topology: str, axes: Mapping[str, list[Any]], max_values: int
 ) -> dict[str, list[Any]]:
     """Turns the axes of single fields into an axis of whole impairments: `access.delay_ms` with 0
     and 20 becomes `access` with "delay_ms=0" and "delay_ms=20". Raises GraphError."""
     joined = {key: values for key, values in axes.items() if "." not in key}
-    known = with_named(catalog.parameters(topology), axes)
+    known = add_named_parameters(catalog.parameters(topology), axes)
     for name in dict.fromkeys(key.partition(".")[0] for key in axes if "." in key):
         fields = {key.partition(".")[2]: axes[key] for key in axes if key.startswith(f"{name}.")}
         texts = [*map(known[name].check, joined.get(name, [known[name].default]))]
         if (count := math.prod(map(len, (texts, *fields.values())))) > max_values:
             raise GraphError(f"{name}: {count:,} combinations; choose at most {max_values:,}")
         combined = (
-            with_fields(name, text, dict(zip(fields, values, strict=True)))
+            set_impairment_fields(name, text, dict(zip(fields, values, strict=True)))
             for text, *values in itertools.product(texts, *fields.values())
         )
         joined[name] = [*dict.fromkeys(combined)]

@@ -62,7 +62,8 @@ class _Claim:
 
 
 def add(bounds: Sequence[Bound], texts: Sequence[str]) -> tuple[Bound, ...]:
-    """Returns the bounds and those that the texts state, each once. Raises `UsageError`."""
+    """Returns `bounds` plus the bounds parsed from `texts`, without duplicates. Raises
+    `UsageError`."""
     for text in texts:
         bounds = (*bounds, *parse(text, bounds))
     return tuple(dict.fromkeys(bounds))
@@ -137,7 +138,8 @@ def _explain_unknown(match: re.Match[str]) -> str:
 
 
 def _read_equation(claim: _Claim) -> dict[str, Any]:
-    """Reads a law, or a value that runs can meet exactly: none, or all of a share."""
+    """Parses the right side of `=`: a growth law, or an exact value, which must be 0 or a share of
+    100%."""
     is_share = _metric_names.read_traits(claim.metric).is_share
     if claim.value == "1" and not is_share:
         remark = f'this is the law O(1); for the number, write "{claim.name} <= 1"'
@@ -159,7 +161,7 @@ def _read_limit(claim: _Claim) -> dict[str, Any]:
             claim.refuse(f"{_growth_laws.ONLY_UPPER}; write = in place of {claim.relation}")
         return {"grows": claim.value}
     with suppress(ValueError):  # also -1, 1_000 and inf
-        return {key: _scale_to_head(claim, float(claim.value)), "strict": is_strict}
+        return {key: _convert_from_column_unit(claim, float(claim.value)), "strict": is_strict}
     product = _FACTOR_FIRST.fullmatch(claim.value) or _FACTOR_LAST.fullmatch(claim.value)
     if not product and re.match(_NUMBER, claim.value):
         return _read_amount(claim, key) | {"strict": is_strict}
@@ -178,7 +180,7 @@ def _read_amount(claim: _Claim, key: str) -> dict[str, Any]:
     number, unit = amount.groups()
     own_unit = _metric_names.read_declarations()[claim.metric]["unit"]
     if not unit:
-        return fields | {key: _scale_to_head(claim, float(number))}
+        return fields | {key: _convert_from_column_unit(claim, float(number))}
     traits = _metric_names.read_traits(claim.metric)
     if unit == "%" and traits.is_share:
         is_lower = _LIMITS.get(claim.relation) != "most"
@@ -202,7 +204,8 @@ def _explain_wrong_unit(claim: _Claim, number: str, unit: str, own_unit: str) ->
 
 
 def _read_baseline(claim: _Claim, text: str) -> str:
-    """Returns the cells of `push` or of `traffic(loss_ratio=0)`."""
+    """Returns the baseline cells that a text names: "push" for `push`, and "loss_ratio=0" for
+    `traffic(loss_ratio=0)`."""
     if law := _growth_laws.parse(text):
         claim.refuse(f'a limit cannot grow with N; for a law, write "{claim.name} = {law}"')
     if _PROTOCOL.fullmatch(text) and not _metric_names.find_metric(text, claim.place):
@@ -215,8 +218,9 @@ def _read_baseline(claim: _Claim, text: str) -> str:
     return other["cells"]
 
 
-def _scale_to_head(claim: _Claim, number: float) -> float:
-    """Converts a bare number from the unit that a head names: "ms to all <= 500" means 0.5 s."""
+def _convert_from_column_unit(claim: _Claim, number: float) -> float:
+    """Converts a bare number from the unit in a column's head to the metric's unit: "ms to all <=
+    500" means 0.5 s."""
     declared = _metric_names.read_declarations()[claim.metric]
     unit = declared.get("shown_as", "").partition(" ")[0]
     is_in_head = unit.lower() in _metric_names.split_words(claim.name)

@@ -26,13 +26,13 @@ def convert(number: str, unit: str, own_unit: str) -> float | None:
     if not words or words[1:] != own_words[1 : len(words)]:
         return None
     for scale in (_SECONDS, _BITS):
-        size, own_size = (_find_size(each, scale) for each in (unit, own_unit))
+        size, own_size = (_find_unit_factor(each, scale) for each in (unit, own_unit))
         if own_size:
             return float(Decimal(number) * size / own_size) if size else None
     return float(number) if words[0] == own_words[0] else None
 
 
-def _find_size(unit: str, scale: dict[str, str]) -> Decimal | None:
+def _find_unit_factor(unit: str, scale: dict[str, str]) -> Decimal | None:
     noun = re.split(r"[ /]", unit)[0]
     size = scale.get(noun) or (len(noun) > 3 and scale.get(noun.removesuffix("s")))
     return Decimal(size) if size else None

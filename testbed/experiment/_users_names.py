@@ -33,7 +33,7 @@ _FIRST_OPTIONS = (
 
 
 def chooses_owner(setting: str) -> bool:
-    """Whether a text `key=value` chooses protocols or topologies."""
+    """Returns whether a text `key=value` chooses protocols or topologies."""
     return bool(re.match(r"\s*(grid\.)?(protocol|topology)\s*=", setting))
 
 
@@ -69,8 +69,9 @@ class UsersNames:
         names = {key for key in keys.values() if key in self} - self._kept_in_place
         return sorted(settings, key=lambda setting: not names.isdisjoint(keys[setting].split(".")))
 
-    def narrow(self, name: str, keys: Sequence[str]) -> list[str]:
-        """Returns those of several full `keys` that a bare name may mean; one if the rule decides.
+    def narrow_keys(self, name: str, keys: Sequence[str]) -> list[str]:
+        """Returns the full `keys` that a bare name may still mean; a single one if the user's file
+        wins the name.
 
         A Mininet Topo's parameters became settings late, so they win only over `dead_ratio`, which
         is newer still. A topology's `nodes` is set by the testbed's `nodes`.
@@ -85,7 +86,7 @@ class UsersNames:
         return [own]
 
     def qualify(self, name: str) -> str:
-        """Returns the full key of a user's name."""
+        """Returns the full key, such as `protocol.NAME`, of an option in a user's file."""
         return f"{self._owners[name][0]}.{name}"
 
     def warn(self, name: str, remedy: str) -> None:

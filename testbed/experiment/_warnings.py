@@ -30,8 +30,9 @@ def _warn(text: str) -> None:
 
 
 def warn_of_namesakes(document: Document, file_options: Mapping[str, Mapping[str, Any]]) -> None:
-    """Warns if a protocol, such as ./push.py, has replaced one of the same name, and so lacks
-    options that seem to be its own. `file_options` are the file's tables, by protocol."""
+    """Warns if a user's protocol, such as ./push.py, has replaced one of the same name, and so
+    misses the options that the experiment sets for that name. `file_options` are the file's tables,
+    by protocol."""
     sources = document.names("protocol")
     for replaced, options in file_options.items():
         if replaced in (DEFAULT, *sources) or not (unset := options.keys() - document.chosen):
@@ -177,14 +178,14 @@ def _changes_network(topology: str, cell: Cell, key: str) -> bool:
     except GraphError:  # another parameter depends on this one
         return True
     graph = cell.graph()
-    if _usable_links(graph_without) != _usable_links(graph):
+    if _list_usable_links(graph_without) != _list_usable_links(graph):
         return True
     return replace(graph_without, links=graph.links) != graph
 
 
-def _usable_links(graph: Graph) -> list[Link]:
-    """The links that a packet between hosts can take, at least after a fault: all except dead
-    ends, such as the link above the router of a single subnet."""
+def _list_usable_links(graph: Graph) -> list[Link]:
+    """Returns the links that a packet between hosts can take, at least after a fault: all except
+    dead ends, such as the link above the router of a single subnet."""
     links, with_hosts = [*graph.links], {subnet.router for subnet in graph.subnets}
     while True:
         degrees = Counter(end for link in links for end in (link.upper, link.lower))
@@ -195,7 +196,7 @@ def _usable_links(graph: Graph) -> list[Link]:
 
 
 def warn_of_group_messages(cells: Sequence[Cell]) -> None:
-    """TCP carries no message to a group."""
+    """Warns that a protocol's messages to a group remain datagrams with `transport = "tcp"`."""
     sources = {
         cell.protocol: cell.protocol_source
         for cell in cells
@@ -209,11 +210,14 @@ def warn_of_group_messages(cells: Sequence[Cell]) -> None:
 def warn_of_large_payloads(cells: Sequence[Cell]) -> None:
     """Warns if a protocol's messages take many packets that are not sent again. Gives each kind of
     warning once, for the last cell that earns it."""
-    for text in dict(surprise for cell in cells for surprise in _surprises(cell)).values():
+    for text in dict(
+        surprise for cell in cells for surprise in _describe_payload_risks(cell)
+    ).values():
         _warn(text)
 
 
-def _surprises(cell: Cell) -> Iterator[tuple[str, str]]:
+def _describe_payload_risks(cell: Cell) -> Iterator[tuple[str, str]]:
+    """Yields the kind and the text of each warning about a payload that takes several packets."""
     run = cell.run
     number = packets(wire_bytes(run.payload_bytes))
     if number == 1 or not run.messages or programs.find(cell.protocol_source):
@@ -249,7 +253,7 @@ def warn_of_moved_nodes(cell: Cell, graph: Graph) -> None:
 
 
 def _warn_if_moved(user: str, nodes: Iterable[int], graph: Graph) -> None:
-    def place(node: int) -> str:
+    def name_node(node: int) -> str:
         return f"{graph.hosts[node].name} at {graph.router_of(graph.hosts[node]).title}"
 
     if moved := [node for node in nodes if graph.ungrouped_nodes[node] != node]:
@@ -257,6 +261,6 @@ def _warn_if_moved(user: str, nodes: Iterable[int], graph: Graph) -> None:
         others = f"; {len(moved) - 1} more of its nodes have moved" if len(moved) > 1 else ""
         _warn(
             f"{user}: the groups of {graph.name} change the numbers of its nodes. "
-            f"Node {node} is {place(node)}, and {place(now)} is node {now}{others}. "
+            f"Node {node} is {name_node(node)}, and {name_node(now)} is node {now}{others}. "
             f"For the numbers without groups: {_spelling.setting('grouping', 'subnets')}"
         )

@@ -109,7 +109,9 @@ def batches(
     sampler = FaultSampler(cell.faults, cell.graph(), round_s, horizon_rounds, dead_hosts)
     is_random = any(fault.is_random for fault in cell.faults)
     follows_source = any(fault.follows_source for fault in cell.faults)
-    starts = _divide_repeats(cell, sampler, in_real_time=not simulated and cell.run.clock != "skip")
+    starts = _find_batch_starts(
+        cell, sampler, in_real_time=not simulated and cell.run.clock != "skip"
+    )
     for draw, (first_repeat, end) in enumerate(
         pairwise([*starts, cell.run.repeats]), cell.first_repeat
     ):
@@ -133,7 +135,7 @@ def batches(
         yield Batch(timeline, batch_runs, draw if is_random else None)
 
 
-def _divide_repeats(cell: Cell, sampler: FaultSampler, *, in_real_time: bool) -> Collection[int]:
+def _find_batch_starts(cell: Cell, sampler: FaultSampler, *, in_real_time: bool) -> Collection[int]:
     """Returns the first repeat of each batch."""
     run, at_once = cell.run, concurrency(cell, sampler.round_s)
     is_random = any(fault.is_random for fault in cell.faults)

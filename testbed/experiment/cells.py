@@ -93,7 +93,7 @@ class Cell:
                 weather = Weather(self.graph(), fault.profile)
                 for row in range(len(fault.profile)):
                     impairments |= {*weather.take(row).values()}
-        loss_ratios = set(map(_effects.loss_ratio, impairments))
+        loss_ratios = set(map(_effects.compute_loss_ratio, impairments))
         return (loss_ratios | {fault.loss_ratio or 0.0 for fault in self.faults}) - {0.0}
 
 

@@ -81,7 +81,7 @@ def _check_keys(place: str, metric: str, fields: Any) -> None:
     if metric not in _metric_names.read_declarations():
         problem = _metric_names.describe_unknown(metric)
         if re.fullmatch(r"(seconds|rounds)_to_p?\d.*", metric):
-            problem = f"no such metric; for any share of the hosts, write {_add_hosts(metric)}"
+            problem = f"no such metric; for any share of the hosts, write {_suggest_hosts(metric)}"
         raise UsageError(f"{place}: {problem}")
     if not isinstance(fields, dict) or not fields.keys() & {"least", "most", "grows"}:
         raise UsageError(f"{place} = {fields!r}: write {metric} = {EXAMPLE}")
@@ -105,10 +105,12 @@ def _check_limits(place: str, bound: Bound, *, has_number: bool, has_share: bool
         raise UsageError(f"{place}: the factor of a comparison must be above 0, such as 0.7")
     if bound.hosts is not None and metric not in WITH_HOSTS:
         raise UsageError(
-            f"{place}: this metric takes no share of the hosts; write {_add_hosts(metric)}"
+            f"{place}: this metric takes no share of the hosts; write {_suggest_hosts(metric)}"
         )
     if bound.hosts is None and metric in WITH_HOSTS:
-        raise UsageError(f"{place}: the share of the hosts is missing; write {_add_hosts(metric)}")
+        raise UsageError(
+            f"{place}: the share of the hosts is missing; write {_suggest_hosts(metric)}"
+        )
     if bound.hosts is not None and not 0 < bound.hosts <= 1:
         raise UsageError(
             f"{place}: hosts = {bound.hosts:g}: choose a share above 0 and up to 1, such as 0.999"
@@ -122,7 +124,7 @@ def _check_limits(place: str, bound: Bound, *, has_number: bool, has_share: bool
         )
 
 
-def _add_hosts(metric: str) -> str:
+def _suggest_hosts(metric: str) -> str:
     """Returns an example of a bound on the time to a share of the hosts, in the metric's unit."""
     return f"{WITH_HOSTS[metric.startswith('rounds')]} = {_HOSTS_EXAMPLE}"
 

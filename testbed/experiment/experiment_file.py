@@ -33,7 +33,7 @@ from testbed.experiment.settings import Grid, RunSettings, check_type
 from topologies import catalog as topologies
 from topologies.parts._core import only_names, split_core
 from topologies.parts._percent import read_percentages
-from topologies.parts._setting_names import sets_field, with_named
+from topologies.parts._setting_names import add_named_parameters, sets_field
 from topologies.parts._topo_parameters import PREFIX
 from topologies.parts.impairments import FIELDS
 
@@ -88,7 +88,7 @@ class Document:
     _typed_parameters: set[str] = field(default_factory=set)
     """The parameters of topologies that the user has changed, such as `level1.loss_ratio`."""
     _files: list[Path] = field(default_factory=list)
-    """The overlays and weathers that `_path` has found."""
+    """The overlays and weathers that `_locate_data_file` has found."""
     metrics: tuple[str, ...] = ()
 
     def is_default(self, name: str) -> bool:
@@ -96,24 +96,28 @@ class Document:
         return self.folder == FOLDER and name not in self.chosen
 
     def names(self, kind: str) -> list[str]:
-        """The protocols or the topologies of the grid."""
+        """Returns the grid's protocols if `kind` is "protocol", or its topologies if it is
+        "topology"."""
         named = as_list(self.grid.get(kind, getattr(Grid(), kind)))
         for name in named:
             check_type(next(info for info in describe(Grid) if info.name == kind), name)
         return named
 
     def options(self, kind: str) -> list[str]:
-        """The options of the grid's protocols, or the parameters of its topologies, sorted."""
+        """Returns the options of the grid's protocols, or the parameters of its topologies,
+        sorted."""
         return sorted({info.name for info in self._describe_options(kind)})
 
     def _describe_options(self, kind: str, key: str = "") -> list[OptionInfo]:
-        """The `options`, with the levels and the fields of impairments that `key` may mean."""
+        """Describes the options of the grid's protocols or topologies, including the levels and
+        impairment fields that `key` may name."""
         parts = key.split(".")
         ends = (parts[-1], ".".join(parts[-2:]))
         return [info for name in self.names(kind) for info in describe_owner(kind, name, ends)]
 
     def _split_owner(self, table: str, rest: str) -> tuple[str, str]:
-        """The protocol or topology in the rest of a full key, if it names one, and the option."""
+        """Splits the part of a key after its table into the protocol or topology ("" if none) and
+        the option."""
         owner, _, option = rest.rpartition(".")
         if table == "topology" and owner not in ("", DEFAULT, *self.names(table)):
             owner, _, impairment = owner.rpartition(".")
@@ -122,7 +126,7 @@ class Document:
 
     def assign(self, key: str, value: Any) -> None:
         """Changes one value. Raises `UsageError` for an unknown key."""
-        table, _, rest = self._full(key).partition(".")
+        table, _, rest = self._resolve_key(key).partition(".")
         value = self.read_percentages(f"{table}.{rest}", value)
         if table in ("grid", "run"):
             getattr(self, table)[rest] = value
@@ -144,12 +148,13 @@ class Document:
         owners.setdefault(name or DEFAULT, {})[option] = value
 
     def read_percentages(self, key: str, value: Any) -> Any:
-        """The value with 0.2 in place of "20%", if the key is that of a ratio."""
+        """Returns the value with 0.2 in place of "20%", if the key is that of a ratio."""
         ratios = read_percentages(key, value)
         return ratios if ratios != value and self.kind(key) is float else value
 
     def explain_mistake(self) -> str:
-        """The error for the first option whose value is a common mistake; "" if there is none."""
+        """Returns the error for the first option whose value is a common mistake; "" if there is
+        none."""
         for kind in ("protocol", "topology"):
             tables = getattr(self, kind)
             with suppress(ValueError, UsageError):  # the protocol or topology itself may be wrong
@@ -162,8 +167,9 @@ class Document:
         return ""
 
     def _drop_replaced_parameters(self, owner: str, option: str, value: Any) -> None:
-        """A whole impairment replaces the file's single fields, and typed fields that it sets too.
-        A shipped experiment's `depth` yields to `branches`, and the other way round."""
+        """Deletes the topology parameters that a new value of `option` replaces. A whole impairment
+        replaces the file's single fields, and typed fields that it sets too. A shipped experiment's
+        `depth` yields to `branches`, and the other way round."""
         infos = [info for name in self.names("topology") for info in topologies.parameters(name)]
         pairs = [{info.name, other} for info in infos for other in info.replaces]
         for name, parameters in self.topology.items():
@@ -188,19 +194,24 @@ class Document:
 
     def assign_user_setting(self, key: str, value: Any) -> None:
         """Assigns a value that the user typed."""
-        key = self._key_of_topo(key, value)
-        table, _, rest = self._full(key).partition(".")
+        key = self._resolve_topo_key(key, value)
+        table, _, rest = self._resolve_key(key).partition(".")
         option = self._split_owner(table, rest)[1]
         self.chosen.add(key if (table, option) == ("faults", "nodes") else option)  # not the sizes
         self._typed_parameters |= {option} if table == "topology" else set()
         if re.fullmatch(r"faults\.\d+\.profile", key):
-            paths = [str(self._path("profile", str(each)).absolute()) for each in as_list(value)]
+            paths = [
+                str(self._locate_data_file("profile", str(each)).absolute())
+                for each in as_list(value)
+            ]
             value = paths if isinstance(value, list) else paths[0]
         earlier = {owner: own["core"] for owner, own in self.topology.items() if "core" in own}
         self.assign(key, value)
         if key.rpartition(".")[2] == "core":
             self._typed_core = None
-        if only_names(value) and re.fullmatch(r"topology\.(default\.)?core", self._full(key)):
+        if only_names(value) and re.fullmatch(
+            r"topology\.(default\.)?core", self._resolve_key(key)
+        ):
             # Naming the core's routers must not take the impairments of the links away.
             for owner, texts in earlier.items():
                 fields = [split_core(each)[1] for each in as_list(texts) if isinstance(each, str)]
@@ -208,9 +219,10 @@ class Document:
                     self._typed_core, names = value, ",".join(as_list(value))
                     self.topology[owner]["core"] = [f"{names},{each}" for each in fields]
 
-    def _key_of_topo(self, key: str, value: Any) -> str:
-        """The key of a Topo's own parameter, if a setting of every network has the same name.
-        A number means the Topo's `core` or `links`, because ours are texts."""
+    def _resolve_topo_key(self, key: str, value: Any) -> str:
+        """Returns the key with `PREFIX` added if it means a Mininet Topo's own parameter, which has
+        the name of a common setting. A number means the Topo's `core` or `links`, because ours are
+        texts."""
         match = re.fullmatch(r"(topology\.(?:.+\.)?)?(\w+)", key)
         if not match or match[2] not in (*topologies.COMMON, *_TEXTS_OF_NETWORKS):
             return key
@@ -221,9 +233,10 @@ class Document:
             return key
         return table + PREFIX + name if PREFIX + name in self.options("topology") else key
 
-    def _path(self, key: str, name: str) -> Path:
-        """A typed path starts in the current folder, and a path in the file beside that file.
-        The other folder is tried second."""
+    def _locate_data_file(self, key: str, name: str) -> Path:
+        """Returns the path of an overlay or weather file, and records it. A typed path starts in
+        the current folder, and a path in the experiment file beside that file. The other folder is
+        tried second."""
         here = text.user_path(name)
         places = (here, self.folder / here) if key in self.chosen else (self.folder / here, here)
         path = next(filter(os.path.isfile, places), places[0])
@@ -235,13 +248,13 @@ class Document:
         return path
 
     def data_files(self) -> list[Path]:
-        """The overlays and weathers that were read."""
+        """Returns the paths of the overlay and weather files that the experiment reads."""
         profiles = (each for fault in self.faults for each in as_list(fault.get("profile", ())))
         paths = [*self._files, *(self.folder / text.user_path(str(each)) for each in profiles)]
         return [path for path in dict.fromkeys(paths) if os.path.isfile(path)]
 
     def settings_by_size(self) -> tuple[str, ...]:
-        """The settings of [run] that have a value for each size."""
+        """Returns the settings of [run] that have a value for each size."""
 
         def is_by_size(value: Any) -> bool:
             nested = isinstance(value, dict) and any(map(is_by_size, value.values()))
@@ -250,8 +263,8 @@ class Document:
         return tuple(key for key, value in self.run.items() if is_by_size(value))
 
     def kind(self, key: str) -> type:
-        """The type of a key's value. Raises `UsageError` for an unknown key."""
-        table, _, rest = self._full(key).partition(".")
+        """Returns the type of a key's value. Raises `UsageError` for an unknown key."""
+        table, _, rest = self._resolve_key(key).partition(".")
         option = self._split_owner(table, rest)[1]
         if table == "faults":
             return float if faults.number(option) else str
@@ -264,35 +277,38 @@ class Document:
         return float if kind is type(None) else kind
 
     def fault_sets(self) -> list[tuple[Fault, ...]]:
-        """The faults of each cell: one list for each combination of the values on their axes."""
+        """Returns the faults of each cell: one list for each combination of the values on their
+        axes."""
         each = faults.alternatives(self.faults)
         return [faults.parse(self.source, tables, self.folder) for tables in each]
 
     def pair_lists(self) -> None:
-        """Assigns the values of each list in [run] to the present sizes, so that later changes of
-        the sizes do not move them to others."""
+        """Turns each list in [run] into a mapping by the grid's current sizes, so that its values
+        keep their sizes if `nodes` changes later."""
         for key, value in self.run.items():
             if isinstance(value, dict) and not isinstance(value, BySize):
                 self.run[key] = {
-                    self._owner(key, name): self._pair(key, value[name]) for name in value
+                    self._resolve_run_protocol(key, name): self._map_list_to_sizes(key, value[name])
+                    for name in value
                 }
             else:
-                self.run[key] = self._pair(key, value)
+                self.run[key] = self._map_list_to_sizes(key, value)
 
-    def _owner(self, key: str, name: str) -> str:
-        """Checks a key of a table in [run]. A user's protocol may stand there by name or path."""
+    def _resolve_run_protocol(self, key: str, name: str) -> str:
+        """Returns the protocol name that a key of a table in [run] stands for. Raises `UsageError`
+        if it is unknown. A user's protocol may stand there by name or path."""
         known = (DEFAULT, PROGRAM, *catalog.known())
         if name in known:
             return name
         own = {source: catalog.load(source).name for source in self.names("protocol")}
         self._own_protocols |= {*own.values()}
-        owner = own.get(name) or own.get(_beside(self, name), name)
+        owner = own.get(name) or own.get(_resolve_paths(self, name), name)
         if owner not in self._own_protocols:
             hint = suggest_names(name, {*known, *own.values()})
             raise UsageError(f"{self.source}: [run] {key}: unknown protocol {name}; {hint}")
         return owner
 
-    def _pair(self, key: str, value: Any) -> Any:
+    def _map_list_to_sizes(self, key: str, value: Any) -> Any:
         if not isinstance(value, list):
             return value
         sizes = as_list(self.grid.get("nodes", Grid().nodes))
@@ -308,11 +324,16 @@ class Document:
         return BySize(zip(sizes, value, strict=True))
 
     def find_users_names(self, settings: Sequence[str] = ()) -> UsersNames:
-        """The names of the user's files that the grid has once these `settings` are assigned."""
+        """Returns the option names of the user's protocol and topology files that the grid has
+        after `settings`."""
         kinds = "protocol", "topology"
-        return UsersNames(*(_chosen_by(settings, kind) or self.names(kind) for kind in kinds))
+        return UsersNames(
+            *(_parse_chosen_names(settings, kind) or self.names(kind) for kind in kinds)
+        )
 
-    def _full(self, key: str) -> str:
+    def _resolve_key(self, key: str) -> str:
+        """Returns the full dotted key, such as `run.repeats` for `repeats`. Raises `UsageError` if
+        it is unknown or ambiguous."""
         keys = [f"grid.{name}" for name in GRID] + [f"run.{name}" for name in RUN]
         short = [*keys]
         for kind in ("protocol", "topology"):
@@ -328,30 +349,33 @@ class Document:
             return key
         for pattern in (r"(protocol|topology)\.(.+)\.(\w+)", r"(topology)\.(.+)\.(\w+\.\w+)"):
             if owned := re.fullmatch(pattern, key):
-                owner = _source_of(owned[1], _beside(self, owned[2]), self.names(owned[1]))
+                owner = _find_source_by_name(
+                    owned[1], _resolve_paths(self, owned[2]), self.names(owned[1])
+                )
                 if (of_file := f"{owned[1]}.{owner}.{owned[3]}") in keys:
                     return of_file
         homes = [known for known in short if known.partition(".")[2] == key]
         if len(homes) > 1:
-            homes = self.find_users_names().narrow(key, homes)
+            homes = self.find_users_names().narrow_keys(key, homes)
         if len(homes) == 1:
             return homes[0]
         if homes:
             raise UsageError(f"{self.source}: {key}: could be {' or '.join(homes)}; write which")
         bare = [known.partition(".")[2] for known in short]
         dotted = keys if "." in key else []
-        remedy = self._name_other_owners(key) or _setting_hints.for_unknown_key(
+        remedy = self._suggest_other_owners(key) or _setting_hints.suggest_setting(
             key, keys if "." in key and key.partition(".")[0] in TABLES else [*bare, *dotted]
         )
         raise UsageError(f"{self.source}: unknown key {key}; {remedy}")
 
-    def _name_other_owners(self, key: str) -> str:
-        """Names the shipped topologies or protocols that have a key which the grid's lack."""
+    def _suggest_other_owners(self, key: str) -> str:
+        """Returns a hint that names the shipped topologies or protocols with this key; "" if none
+        has it."""
         table, _, option = key.rpartition(".")
         if table not in ("", *TABLES):  # such as `access.delay_ms`
             table, option = "topology", key
         for kind in ("topology", "protocol"):
-            if table in ("", kind) and (owners := _shipped_owners(kind, option)):
+            if table in ("", kind) and (owners := _list_shipped_owners(kind, option)):
                 return (
                     f"it is not for {' or '.join(self.names(kind))}, but for {', '.join(owners)}; "
                     f"choose one, as in {_spelling.setting(kind, owners[0])}"
@@ -364,8 +388,8 @@ class BySize(dict[int, Any]):
 
 
 def resolve(document: Document, key: str, protocol: str, nodes: int, *, program: bool) -> Any:
-    """The value of one [run] setting in one cell. A size without a value takes that of the nearest
-    size. `program` says whether the protocol is a program."""
+    """Returns the value of one [run] setting in one cell. A size without a value takes that of the
+    nearest size. `program` says whether the protocol is a program."""
     value = document.run[key]
     if isinstance(value, dict) and not isinstance(value, BySize):
         owners = (protocol, PROGRAM, DEFAULT) if program else (protocol, DEFAULT)
@@ -389,7 +413,7 @@ def has_default_horizon(document: Document, key: str, protocol: str, *, program:
 
 
 def left_out(document: Document, protocol: str, nodes: int) -> bool:
-    """Whether a list or table of repeats has a 0 for that protocol and size."""
+    """Returns whether the table of `repeats` gives 0 runs to this protocol and size."""
     if not isinstance(document.run.get("repeats"), dict):
         return False
     program = catalog.find(protocol) is not None
@@ -398,7 +422,7 @@ def left_out(document: Document, protocol: str, nodes: int) -> bool:
 
 
 def word(kind: type) -> str:
-    """The word for a value of that kind."""
+    """Returns the word that messages use for a type of value."""
     return TYPE_WORDS.get(kind, kind.__name__)
 
 
@@ -407,11 +431,11 @@ def as_list(value: Any) -> list[Any]:
 
 
 def describe_owner(kind: str, name: str, mentioned: Iterable[str] = ()) -> Sequence[OptionInfo]:
-    """The options of a protocol, or the parameters of a topology. A topology also has the
+    """Returns the options of a protocol, or the parameters of a topology. A topology also has the
     `mentioned` levels and fields of impairments, such as `level3` and `access.delay_ms`."""
     if kind == "protocol":
         return describe(catalog.load(name).protocol.Options)
-    return (*with_named(topologies.parameters(name), mentioned).values(),)
+    return (*add_named_parameters(topologies.parameters(name), mentioned).values(),)
 
 
 def names() -> list[str]:
@@ -425,9 +449,9 @@ def read(
     """Reads an experiment by its name or path, and applies the changes of a variant. The file may
     also have a table of options for each of `protocols`, and for a protocol or topology that
     `settings` choose. The caller will put these into the grid."""
-    path = _find(name)
+    path = _find_experiment_file(name)
     source = str(name)
-    tables = _parse(source, path)
+    tables = _read_toml(source, path)
     if not any(tables.values()):
         raise UsageError(f"{source}: is empty; write [grid] and [run], see docs/tutorial.md")
     for table, content in tables.items():
@@ -435,33 +459,33 @@ def read(
             raise UsageError(f"{source}: unknown table [{table}]; {suggest_names(table, TABLES)}")
         if table != "faults" and not isinstance(content, dict):
             raise UsageError(f"{source}: {table} = {content!r}: write a table, [{table}]")
-    document = _head(source, path, tables.get("experiment", {}))
-    document.grid = _known(source, "grid", tables.get("grid", {}), GRID)
-    document.run = _known(source, "run", tables.get("run", {}), RUN)
+    document = _make_document(source, path, tables.get("experiment", {}))
+    document.grid = _check_keys(source, "grid", tables.get("grid", {}), GRID)
+    document.run = _check_keys(source, "run", tables.get("run", {}), RUN)
     document.faults = faults.check(source, tables.get("faults", []))
     document.expect = expectations.read(source, tables.get("expect", {}))
     document.folder = path.parent
-    document.protocol = _owners(tables.get("protocol", {}))
-    document.topology = _owners(tables.get("topology", {}))
-    _find_files(document)
+    document.protocol = _group_options_by_owner(tables.get("protocol", {}))
+    document.topology = _group_options_by_owner(tables.get("topology", {}))
+    _resolve_plugin_paths(document)
     _flatten_impairments(document, settings)
-    _check_owners(document, protocols, settings)
+    _check_option_tables(document, protocols, settings)
     for values in (document.grid, *document.faults):
         values.update({key: read_percentages(key, value) for key, value in values.items()})
     document.pair_lists()
     for kind in VARIANTS:
         changed = kind == variant or (kind, variant) == ("default", "full")
-        for key, value in _flat(tables.get(kind, {})):
-            home = document._full(key)  # mistakes in the other variants are reported too
+        for key, value in _flatten_variant(tables.get(kind, {})):
+            home = document._resolve_key(key)  # mistakes in the other variants are reported too
             if home in ("grid.topology", "grid.protocol"):
-                value = _beside(document, value)
+                value = _resolve_paths(document, value)
             if changed:
                 document.assign(home, value)
         document.pair_lists()
     return document
 
 
-def _find(name: str) -> Path:
+def _find_experiment_file(name: str) -> Path:
     if name.lower().endswith(".toml") or "/" in name:
         return text.user_path(name)
     if name not in names():
@@ -472,7 +496,7 @@ def _find(name: str) -> Path:
     return FOLDER / f"{name}.toml"
 
 
-def _parse(source: str, path: Path) -> dict[str, Any]:
+def _read_toml(source: str, path: Path) -> dict[str, Any]:
     try:
         content = text.read(path)
     except FileNotFoundError:
@@ -489,8 +513,9 @@ def _parse(source: str, path: Path) -> dict[str, Any]:
         raise UsageError(f"{source}: not TOML: {error}; correct that place") from error
 
 
-def _head(source: str, path: Path, table: Mapping[str, Any]) -> Document:
-    _known(source, "experiment", table, HEAD)
+def _make_document(source: str, path: Path, table: Mapping[str, Any]) -> Document:
+    """Checks the table [experiment], and returns a `Document` with its values."""
+    _check_keys(source, "experiment", table, HEAD)
     claims = table.get("claims", [])
     for key in ("name", "description"):
         if not isinstance(table.get(key, ""), str):
@@ -516,31 +541,35 @@ def _head(source: str, path: Path, table: Mapping[str, Any]) -> Document:
     return Document(source, name, description, claims, variants, simulated, metrics=tuple(metrics))
 
 
-def _find_files(document: Document) -> None:
-    """Looks for protocols, programs and topologies beside the experiment file first."""
+def _resolve_plugin_paths(document: Document) -> None:
+    """Rewrites the paths of protocols, programs and topologies to files beside the experiment,
+    where those exist."""
     for kind in ("protocol", "topology"):
         if kind in document.grid:
-            document.grid[kind] = _beside(document, document.grid[kind])
+            document.grid[kind] = _resolve_paths(document, document.grid[kind])
         owners = getattr(document, kind).items()
-        setattr(document, kind, {_beside(document, name): own for name, own in owners})
+        setattr(document, kind, {_resolve_paths(document, name): own for name, own in owners})
 
 
-def _beside(document: Document, named: Any) -> Any:
-    """A name or a list of them, with the paths of the files beside the experiment."""
+def _resolve_paths(document: Document, named: Any) -> Any:
+    """Returns a name or a list of names, with each file replaced by the one beside the experiment
+    if that exists."""
     if isinstance(named, list):
-        return [_beside(document, each) for each in named]
+        return [_resolve_paths(document, each) for each in named]
     if not isinstance(named, str):
         return named
     if named.startswith(prefix := f"{MAELSTROM}:"):
         with suppress(ValueError):  # reading the command reports an open quotation
             words = shlex.split(named.removeprefix(prefix))
-            if (paths := [_file_beside(document, word) for word in words]) != words:
+            if (
+                paths := [_prefer_file_beside_experiment(document, word) for word in words]
+            ) != words:
                 return prefix + shlex.join(paths)
     is_file = topologies.is_file(named) or named.lower().endswith(".toml")
-    return _file_beside(document, named) if is_file else named
+    return _prefer_file_beside_experiment(document, named) if is_file else named
 
 
-def _file_beside(document: Document, name: str) -> str:
+def _prefer_file_beside_experiment(document: Document, name: str) -> str:
     path = document.folder / name
     if not os.path.isfile(path) or (os.path.isfile(name) and path.samefile(name)):
         return name
@@ -552,18 +581,22 @@ def _file_beside(document: Document, name: str) -> str:
     return str(path)
 
 
-def _known(
+def _check_keys(
     source: str, table: str, content: Mapping[str, Any], known: Iterable[str]
 ) -> dict[str, Any]:
+    """Returns a copy of a table. Raises `UsageError` for a key that is not `known`."""
     for key in content:
         if key not in known:
-            remedy = _setting_hints.for_impairment(key, [*known]) or suggest_names(key, known)
+            remedy = _setting_hints.suggest_impairment_key(key, [*known]) or suggest_names(
+                key, known
+            )
             raise UsageError(f"{source}: [{table}] unknown key {key}; {remedy}")
     return dict(content)
 
 
-def _owners(table: Mapping[str, Any]) -> dict[str, dict[str, Any]]:
-    """[protocol] fan_out = 2 means the same as [protocol.default] fan_out = 2."""
+def _group_options_by_owner(table: Mapping[str, Any]) -> dict[str, dict[str, Any]]:
+    """Returns the options by protocol or topology. [protocol] fan_out = 2 counts as
+    [protocol.default] fan_out = 2."""
     owners: dict[str, dict[str, Any]] = {}
     for key, value in table.items():
         if isinstance(value, dict):
@@ -574,8 +607,8 @@ def _owners(table: Mapping[str, Any]) -> dict[str, dict[str, Any]]:
 
 
 def _flatten_impairments(document: Document, settings: Sequence[str]) -> None:
-    """TOML reads `level1.loss_ratio = 0.2` as a table `level1`. Makes it one key again."""
-    used = [*document.names("topology"), *_chosen_by(settings, "topology")]
+    """Restores dotted keys such as `level1.loss_ratio`, which TOML reads as a nested table."""
+    used = [*document.names("topology"), *_parse_chosen_names(settings, "topology")]
 
     def has_fields(name: str, content: Any) -> bool:
         if not isinstance(content, dict):
@@ -585,7 +618,9 @@ def _flatten_impairments(document: Document, settings: Sequence[str]) -> None:
         return any(info.name == key for info in infos)
 
     tables = document.topology
-    for name in [name for name in tables if _source_of("topology", name, used) not in used]:
+    for name in [
+        name for name in tables if _find_source_by_name("topology", name, used) not in used
+    ]:
         if name != DEFAULT and has_fields(name, tables[name]):
             tables.setdefault(DEFAULT, {})[name] = tables.pop(name)
     for table in tables.values():
@@ -593,8 +628,8 @@ def _flatten_impairments(document: Document, settings: Sequence[str]) -> None:
             table |= {f"{name}.{single}": value for single, value in table.pop(name).items()}
 
 
-def _shipped_owners(kind: str, option: str) -> list[str]:
-    """The shipped protocols or topologies that have this option."""
+def _list_shipped_owners(kind: str, option: str) -> list[str]:
+    """Returns the shipped protocols or topologies that have this option."""
     shipped = registry.names() if kind == "protocol" else topologies.names()
     return [
         name
@@ -603,9 +638,9 @@ def _shipped_owners(kind: str, option: str) -> list[str]:
     ]
 
 
-def _source_of(kind: str, name: str, sources: Sequence[str]) -> str:
-    """The file of `sources` that results call `name`, such as ./mine.py for "mine". Any other name
-    stays as it is."""
+def _find_source_by_name(kind: str, name: str, sources: Sequence[str]) -> str:
+    """Returns the file of `sources` that results call `name`, such as ./mine.py for "mine". Any
+    other name stays as it is."""
     if name in (DEFAULT, *sources):
         return name
     for source in sources:
@@ -615,25 +650,29 @@ def _source_of(kind: str, name: str, sources: Sequence[str]) -> str:
     return name
 
 
-def _chosen_by(settings: Sequence[str], kind: str) -> list[str]:
-    """The protocols or the topologies that the last setting of that key names."""
+def _parse_chosen_names(settings: Sequence[str], kind: str) -> list[str]:
+    """Returns the protocols or topologies that the last `protocol=` or `topology=` in `settings`
+    names."""
     for key, _, value in (setting.partition("=") for setting in reversed(settings)):
         if key.strip() in (kind, f"grid.{kind}"):
             return [each for each in as_list(from_text(value.strip())) if isinstance(each, str)]
     return []
 
 
-def _check_owners(document: Document, protocols: Sequence[str], settings: Sequence[str]) -> None:
-    """Checks the tables of options, and files each under the source of its protocol or topology."""
+def _check_option_tables(
+    document: Document, protocols: Sequence[str], settings: Sequence[str]
+) -> None:
+    """Checks the tables [protocol.NAME] and [topology.NAME], and keys each by the name or path that
+    the grid uses."""
     for kind, typed in (("protocol", protocols), ("topology", ())):
         tables: dict[str, dict[str, Any]] = getattr(document, kind)
         for name, content in [*tables.items()]:
             used = [*typed, *document.names(kind)]
-            if _source_of(kind, name, used) not in (DEFAULT, *used):
-                used += _chosen_by(settings, kind)
-            if (owner := _source_of(kind, name, used)) not in (DEFAULT, *used):
+            if _find_source_by_name(kind, name, used) not in (DEFAULT, *used):
+                used += _parse_chosen_names(settings, kind)
+            if (owner := _find_source_by_name(kind, name, used)) not in (DEFAULT, *used):
                 dotted = f"{owner}.{min(content, default='')}"  # TOML makes a table of `Level1.x`
-                if hint := _setting_hints.for_impairment(dotted, document.options(kind)):
+                if hint := _setting_hints.suggest_impairment_key(dotted, document.options(kind)):
                     raise UsageError(f"{document.source}: [{kind}] unknown key {dotted}; {hint}")
                 raise UsageError(
                     f"{document.source}: [{kind}.{owner}] is not in the grid;"
@@ -641,12 +680,12 @@ def _check_owners(document: Document, protocols: Sequence[str], settings: Sequen
                 )
             options = {info.name for each in used for info in describe_owner(kind, each, content)}
             for key in content:
-                if key not in options and (others := _shipped_owners(kind, key)):
+                if key not in options and (others := _list_shipped_owners(kind, key)):
                     raise UsageError(
                         f"{document.source}: [{kind}.{name}] unknown key {key}; it is not for "
                         f"{' or '.join(used)}, but for {', '.join(others)}; choose one in [grid]"
                     )
-            _known(document.source, f"{kind}.{name}", content, options)
+            _check_keys(document.source, f"{kind}.{name}", content, options)
             if owner != name:
                 if twice := sorted(content.keys() & tables.get(owner, {}).keys()):
                     raise UsageError(
@@ -656,14 +695,14 @@ def _check_owners(document: Document, protocols: Sequence[str], settings: Sequen
                 tables.setdefault(owner, {}).update(tables.pop(name))
 
 
-def _flat(table: Mapping[str, Any], prefix: str = "") -> list[tuple[str, Any]]:
-    """The changes of a variant, by key. A table below a setting of [run] is that setting's
-    value."""
+def _flatten_variant(table: Mapping[str, Any], prefix: str = "") -> list[tuple[str, Any]]:
+    """Returns a variant's changes as pairs of a dotted key and a value. A table below a setting of
+    [run] is that setting's value."""
     pairs: list[tuple[str, Any]] = []
     for key, value in table.items():
         dotted = prefix + key
         if isinstance(value, dict) and dotted.removeprefix("run.") not in RUN:
-            pairs += _flat(value, f"{dotted}.")
+            pairs += _flatten_variant(value, f"{dotted}.")
         else:
             pairs.append((dotted, value))
     return pairs
@@ -674,7 +713,8 @@ _SHORT_NUMBER = re.compile(r"[-+]?(?:\.\d+|\d+\.)")
 
 
 def from_text(text: str) -> Any:
-    """The value of `--set key=text`: TOML if possible; `a,b` is a list, and anything else a text.
+    """Parses the value of `--set key=text`: as TOML if possible, `a,b` as a list, and anything else
+    as a string.
 
     A value with an `=` is one text: the fields of an impairment, `delay_ms=20,jitter_ms=5`.
     """

@@ -29,7 +29,8 @@ agent needs to send it. The fastest shipped experiment, with 20,000 small datagr
 
 
 def states(cell: Cell) -> list[str]:
-    """The names of the states that the cell's links have, in any weather."""
+    """Returns the stateful features of the cell's links, such as "rates" or "queues", including
+    those that weather sets."""
     fields = {*_effects.used(cell.graph().impairments(), *_effects.STATE)}
     if "rate_mbit" in fields and _rates_are_ample(cell):
         fields.remove("rate_mbit")
@@ -39,6 +40,8 @@ def states(cell: Cell) -> list[str]:
 
 
 def _rates_are_ample(cell: Cell) -> bool:
+    """Returns whether all links are fast enough for small, automatically paced runs to share
+    them."""
     run = cell.run
     paced = not (run.concurrent or run.kind == "stream" or catalog.find(cell.protocol_source))
     slowest_mbit = min(each.rate_mbit for each in cell.graph().impairments() if each.rate_mbit)
@@ -52,12 +55,12 @@ def runs_interfere(cell: Cell) -> bool:
 
 
 def fixed_concurrency(cell: Cell) -> int | None:
-    """The number of runs at the same time; None if only the machine's load limits it."""
+    """Returns the number of runs at the same time; None if only the machine's load limits it."""
     return cell.run.concurrent or (1 if runs_interfere(cell) else None)
 
 
 def announce(cells: Sequence[Cell]) -> None:
-    """Says once why "auto" makes an experiment on hosts slow."""
+    """Issues one notice if stateful links make `concurrent = "auto"` start runs one at a time."""
     for cell in filterfalse(skips, cells):
         if cell.run.concurrent is None and cell.run.kind != "stream" and (shared := states(cell)):
             warnings.warn(

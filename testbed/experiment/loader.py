@@ -115,13 +115,13 @@ def load(
         for old_protocol, new_protocol in stand_ins.items():
             _replace_protocol(document, old_protocol, new_protocol)
         claims = plugin_index.check_claims(document.claims) if document.claims else ()
-        cells = _program_settings.with_their_period([*_make_cells(document, network)])
+        cells = _program_settings.apply_program_period([*_make_cells(document, network)])
         if not cells:
             raise UsageError(f"{name}: [run] repeats: 0 for every protocol and size; raise one")
-        if repeats is None and _defaults.is_ours(document, "repeats", document.run):
+        if repeats is None and _defaults.is_left_to_default(document, "repeats", document.run):
             cells = _claim_defaults.raise_repeats(cells, document.expect)
         if network:
-            cells = _claim_defaults.fix_rounds(cells, document.expect)
+            cells = _claim_defaults.resolve_auto_round(cells, document.expect)
             has_bounds = bool(document.expect)
             cells = tuple(_protocol_traits.with_timers(c, has_bounds=has_bounds) for c in cells)
         if "rounds" in document.run and not document.is_default("rounds"):
@@ -137,7 +137,7 @@ def load(
             key: value for key, value in document.grid.items() if not document.is_default(key)
         }
         _engines.check_experiment(cells, user_settings)
-        _program_settings.warn_of_unused(cells, user_settings | user_grid)
+        _program_settings.warn_of_unused_settings(cells, user_settings | user_grid)
         _warnings.warn_of_group_messages(cells)
         if network:
             _warnings.warn_of_unused_times(document.name, cells, user_settings)
@@ -369,8 +369,8 @@ def _make_cells(document: Document, check_network: bool) -> Iterator[Cell]:
         )
         seen_combinations = []
         for options, given_parameters, fault_set in itertools.product(*choices):
-            parameters = _defaults.parameters(document, topology, given_parameters)
-            for nodes in _defaults.sizes(
+            parameters = _defaults.adjust_subnet_count(document, topology, given_parameters)
+            for nodes in _defaults.choose_sizes(
                 document, protocol, options, topology, parameters, fault_sets, check_network
             ):
                 grid = make_settings(
@@ -378,7 +378,7 @@ def _make_cells(document: Document, check_network: bool) -> Iterator[Cell]:
                 )
                 if experiment_file.left_out(document, protocol, nodes):
                     continue
-                adjusted_options = _defaults.options(document, grid, options)
+                adjusted_options = _defaults.lower_default_options(document, grid, options)
                 if (
                     adjusted_options == options
                     or (adjusted_options, parameters, fault_set, nodes) not in seen_combinations
@@ -432,7 +432,7 @@ def _collect_axes(document: Document, kind: str, name: str) -> dict[str, list[An
     options_by_name: dict[str, dict[str, Any]] = getattr(document, kind)
     values = {**options_by_name.get(DEFAULT, {}), **options_by_name.get(name, {})}
     if kind == "topology":
-        values = _topology_axes.without_foreign_values(document, name, values)
+        values = _topology_axes.drop_foreign_values(document, name, values)
     declared = {info.name: info for info in experiment_file.describe_owner(kind, name, values)}
     if kind == "topology" and document._typed_core and "core_up" not in declared:
         values["core"] = document._typed_core  # its `core` takes no impairments
@@ -448,7 +448,7 @@ def _collect_axes(document: Document, kind: str, name: str) -> dict[str, list[An
         return axes
     _topology_axes.warn_of_listed_branches(name, axes)
     _topology_axes.warn_of_divided_lists(name, axes)
-    return _topology_axes.with_joined_fields(name, axes, MOST_CELLS)
+    return _topology_axes.merge_field_axes(name, axes, MOST_CELLS)
 
 
 def _resolve_cores(
@@ -504,7 +504,7 @@ def _make_cell(
     """Fills in the defaults of one cell, and checks that its settings fit together."""
     dead_ratio = None
     if _dead_hosts.KEY in document.grid:
-        dead_ratio, faults = _dead_hosts.resolve(faults)
+        dead_ratio, faults = _dead_hosts.split_dead_ratio(faults)
     plugin = programs.load(grid.protocol)
     program = programs.find(grid.protocol)
     for info in describe(plugin.protocol.Options):
@@ -533,7 +533,7 @@ def _make_cell(
         settings = replace(settings, sources=str(grid.nodes))
     if program is not None:
         program.check_group_size(grid.nodes)
-        settings = _program_settings.for_program(program, settings, faults)
+        settings = _program_settings.fit_settings_to_program(program, settings, faults)
     topology = grid.topology
     filled_parameters = catalog.fill(topology, parameters, only_used=True)
     is_file, nodes_and_loss = catalog.is_file(topology), (grid.nodes, grid.loss_ratio)
@@ -554,14 +554,14 @@ def _make_cell(
         nodes=grid.nodes,
         loss_ratio=grid.loss_ratio,
         timing=grid.timing if program is None else programs.TIMING,
-        run=settings._with_duration_in_rounds(),
+        run=settings._convert_duration_to_rounds(),
         faults=faults,
         network=manifest_json.to_text(
             build_graph(topology, *nodes_and_loss, tuple(filled_parameters.items()))
         )
         if is_file
         else "",
-        overlay=_read_overlay(document._path("overlay", settings.overlay), grid.nodes)
+        overlay=_read_overlay(document._locate_data_file("overlay", settings.overlay), grid.nodes)
         if settings.overlay
         else "",
         dead_ratio=dead_ratio,
@@ -599,7 +599,7 @@ def _make_cell(
         cell = replace(cell, left_out=graph.left_out)
         for override in graph.overrides:
             warnings.warn(f"{cell.topology}: {override}", Notice, stacklevel=1)
-        with _dead_hosts.named_in_errors(cell.faults, cell.dead_ratio):
+        with _dead_hosts.name_setting_in_errors(cell.faults, cell.dead_ratio):
             sampling.check(
                 cell.faults,
                 cell.graph(),
@@ -618,7 +618,7 @@ def _make_cell(
 def _read_overlay(path: Path, nodes: int) -> str:
     """Reads the file that says which nodes are neighbours, and returns its list of edges as text.
     Raises `OptionError` if it does not have exactly `nodes` nodes."""
-    overlay = _overlays.read(path)
+    overlay = _overlays.read_overlay(path)
     if overlay.nodes != nodes:
         raise OptionError(
             f"overlay {path}: its edges join {overlay.nodes} nodes, but nodes = {nodes}; give each "

@@ -32,32 +32,44 @@ _METRIC_TEXTS = ("kind", "head", "shown_as", "words")
 
 
 def entries(kind: str) -> list[dict[str, Any]]:
-    """The plug-ins of a kind, sorted: name, first sentence, and options if there are any."""
+    """Returns the plug-ins of a kind, sorted: name, first sentence, and options if there are
+    any."""
     if kind == "protocols":
-        return [_protocol(name) for name in _protocols()]
+        return [_describe_protocol(name) for name in _list_protocols()]
     if kind == "programs":
-        return [_program(name) for name in _programs()]
+        return [_describe_program(name) for name in _list_programs()]
     if kind == "topologies":
-        return [_topology(name) for name in _topologies()]
+        return [_describe_topology(name) for name in _list_topologies()]
     if kind == "experiments":
-        return [_experiment(path) for path in sorted(FOLDERS[kind].glob("*.toml"))]
+        return [_describe_experiment(path) for path in sorted(FOLDERS[kind].glob("*.toml"))]
     if kind == "claims":
-        return sorted(map(_claim, _plugins(FOLDERS[kind])), key=lambda claim: _number(claim["id"]))
+        return sorted(
+            map(_describe_claim, _list_plugin_files(FOLDERS[kind])),
+            key=lambda claim: _make_claim_sort_key(claim["id"]),
+        )
     if kind == "metrics":
-        listed = (metric for path in FOLDERS[kind].glob("*.py") for metric in _metrics(path))
+        listed = (
+            metric for path in FOLDERS[kind].glob("*.py") for metric in _describe_metrics(path)
+        )
         return sorted(listed, key=itemgetter("name"))
-    return [{"name": path.stem, "about": first_sentence(path)} for path in _plugins(FOLDERS[kind])]
+    return [
+        {"name": path.stem, "about": first_sentence(path)}
+        for path in _list_plugin_files(FOLDERS[kind])
+    ]
 
 
 def check_claims(names: Sequence[str], *, checks: bool = True) -> tuple[str, ...]:
-    """The numbers of the claims that are given as `C1`, `c1` or by the name of their file. Without
-    names, all claims.
+    """Returns the ids of the claims that are named as `C1`, `c1` or by their file's name. Without
+    names, returns all ids.
 
     Without `checks`, "all" means the claims of the lecture, which have numbers. Checks of the
     testbed itself (twins) or of a paper (pbcast) must then be named.
     """
-    listed = [{"name": path.stem, "id": _id(path)} for path in _plugins(FOLDERS["claims"])]
-    listed.sort(key=lambda claim: _number(claim["id"]))
+    listed = [
+        {"name": path.stem, "id": _read_claim_id(path)}
+        for path in _list_plugin_files(FOLDERS["claims"])
+    ]
+    listed.sort(key=lambda claim: _make_claim_sort_key(claim["id"]))
     known = {str(entry[key]).casefold(): str(entry["id"]) for entry in listed for key in KEYS}
     for name in names:
         if name.casefold() not in known:
@@ -72,41 +84,41 @@ def check_claims(names: Sequence[str], *, checks: bool = True) -> tuple[str, ...
 
 
 def first_sentence(path: Path) -> str:
-    """The first line of a module's docstring."""
-    return _about(_parsed(path))
+    """Returns the first sentence of the docstring of a Python file."""
+    return _extract_summary(_parse_module(path))
 
 
-def _parsed(path: Path) -> ast.Module:
-    return _parsed_at(path, path.stat().st_mtime_ns)
+def _parse_module(path: Path) -> ast.Module:
+    return _parse_module_cached(path, path.stat().st_mtime_ns)
 
 
 @cache
-def _parsed_at(path: Path, changed_ns: int) -> ast.Module:
+def _parse_module_cached(path: Path, changed_ns: int) -> ast.Module:
     try:
         return ast.parse(path.read_bytes())
     except SyntaxError as error:
         raise UsageError(f"{path}, line {error.lineno}: {error.msg}; correct the file") from error
 
 
-def _about(code: ast.Module | ast.FunctionDef) -> str:
-    """The first line of the docstring, up to the end of its sentence."""
+def _extract_summary(code: ast.Module | ast.FunctionDef) -> str:
+    """Returns the first line of a docstring, continued to the end of its sentence."""
     first, _, rest = (ast.get_docstring(code) or "").partition("\n\n")[0].partition("\n")
     if not first.endswith("."):
         first = f"{first} {rest.replace(chr(10), ' ').partition('. ')[0]}"
     return first.strip().rstrip(".")
 
 
-def _plugins(folder: Path) -> list[Path]:
+def _list_plugin_files(folder: Path) -> list[Path]:
     return sorted(path for path in folder.glob("*.py") if not path.stem.startswith("_"))
 
 
-def _protocols() -> list[str]:
+def _list_protocols() -> list[str]:
     from agents import registry
 
     return registry.names()
 
 
-def _protocol(name: str) -> dict[str, Any]:
+def _describe_protocol(name: str) -> dict[str, Any]:
     from agents import registry
     from agents.options import describe
 
@@ -114,44 +126,44 @@ def _protocol(name: str) -> dict[str, Any]:
     return {
         "name": name,
         "about": first_sentence(plugin.path),
-        "options": _options(describe(plugin.protocol.Options)),
+        "options": _describe_options(describe(plugin.protocol.Options)),
     }
 
 
-def _programs() -> list[str]:
+def _list_programs() -> list[str]:
     from testbed.experiment.programs import catalog
 
     return catalog.names()
 
 
-def _program(name: str) -> dict[str, Any]:
+def _describe_program(name: str) -> dict[str, Any]:
     from agents.options import describe
     from testbed.experiment.programs import catalog
 
     program = catalog.find(name)
     assert program is not None
-    options = _options(describe(catalog.load(name).protocol.Options))
+    options = _describe_options(describe(catalog.load(name).protocol.Options))
     about = {"name": name, "about": f"{program.about} ({program.package})"}
     return {**about, **({"options": options} if options else {})}
 
 
-def _topologies() -> list[str]:
+def _list_topologies() -> list[str]:
     from topologies import catalog
 
     return catalog.names()
 
 
-def _topology(name: str) -> dict[str, Any]:
+def _describe_topology(name: str) -> dict[str, Any]:
     from topologies import catalog
 
     return {
         "name": name,
         "about": first_sentence(catalog.FOLDER / f"{name}.py"),
-        "options": _options(catalog.arguments(name)),
+        "options": _describe_options(catalog.arguments(name)),
     }
 
 
-def _options(infos: Iterable[OptionInfo]) -> list[dict[str, Any]]:
+def _describe_options(infos: Iterable[OptionInfo]) -> list[dict[str, Any]]:
     return [
         {
             "name": info.name,
@@ -164,10 +176,10 @@ def _options(infos: Iterable[OptionInfo]) -> list[dict[str, Any]]:
     ]
 
 
-def _metrics(path: Path) -> Iterator[dict[str, Any]]:
-    """The metrics of a file, see `testbed.analysis.metrics`: its functions with `@metric`, or
-    itself."""
-    file = _parsed(path)
+def _describe_metrics(path: Path) -> Iterator[dict[str, Any]]:
+    """Yields an entry for each `@metric` function of a file, and for the file itself if it defines
+    `UNIT`."""
+    file = _parse_module(path)
     values = {
         ast.unparse(line.targets[0]): line.value
         for line in file.body
@@ -175,7 +187,7 @@ def _metrics(path: Path) -> Iterator[dict[str, Any]]:
     }
     if "UNIT" in values and not path.stem.startswith("_"):
         unit, of = (ast.literal_eval(values[name]) for name in ("UNIT", "OF"))
-        yield {"name": path.stem, "about": _about(file), "unit": unit, "of": of}
+        yield {"name": path.stem, "about": _extract_summary(file), "unit": unit, "of": of}
     for function in (line for line in file.body if isinstance(line, ast.FunctionDef)):
         for call in function.decorator_list:
             if isinstance(call, ast.Call) and ast.unparse(call.func) == "metric":
@@ -185,26 +197,32 @@ def _metrics(path: Path) -> Iterator[dict[str, Any]]:
                     if each.arg in ("unit", "of", "traced")
                     or (each.arg in _METRIC_TEXTS and isinstance(each.value, ast.Constant))
                 }
-                yield {"name": function.name, "about": _about(function), "of": "run", **given}
+                yield {
+                    "name": function.name,
+                    "about": _extract_summary(function),
+                    "of": "run",
+                    **given,
+                }
 
 
-def _claim(path: Path) -> dict[str, Any]:
-    """The number and title of a claim are in its first line. Importing it would take a second."""
+def _describe_claim(path: Path) -> dict[str, Any]:
+    """Returns a claim's name, id and title, from the first sentence of its file. Importing it would
+    take a second."""
     about = first_sentence(path)
     return {"name": path.stem, "id": about.partition(":")[0], "about": about}
 
 
-def _id(path: Path) -> str:
-    """The number of a claim. Most files begin with it, and need not be parsed."""
+def _read_claim_id(path: Path) -> str:
+    """Returns the id of a claim, such as C1. Most files begin with it, and need not be parsed."""
     match = re.match(rb'"""(\w+):', path.read_bytes())
-    return match[1].decode() if match else str(_claim(path)["id"])
+    return match[1].decode() if match else str(_describe_claim(path)["id"])
 
 
-def _number(claim: str) -> tuple[int, str]:
+def _make_claim_sort_key(claim: str) -> tuple[int, str]:
     return len(claim), claim  # C2 before C11
 
 
-def _experiment(path: Path) -> dict[str, Any]:
+def _describe_experiment(path: Path) -> dict[str, Any]:
     head = tomllib.loads(path.read_text(encoding="utf-8")).get("experiment", {})
     return {
         "name": path.stem,

@@ -70,22 +70,22 @@ class Grid:
     )
 
 
-def _agents_in_place_of_overlay(cls: type[T]) -> type[T]:
-    """Takes both released orders of positional arguments: `agents` once was the last one, where
-    `overlay` is now."""
+def _accept_old_argument_order(cls: type[T]) -> type[T]:
+    """Lets the constructor also take `agents` at the position of `overlay`, where an earlier
+    release had it."""
     init, place = cls.__init__, [each.name for each in describe(cls)].index("overlay")
 
     @wraps(init)
-    def either(self: T, *args: Any, **kwargs: Any) -> None:
+    def init_in_either_order(self: T, *args: Any, **kwargs: Any) -> None:
         if args[place:] in (("crew",), ("process",)) and "agents" not in kwargs:
             args, kwargs = args[:place], {**kwargs, "agents": args[place]}
         init(self, *args, **kwargs)
 
-    cls.__init__ = either  # type: ignore[method-assign, assignment]
+    cls.__init__ = init_in_either_order  # type: ignore[method-assign, assignment]
     return cls
 
 
-@_agents_in_place_of_overlay
+@_accept_old_argument_order
 @dataclass(frozen=True, slots=True)
 class RunSettings:
     """How a cell is measured. A value may be a list along `nodes`, or a table by protocol."""
@@ -250,7 +250,7 @@ class RunSettings:
 
     @property
     def longest_rounds(self) -> int:
-        """The horizon when it has grown as far as it may."""
+        """The horizon in rounds after all its doublings."""
         return max(self.horizon_rounds, self.max_horizon_rounds if self.messages else 0)
 
     @property
@@ -304,15 +304,16 @@ class RunSettings:
                 )
 
     def _changed(self) -> list[OptionInfo]:
-        """The settings that do not have their defaults."""
+        """Returns the settings that do not have their defaults."""
         return [info for info in describe(type(self)) if getattr(self, info.name) != info.default]
 
     def _waits(self) -> list[str]:
-        """The changed settings in ms, such as `check_ms`. They do not grow with the round."""
+        """Returns the changed settings in ms, such as `check_ms`. They do not grow with the
+        round."""
         return [info.name for info in self._changed() if info.unit == "ms"]
 
-    def _with_duration_in_rounds(self) -> RunSettings:
-        """The same with the rounds that `duration_s` amounts to."""
+    def _convert_duration_to_rounds(self) -> RunSettings:
+        """Returns the settings with `duration_s` turned into horizon and linger rounds."""
         if not self.duration_s:
             return self
         round_s = self.planned_round_s
@@ -327,11 +328,11 @@ class RunSettings:
         return self.kind != "stream" and self.sources == "all"
 
     def senders(self, nodes: int) -> int:
-        """The number of sources of a stream."""
+        """Returns the number of sources of a stream."""
         return {"one": 1, "all": nodes}.get(self.sources) or int(self.sources)
 
     def sending_s(self) -> float:
-        """Seconds from a source's first multicast to its last one."""
+        """Returns the seconds from a source's first multicast to its last one."""
         return max(0, self.messages - 1) * self.interval_s
 
 
@@ -378,7 +379,7 @@ def gossips_forever(protocol: str, options: Mapping[str, Any]) -> bool:
 
 
 def check_type(info: OptionInfo, value: Any) -> None:
-    """Refuses a string in place of a number: in a file, a quoted number is a mistake."""
+    """Raises `OptionError` if a value has the wrong type for an option, such as a quoted number."""
     if info.kind in (int, float):
         fits = isinstance(value, int | float) and not isinstance(value, bool)
     else:

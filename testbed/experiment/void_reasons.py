@@ -46,19 +46,20 @@ def of(reason: str) -> str:
 
 
 def joined(causes: Iterable[str]) -> str:
-    """Each cause once, as the table of runs shows them."""
+    """Returns the distinct causes, sorted and joined by spaces, as the table of runs has them."""
     return " ".join(sorted({*causes} - {""}))
 
 
 def remedy(causes: str, *, program: bool = False) -> str:
-    """The remedy for causes, which are given as in the table of runs. `program` says whether the
-    nodes were programs."""
+    """Returns the remedy for causes, which are given as in the table of runs. `program` says
+    whether the nodes were programs."""
     known = causes.split()
     remedies = {**REMEDIES, **PROGRAMS} if program else REMEDIES
     return next((remedies[cause] for cause in remedies if cause in known), remedies[LATE])
 
 
 def first_with_count(complaints: Iterable[object]) -> list[str]:
-    """The first of some similar complaints, with the number of the others."""
+    """Returns the first of several similar errors with a count of the others, as a list of at most
+    one text."""
     texts = [*map(str, complaints)]
     return [f"{texts[0]} (and {len(texts) - 1} more in other counts)"] if texts[1:] else texts

@@ -26,8 +26,8 @@ WHEN = ("at_s", "at_round", "at_infected", "between_rounds", "each_round")
 LENGTH = ("for_s", "for_rounds")
 
 
-def _number(low: float, high: float) -> Any:
-    """A field that holds a number from `low` to `high`.
+def _declare_number_field(low: float, high: float) -> Any:
+    """Returns a dataclass field for an optional number from `low` to `high`.
 
     The shortest times are those that hosts can keep: a signal or a rule takes a millisecond, and a
     turn of a slow node at least 10 ms. The longest time, 1e9 s or 30 years, is longer than any run.
@@ -40,20 +40,20 @@ class Fault:
     """One fault. A field is None if its kind lacks it or the file leaves it out."""
 
     kind: str
-    at_s: float | None = _number(0.0, 1e9)
+    at_s: float | None = _declare_number_field(0.0, 1e9)
     """Seconds since the start of the run; 0 means before the run starts."""
-    at_round: float | None = _number(0.0, 1e9)
+    at_round: float | None = _declare_number_field(0.0, 1e9)
     """The same in rounds of the cell's `round_s`."""
-    at_infected: float | None = _number(0.0, 1.0)
+    at_infected: float | None = _declare_number_field(0.0, 1.0)
     """When this fraction of all nodes has the multicast."""
     between_rounds: tuple[float, float] | None = None
     """Each node at its own random time, uniform between these rounds. A fault that does not hit
     single nodes has one random time."""
-    each_round: float | None = _number(0.0, 0.999)
+    each_round: float | None = _declare_number_field(0.0, 0.999)
     """Each node at its own random time: in each round, this share of the nodes that were not hit
     before."""
-    for_s: float | None = _number(0.001, 1e9)
-    for_rounds: float | None = _number(0.001, 1e9)
+    for_s: float | None = _declare_number_field(0.001, 1e9)
+    for_rounds: float | None = _declare_number_field(0.001, 1e9)
     """How long it lasts; without either field, until the end of the run."""
     nodes: Selector | None = None
     within: str | None = None
@@ -63,33 +63,34 @@ class Fault:
     router: str | None = None
     sets: tuple[Selector, ...] | None = None
     """The sides of a partition."""
-    seconds: float | None = _number(-1e6, 1e6)
+    seconds: float | None = _declare_number_field(-1e6, 1e6)
     """How far a clock jumps, forwards or (negative) backwards."""
-    bit: float | None = _number(0.0, 1e4)
+    bit: float | None = _declare_number_field(0.0, 1e4)
     """Which bit of a node's data flips, from 0; the protocol defines which data it stands for."""
-    share: float | None = _number(0.01, 0.99)
+    share: float | None = _declare_number_field(0.01, 0.99)
     """The share of the time in which a slow node runs, or a flapping link is down."""
-    period_s: float | None = _number(0.01, 1e9)
-    loss_ratio: float | None = _number(0.0, 1.0)
-    leave_ratio: float | None = _number(0.0, 0.999)
+    period_s: float | None = _declare_number_field(0.01, 1e9)
+    loss_ratio: float | None = _declare_number_field(0.0, 1.0)
+    leave_ratio: float | None = _declare_number_field(0.0, 0.999)
     """The probability that a node leaves within a round."""
-    away_rounds: float | None = _number(0.001, 1e9)
+    away_rounds: float | None = _declare_number_field(0.001, 1e9)
     """How long a node stays away on average; the distribution is exponential."""
     profile: tuple[Row, ...] | None = None
     """The rows of a weather file. The table has its path, from the experiment's folder."""
     link: str | None = None
     """A link between two routers, such as "r1-r2"."""
-    reroute_s: float | None = _number(0.0, 1e9)
+    reroute_s: float | None = _declare_number_field(0.0, 1e9)
     """How long the link is down until the routes go around it; None for never."""
 
     @property
     def record(self) -> Kind:
+        """The description of this fault's kind, from `KINDS`."""
         return KINDS[self.kind]
 
     @property
     def policy(self) -> str:
-        """Whether it may hit nodes that multicast: "excluded", "included" or "any"."""
-        return self._default if self.source is None else self.source
+        """Whether the fault may hit nodes that multicast: "excluded", "included" or "any"."""
+        return self._default_policy if self.source is None else self.source
 
     @property
     def is_random(self) -> bool:
@@ -103,17 +104,19 @@ class Fault:
 
     @property
     def follows_source(self) -> bool:
-        """Whether its nodes depend on who multicasts, which differs from run to run."""
+        """Whether the fault's nodes are chosen relative to the source, which differs from run to
+        run."""
         return any(after_source(each) is not None for each in (self.nodes, *(self.sets or ())))
 
     @property
-    def _default(self) -> str:
+    def _default_policy(self) -> str:
         spares = self.record.spares_source and self.nodes not in ("all", "source")
         return "excluded" if spares else "any"
 
     @property
     def by_chance(self) -> bool:
-        """Whether a run may end before the fault happens. A share of 0 is a run without it."""
+        """Whether the fault may be absent from a run: its time is random, or its share of nodes is
+        0."""
         drawn = self.between_rounds, self.each_round, self.leave_ratio
         return self.nodes == 0 or any(value is not None for value in drawn)
 
@@ -123,10 +126,10 @@ class Fault:
         amounts = [name for name in DOMAINS if name not in (*WHEN, *LENGTH)]
         names = ("sets", "nodes", "within", "router", "link", *WHEN, *LENGTH, *amounts)
         values = {name: getattr(self, name) for name in names}
-        texts = {name: _short(value) for name, value in values.items() if value is not None}
+        texts = {name: _format_value(value) for name, value in values.items() if value is not None}
         if self.profile is not None:
             texts["profile"] = f"{len(self.profile)} rows"
-        if self.policy != self._default:
+        if self.policy != self._default_policy:
             texts["source"] = self.policy
         return texts
 
@@ -144,18 +147,18 @@ DOMAINS: dict[str, tuple[float, float]] = {
 
 
 def after_source(selector: object) -> int | None:
-    """The N of a selector "source+N", and 0 for "source"; None for other selectors."""
+    """Returns the N of a selector "source+N", and 0 for "source"; None for other selectors."""
     if not isinstance(selector, str):
         return None
     match = re.fullmatch(r"source(?:\+([0-9]{1,9}))?", selector)
     return int(match[1] or 0) if match else None
 
 
-def _short(value: object) -> str:
+def _format_value(value: object) -> str:
     if isinstance(value, float):
         return f"{value:g}"
     if isinstance(value, tuple):
-        return "[" + ",".join(map(_short, value)) + "]"
+        return "[" + ",".join(map(_format_value, value)) + "]"
     return str(value)
 
 
@@ -178,7 +181,7 @@ Course = Callable[[Occurrence, Random], Iterator[tuple[float, str, tuple[int, ..
 
 
 def lasting(spell: Occurrence, _: Random) -> Iterator[tuple[float, str, tuple[int, ...]]]:
-    """A first step and, if the spell ends by itself, a last one."""
+    """Yields a fault's first step and, if the fault ends by itself, its last step."""
     first, *last = spell.fault.record.steps
     yield spell.at_s, first, spell.nodes
     if last and spell.ends:
@@ -191,7 +194,8 @@ seconds for the news to spread."""
 
 
 def leaving(spell: Occurrence, _: Random) -> Iterator[tuple[float, str, tuple[int, ...]]]:
-    """Says goodbye, ends, and starts again if the spell ends by itself."""
+    """Yields the steps of a graceful leave: the goodbye, the kill, and a restart if the fault
+    ends."""
     goodbye, end, back = spell.fault.record.steps
     yield spell.at_s, goodbye, spell.nodes
     yield min(spell.at_s + GOODBYE_S, spell.end_s), end, spell.nodes
@@ -205,21 +209,22 @@ machine such turns."""
 
 
 def slow(spell: Occurrence, _: Random) -> Iterator[tuple[float, str, tuple[int, ...]]]:
-    """Runs for its share of every period, then waits for the rest."""
+    """Yields the pauses and resumes of a slow node, which runs only for its share of every
+    period."""
     share, period_s = spell.fault.share or 0.0, spell.fault.period_s or SLOW_PERIOD_S
-    return _turns(spell, period_s, share * period_s, (1 - share) * period_s)
+    return _generate_periodic_steps(spell, period_s, share * period_s, (1 - share) * period_s)
 
 
 def flapping(spell: Occurrence, _: Random) -> Iterator[tuple[float, str, tuple[int, ...]]]:
-    """Is down for its share of every period, then up for the rest."""
+    """Yields the steps of a flapping link, which is down for its share of every period."""
     share, period_s = spell.fault.share or 0.0, spell.fault.period_s or 0.0
-    return _turns(spell, period_s, 0.0, share * period_s)
+    return _generate_periodic_steps(spell, period_s, 0.0, share * period_s)
 
 
-def _turns(
+def _generate_periodic_steps(
     spell: Occurrence, period_s: float, first_s: float, length_s: float
 ) -> Iterator[tuple[float, str, tuple[int, ...]]]:
-    """Off in every period, from `first_s` after its begin for `length_s`."""
+    """Yields an off step `first_s` into every period, and an on step `length_s` later."""
     off, on = spell.fault.record.steps
     turn = 0
     while (start_s := spell.at_s + turn * period_s + first_s) < spell.end_s:
@@ -229,7 +234,7 @@ def _turns(
 
 
 def churning(spell: Occurrence, rng: Random) -> Iterator[tuple[float, str, tuple[int, ...]]]:
-    """Each node leaves and comes back, at random times of its own."""
+    """Yields the kills and restarts of each node, at random times of its own."""
     leave, back = spell.fault.record.steps
     leave_ratio, away_rounds = spell.fault.leave_ratio or 0.0, spell.fault.away_rounds or 0.0
     for node in spell.nodes:
@@ -246,7 +251,7 @@ def churning(spell: Occurrence, rng: Random) -> Iterator[tuple[float, str, tuple
 
 
 def by_rows(spell: Occurrence, _: Random) -> Iterator[tuple[float, str, tuple[int, ...]]]:
-    """A step for each row of the profile, with the row's number instead of nodes."""
+    """Yields a step for each row of a weather profile, with the row's number in place of nodes."""
     (step,) = spell.fault.record.steps
     for number, row in enumerate(spell.fault.profile or ()):
         if spell.at_s + row.time_s >= spell.end_s:  # the rows are in the order of time
@@ -283,12 +288,13 @@ class Kind:
 
     @property
     def of_links(self) -> bool:
-        """Whether it takes links down or up, so that a `router` stands for the link above it."""
+        """Whether this kind takes links down or up, so that a `router` stands for the link above
+        it."""
         return "down" in self.steps or "up" in self.steps
 
     @property
     def of_network(self) -> bool:
-        """Whether it acts on packets that are under way, and not on nodes."""
+        """Whether this kind acts on packets in the network, and not on nodes."""
         return self.of_links or not {"cut", "lossy", "weather"}.isdisjoint(self.steps)
 
 

@@ -34,8 +34,9 @@ def describe(faults: Sequence[Fault]) -> str:
 
 
 def alternatives(tables: Sequence[Mapping[str, Any]]) -> list[list[dict[str, Any]]]:
-    """The `[[faults]]` of each cell. If a field should be a number and is a list, it is an axis."""
-    axes = _axes(tables)
+    """Returns the `[[faults]]` tables for each combination of the values in their lists. A list in
+    a numeric field is an axis of the grid."""
+    axes = _collect_axes(tables)
     fault_sets = []
     for values in itertools.product(*axes.values()):
         chosen = [dict(table) for table in tables]
@@ -46,50 +47,55 @@ def alternatives(tables: Sequence[Mapping[str, Any]]) -> list[list[dict[str, Any
 
 
 def number_of(tables: Sequence[Mapping[str, Any]]) -> int:
-    """The number of `alternatives`."""
-    return math.prod(map(len, _axes(tables).values()))
+    """Returns the number of combinations of the values in the lists of `[[faults]]`."""
+    return math.prod(map(len, _collect_axes(tables).values()))
 
 
-def _axes(tables: Sequence[Mapping[str, Any]]) -> dict[tuple[int, str], list[Any]]:
-    """The values of each axis, by the place of its fault and its field."""
+def _collect_axes(tables: Sequence[Mapping[str, Any]]) -> dict[tuple[int, str], list[Any]]:
+    """Returns the values of each list-valued field, by its fault's index and the field's name."""
     return {
         (place, name): value
         for place, table in enumerate(tables)
         for name, value in table.items()
-        if isinstance(value, list) and value and (name in DOMAINS or _fractions(name, value))
+        if isinstance(value, list)
+        and value
+        and (name in DOMAINS or _is_list_of_shares(name, value))
     }
 
 
-def _fractions(name: str, value: list[Any]) -> bool:
-    """Whether a list of `nodes` has fractions of all nodes. Otherwise it names one set of nodes."""
+def _is_list_of_shares(name: str, value: list[Any]) -> bool:
+    """Returns whether a list of `nodes` has fractions of all nodes. Otherwise it names one set of
+    nodes."""
     shares = [each for each in value if type(each) is not int or each != 0]
     return name == "nodes" and bool(shares) and all(isinstance(each, float) for each in shares)
 
 
 def number(name: str) -> bool:
-    """Whether a field of a fault holds a number."""
+    """Returns whether the fault field with this name holds a number."""
     return name in DOMAINS
 
 
 def parse(source: str, tables: object, folder: Path = Path()) -> tuple[Fault, ...]:
-    """Checks the `[[faults]]` of a file in `folder`, as far as that is possible without a network.
+    """Returns the faults of the `[[faults]]` tables in a file in `folder`, checked as far as is
+    possible without a network.
 
     Raises `UsageError`.
     """
     return tuple(
-        _fault(f"{source}: [[faults]] number {place}", table, folder)
+        _parse_fault(f"{source}: [[faults]] number {place}", table, folder)
         for place, table in enumerate(check(source, tables), 1)
     )
 
 
 def check(source: str, tables: object) -> list[dict[str, Any]]:
-    """The `[[faults]]` of a file as a list of tables. Raises `UsageError` if it is not one."""
+    """Returns the `[[faults]]` of a file as a list of tables. Raises `UsageError` if it is not
+    one."""
     if not isinstance(tables, list) or not all(isinstance(table, dict) for table in tables):
         raise UsageError(f"{source}: faults: write each as a table, [[faults]]")
     return [dict(table) for table in tables]
 
 
-def _fault(where: str, table: Mapping[str, Any], folder: Path) -> Fault:
+def _parse_fault(where: str, table: Mapping[str, Any], folder: Path) -> Fault:
     kind = table.get("kind")
     if not isinstance(kind, str) or kind not in KINDS:
         raise UsageError(f"{where}: kind = {kind!r}; {suggest_names(str(kind), KINDS)}")
@@ -101,52 +107,54 @@ def _fault(where: str, table: Mapping[str, Any], folder: Path) -> Fault:
     for name in record.needs:
         if name not in table:
             raise UsageError(f"{where}: {name} is missing; add it")
-    values = {name: _value(where, name, value) for name, value in table.items()}
+    values = {name: _parse_field(where, name, value) for name, value in table.items()}
     if "profile" in values:
         values["profile"] = weather.load(where, folder / text.user_path(values["profile"]))
     _check_times(where, record, values)
-    _check_place(where, record, values)
+    _check_targets(where, record, values)
     return Fault(**values)
 
 
-def _value(where: str, name: str, value: Any) -> Any:
+def _parse_field(where: str, name: str, value: Any) -> Any:
     if name in DOMAINS:
-        return _number(where, name, value, DOMAINS[name])
+        return _parse_number(where, name, value, DOMAINS[name])
     if name == "between_rounds":
         if not isinstance(value, list) or len(value) != 2:
             raise UsageError(f"{where}: {name} = {value!r}: write two rounds, [1, 5]")
-        low, high = (_number(where, name, each, DOMAINS["at_round"]) for each in value)
+        low, high = (_parse_number(where, name, each, DOMAINS["at_round"]) for each in value)
         if low >= high:
             raise UsageError(f"{where}: {name} = {value}: the second must be the later one")
         return low, high
     if name == "nodes":
         is_nobody = type(value) in (int, float) and value == 0
-        return 0.0 if is_nobody else _selector(where, name, value)
+        return 0.0 if is_nobody else _parse_selector(where, name, value)
     if name == "sets":
         if not isinstance(value, list) or not value:
             raise UsageError(f'{where}: sets = {value!r}: write a list of nodes, ["s1"] or [0.5]')
-        sides = tuple(_selector(where, name, each) for each in value)
+        sides = tuple(_parse_selector(where, name, each) for each in value)
         if len(sides) > 1 and any(after_source(side) is not None for side in sides):
             raise UsageError(
                 f'{where}: sets = {value!r}: a set naming "source" cannot be combined with others; '
                 "give it alone"
             )
         return sides
-    return _checked(where, OptionInfo(name, str, choices=SOURCE if name == "source" else ()), value)
+    return _check_value(
+        where, OptionInfo(name, str, choices=SOURCE if name == "source" else ()), value
+    )
 
 
-def _number(where: str, name: str, value: Any, domain: tuple[float, float]) -> float:
+def _parse_number(where: str, name: str, value: Any, domain: tuple[float, float]) -> float:
     low, high = domain
-    return float(_checked(where, OptionInfo(name, float, low=low, high=high), value))
+    return float(_check_value(where, OptionInfo(name, float, low=low, high=high), value))
 
 
-def _checked(where: str, info: OptionInfo, value: Any) -> Any:
+def _check_value(where: str, info: OptionInfo, value: Any) -> Any:
     if not info.accepts(value):
         raise UsageError(f"{where}: {info.refusal(value)}")
     return value
 
 
-def _selector(where: str, name: str, value: Any) -> Selector:
+def _parse_selector(where: str, name: str, value: Any) -> Selector:
     if isinstance(value, str):
         return value
     if isinstance(value, list) and all(type(each) is int and each >= 0 for each in value):
@@ -170,7 +178,7 @@ def _check_times(where: str, kind: Kind, values: Mapping[str, Any]) -> None:
         raise UsageError(f"{where}: has for_s and for_rounds; leave one out")
 
 
-def _check_place(where: str, kind: Kind, values: Mapping[str, Any]) -> None:
+def _check_targets(where: str, kind: Kind, values: Mapping[str, Any]) -> None:
     if "reroute_s" in values and "link" not in values:
         raise UsageError(f'{where}: reroute_s needs a link between routers, such as link = "r1-r2"')
     if place := next((name for name in ("link", "router") if name in values), None):

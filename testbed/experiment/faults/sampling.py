@@ -46,8 +46,8 @@ class FaultSampler:
         self.horizon_s = horizon_rounds * round_s
 
     def draw(self, seed: int, source: int | None = None) -> Timeline:
-        """The timeline of a seed; `source` is the node that the selector "source" names.
-        If chance leaves no node to multicast, the faults are drawn again."""
+        """Returns the timeline of faults for a seed; `source` is the node that the selector
+        "source" names. If chance leaves no node to multicast, the faults are drawn again."""
         for _ in range(_MAX_DRAWS if any(fault.is_random for fault in self.faults) else 1):
             if (timeline := self._draw_once(seed, source)).sources:
                 return timeline
@@ -61,7 +61,7 @@ class FaultSampler:
         if (place := self._dead_place) is None:
             return frozenset()
         fault = self.faults[place]
-        return frozenset(self._nodes(fault, fault.nodes, derive(seed, "fault", place), None))
+        return frozenset(self._select_nodes(fault, fault.nodes, derive(seed, "fault", place), None))
 
     def _draw_once(self, seed: int, source: int | None) -> Timeline:
         dead_hosts = self._draw_dead_hosts(seed)
@@ -78,10 +78,10 @@ class FaultSampler:
                 targets[place] = ()
                 continue
             if fault.sets is not None:
-                sides[place] = self._sides(fault, rng, source, dead)
+                sides[place] = self._draw_partition_sides(fault, rng, source, dead)
                 hit = tuple(sorted(node for side in sides[place] for node in side))
             elif fault.link is not None:
-                link, hit = self._link(fault, fault.link), ()
+                link, hit = self._find_link(fault, fault.link), ()
                 links[place] = link.name if self.graph.has_cycles else link.lower
                 if not self.graph.has_cycles:
                     sides[place] = (frozenset(self.graph.below(link.lower)),)
@@ -89,10 +89,10 @@ class FaultSampler:
                 self._check_router(fault, fault.router)
                 if fault.record.of_links:
                     links[place] = fault.router
-                    sides[place] = (frozenset(self._below(fault, fault.router)),)
+                    sides[place] = (frozenset(self._list_nodes_below(fault, fault.router)),)
                 hit = ()
             else:
-                hit = self._nodes(fault, fault.nodes, rng, source, dead)
+                hit = self._select_nodes(fault, fault.nodes, rng, source, dead)
                 if fault.policy == "excluded":
                     sources -= set(hit)
                 elif fault.policy == "included" and not fault.follows_source:
@@ -101,7 +101,9 @@ class FaultSampler:
                 within = set(hit) if fault.policy == "included" else sources - set(hit)
                 sources &= within
             targets[place] = hit
-            steps += islice(self._steps(place, fault, hit, rng), MAX_STEPS + 1 - len(steps))
+            steps += islice(
+                self._generate_steps(place, fault, hit, rng), MAX_STEPS + 1 - len(steps)
+            )
             if len(steps) > MAX_STEPS:
                 raise UsageError(
                     f"fault {fault}: more than {MAX_STEPS:,} steps before the horizon of "
@@ -114,9 +116,11 @@ class FaultSampler:
         mesh = self.graph if self.graph.has_cycles else None
         return Timeline(tuple(inside), tuple(sorted(sources)), sides, targets, links, turns, mesh)
 
-    def _steps(self, place: int, fault: Fault, hit: tuple[int, ...], rng: Random) -> Iterator[Step]:
-        length_s = self._seconds(fault.for_s, fault.for_rounds) or inf
-        for at_s, nodes in self._times(fault, hit, rng):
+    def _generate_steps(
+        self, place: int, fault: Fault, hit: tuple[int, ...], rng: Random
+    ) -> Iterator[Step]:
+        length_s = self._convert_to_seconds(fault.for_s, fault.for_rounds) or inf
+        for at_s, nodes in self._draw_start_times(fault, hit, rng):
             end_s = min(at_s + length_s, self.horizon_s)
             spell = Occurrence(fault, at_s, end_s, length_s < inf, nodes, self.round_s)
             course = chain(fault.record.course(spell, rng), [(inf, "", ())])
@@ -126,28 +130,28 @@ class FaultSampler:
                 if do == "down" and reroute_s < next_s:
                     yield Step(reroute_s, "reroute", some, place, fault.at_infected)
 
-    def _times(
+    def _draw_start_times(
         self, fault: Fault, hit: tuple[int, ...], rng: Random
     ) -> Iterator[tuple[float, tuple[int, ...]]]:
-        """When the fault begins, and at which nodes."""
+        """Yields each time at which the fault begins, with the nodes that it hits then."""
         if fault.between_rounds is not None:
             low, high = fault.between_rounds
             alone = bool(hit) and not fault.record.together
             for nodes in [(node,) for node in hit] if alone else [hit]:
                 yield rng.uniform(low, high) * self.round_s, nodes
         elif fault.each_round is not None:
-            rounds = _dealt(fault.each_round, len(hit))
+            rounds = _compute_failure_rounds(fault.each_round, len(hit))
             for place, node in enumerate(rng.sample(hit, len(hit))):
                 yield rounds[place] * self.round_s, (node,)
         else:
             yield self.begin_s(fault), hit
 
     def begin_s(self, fault: Fault) -> float:
-        """The earliest time at which a fault can begin."""
+        """Returns the earliest time at which a fault can begin."""
         first = fault.between_rounds[0] if fault.between_rounds else fault.at_round
-        return self._seconds(fault.at_s, first)
+        return self._convert_to_seconds(fault.at_s, first)
 
-    def _link(self, fault: Fault, name: str) -> Link:
+    def _find_link(self, fault: Fault, name: str) -> Link:
         try:
             return self.graph.link_named(name)
         except GraphError as error:
@@ -172,16 +176,16 @@ class FaultSampler:
                 f"{suggest_names('', routers - {name})} below it"
             )
 
-    def _seconds(self, seconds: float | None, rounds: float | None) -> float:
+    def _convert_to_seconds(self, seconds: float | None, rounds: float | None) -> float:
         return seconds if seconds is not None else (rounds or 0.0) * self.round_s
 
-    def _sides(
+    def _draw_partition_sides(
         self, fault: Fault, rng: Random, source: int | None, dead: frozenset[int]
     ) -> tuple[frozenset[int], ...]:
         sides: list[frozenset[int]] = []
         taken: set[int] = set()
         for selector in fault.sets or ():
-            side = self._nodes(fault, selector, rng, source, dead, taken)
+            side = self._select_nodes(fault, selector, rng, source, dead, taken)
             if twice := sorted(taken & set(side)):
                 raise UsageError(
                     f"fault {fault}: node {twice[0]} is in two of the sets; take it out of one"
@@ -192,7 +196,7 @@ class FaultSampler:
             raise UsageError(f"fault {fault}: the only set has all nodes; leave some out")
         return tuple(sides)
 
-    def _nodes(
+    def _select_nodes(
         self,
         fault: Fault,
         selector: Selector | None,
@@ -201,16 +205,18 @@ class FaultSampler:
         dead: frozenset[int] = frozenset(),
         taken: set[int] = frozenset(),  # type: ignore[assignment]
     ) -> tuple[int, ...]:
-        """The nodes of a selector, in order. Nodes in `taken` are not drawn, and a number or a
-        share refers to the nodes that are not `dead`."""
+        """Returns the sorted nodes that a selector names or draws. Nodes in `taken` are not drawn,
+        and a number or a share refers to the nodes that are not `dead`."""
         if selector is None:
-            return ALL if fault.within is None else tuple(self._below(fault, fault.within))
+            return (
+                ALL if fault.within is None else tuple(self._list_nodes_below(fault, fault.within))
+            )
         if (places := after_source(selector)) is not None:
             return () if source is None else ((source + places) % self.graph.nodes,)
         everyone = range(self.graph.nodes)
-        pool = everyone if fault.within is None else self._below(fault, fault.within)
+        pool = everyone if fault.within is None else self._list_nodes_below(fault, fault.within)
         if isinstance(selector, str):
-            return tuple(pool if selector == "all" else self._below(fault, selector))
+            return tuple(pool if selector == "all" else self._list_nodes_below(fault, selector))
         if isinstance(selector, tuple):
             if wrong := [node for node in selector if node not in everyone]:
                 raise UsageError(
@@ -240,9 +246,9 @@ class FaultSampler:
             sorted(rng.sample(living, min(_count_nodes(selector, len(living)) or 1, most)))
         )
 
-    def _below(self, fault: Fault, name: str) -> list[int]:
-        """The nodes of a subnet, or below a router. In a network with cycles, no router is below
-        another."""
+    def _list_nodes_below(self, fault: Fault, name: str) -> list[int]:
+        """Returns the nodes of a subnet, or below a router. In a network with cycles, no router is
+        below another."""
         graph = self.graph
         names = [*(s.name for s in graph.subnets), *(r.name for r in graph.routers)]
         if name not in names:
@@ -273,16 +279,15 @@ def _count_nodes(selector: float, among: int) -> int:
     return int(selector * among + 1e-9) if isinstance(selector, float) else selector
 
 
-def _dealt(ratio: float, nodes: int) -> list[float]:
-    """The rounds at which nodes fail if this share of the remaining nodes fails in each round.
-    These are the quantiles of the exponential law. So the number of failures by any time is exactly
-    the expected one, and chance only decides which nodes fail.
-    """
+def _compute_failure_rounds(ratio: float, nodes: int) -> list[float]:
+    """Returns the rounds at which nodes fail if this share of the remaining nodes fails in each
+    round. These are the quantiles of the exponential law. So the number of failures by any time is
+    exactly the expected one, and chance only decides which nodes fail."""
     return [log1p(-(rank + 0.5) / nodes) / log1p(-ratio) if ratio else inf for rank in range(nodes)]
 
 
 def _is_drawn(selector: Selector | None) -> bool:
-    """Whether a selector takes its nodes from those `within` a subnet or router."""
+    """Returns whether `within` restricts a selector: it is a share, a count, "all" or missing."""
     return selector in (None, "all") or isinstance(selector, int | float)
 
 
@@ -301,14 +306,14 @@ def check(
     a fault that never happens."""
     if not faults:
         return
-    unfit = [fault for fault in faults if fault.link is None or not _permanent(fault)]
+    unfit = [fault for fault in faults if fault.link is None or not _is_permanent(fault)]
     if kind == "saturated" and unfit:
         raise UsageError(
             f"faults {unfit[0]}: no faults in runs of kind {kind}; choose dissemination or "
             "stream. Only a `link` may be down, from at_s = 0 and with reroute_s = 0 or none"
         )
     if round_s is None:
-        if timed := [fault for fault in faults if not _permanent(fault)]:
+        if timed := [fault for fault in faults if not _is_permanent(fault)]:
             raise UsageError(
                 f'faults {timed[0]}: round_s = "auto" does not fix the length of a round; give one'
             )
@@ -392,8 +397,8 @@ def _check_detour(fault: Fault, graph: Graph, *, in_time: bool) -> None:
     warnings.warn(message, Notice, stacklevel=3)
 
 
-def _permanent(fault: Fault) -> bool:
-    """Whether nodes are dead or links down for the whole run, so that the length of a round does
-    not matter."""
+def _is_permanent(fault: Fault) -> bool:
+    """Returns whether a fault kills nodes or cuts links for the whole run, so that the length of a
+    round does not matter."""
     lasts = fault.for_s is None and fault.for_rounds is None and not fault.reroute_s
     return fault.kind in ("kill", "link_down") and 0 in (fault.at_s, fault.at_round) and lasts

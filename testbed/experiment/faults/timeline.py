@@ -49,7 +49,8 @@ paths."""
 
 
 def link_of(graph: Graph, key: str) -> Link:
-    """The link between routers that has this key: its name or, in a tree, its lower router."""
+    """Returns the link between routers that has this key: its name or, in a tree, its lower
+    router."""
     return (not graph.has_cycles and graph.link_above(key)) or graph.link_named(key)
 
 
@@ -72,7 +73,7 @@ class Step:
 
     @property
     def effect(self) -> Effect | None:
-        """The effect that it begins or ends; None if it has no lasting effect."""
+        """The effect that this step begins or ends; None if it has no lasting effect."""
         name = BEGINS.get(self.do) or ENDS.get(self.do)
         return EFFECTS[name] if name else None
 
@@ -96,7 +97,7 @@ class Timeline:
     """The network, if it has cycles. Then its sides depend on all links that are down."""
 
     def detours(self) -> Iterator[frozenset[Link]]:
-        """The sets of links that the routes go around, one after the other."""
+        """Yields the set of links that routes avoid, after each step that may change it."""
         if self.mesh is not None and any(step.do == "reroute" for step in self.steps):
             state = State(self.mesh.nodes, self)
             for step in self.steps:
@@ -126,7 +127,7 @@ class State:
         self._avoided: set[str] = set()
         self._turns = timeline.turns
         self._sides = {
-            timeline.links.get(fault, fault): self._numbered(sides)
+            timeline.links.get(fault, fault): self._index_sides(sides)
             for fault, sides in timeline.sides.items()
         }
         """The side of each node, for each partition and each router whose link may be down."""
@@ -140,21 +141,21 @@ class State:
 
     @property
     def dead(self) -> set[int]:
-        return _numbers(self._held["dead"])
+        return _filter_int_keys(self._held["dead"])
 
     @property
     def paused(self) -> set[int]:
-        return _numbers(self._held["paused"])
+        return _filter_int_keys(self._held["paused"])
 
     @property
     def dropping(self) -> set[int]:
         """The nodes that take part, but send no payloads."""
-        return _numbers(self._held["dropping"])
+        return _filter_int_keys(self._held["dropping"])
 
     @property
     def down(self) -> set[int]:
         """The nodes whose link is down."""
-        return _numbers(self._held["down"])
+        return _filter_int_keys(self._held["down"])
 
     @property
     def severed(self) -> set[str]:
@@ -162,19 +163,19 @@ class State:
         return {key for key in self._held["down"] if isinstance(key, str)}
 
     def links(self, graph: Graph) -> tuple[frozenset[Link], frozenset[Link]]:
-        """The links between routers that are down, and those of them that routes go around."""
+        """Returns the links between routers that are down, and the subset that routes avoid."""
         down = {key: link_of(graph, key) for key in self.severed}
         return frozenset(down.values()), frozenset(down[key] for key in self._avoided)
 
     @property
     def cuts(self) -> set[int]:
-        """The partitions that are in force."""
-        return _numbers(self._held["cut"])
+        """The indexes of the partition faults that are in force."""
+        return _filter_int_keys(self._held["cut"])
 
     @property
     def lossy(self) -> set[int]:
-        """The loss faults that are in force."""
-        return _numbers(self._held["lossy"])
+        """The indexes of the loss faults that are in force."""
+        return _filter_int_keys(self._held["lossy"])
 
     @property
     def quiet(self) -> bool:
@@ -185,10 +186,15 @@ class State:
     def failed(self) -> set[int]:
         """The nodes that are dead, stopped or dropping. A slow node does not count, even while
         it is stopped."""
-        return _numbers({**self._lasting("dead"), **self._lasting("paused")}) | self.dropping
+        return (
+            _filter_int_keys(
+                {**self._find_lasting_causes("dead"), **self._find_lasting_causes("paused")}
+            )
+            | self.dropping
+        )
 
     def holds_messages(self, playback: Playback) -> bool:
-        """Whether a node is paused and may continue, with the messages that wait for it."""
+        """Returns whether a paused node may still resume and receive its queued messages."""
         return any(playback.returning or not self.has_failed(node) for node in self.paused)
 
     def has_failed(self, node: int) -> bool:
@@ -197,12 +203,11 @@ class State:
         return any(each.get(node, set()) - self._turns for each in held)
 
     def add_sides(self, fault: int, sides: Sequence[frozenset[int]]) -> None:
-        """For a partition that the timeline lacks."""
-        self._sides[fault] = self._numbered(sides)
+        """Registers the sides of a partition that is not in the timeline."""
+        self._sides[fault] = self._index_sides(sides)
 
     def apply(self, step: Step) -> tuple[Key, ...]:
-        """Applies a step. Returns the places where it changes something: nodes, a router, or
-        faults."""
+        """Applies a step, and returns the nodes, links or faults whose state it changed."""
         effect = step.effect
         if step.do == "reroute" and self._mesh is not None:
             link = self._links[step.fault]
@@ -211,39 +216,42 @@ class State:
         if effect is None:
             return step.nodes
         if step.do in BEGINS:
-            changed = self._take(step, self._held[BEGINS[step.do]])
+            changed = self._begin_effect(step, self._held[BEGINS[step.do]])
         else:
-            changed = self._let_go(step, self._held[ENDS[step.do]])
+            changed = self._end_effect(step, self._held[ENDS[step.do]])
         if effect.on == "agent":
-            self._recheck(step.nodes or range(self.nodes))
+            self._update_correct_nodes(step.nodes or range(self.nodes))
         else:
             self._avoided.intersection_update(self._held["down"])
-            self._parting = self._parted_by(self._held["down"])
+            self._parting = self._compute_sides(self._held["down"])
             self._reached.clear()
             self._correct.clear()
         return changed
 
     def parted(self, a: int, b: int) -> bool:
-        """Whether the two nodes cannot reach each other now."""
-        return _parted(a, b, self._held["down"], self._parting)
+        """Returns whether the two nodes cannot reach each other now."""
+        return _are_separated(a, b, self._held["down"], self._parting)
 
     def correct(self, source: int) -> Set[int]:
-        """The nodes that are up and that the source can reach. A run must reach all of them.
+        """Returns the nodes that are up and that the source can reach. A run must reach all of
+        them.
 
         A node behind a flapping link counts, even while the link is down. Drivers call this for
         every report of an agent. So the set is updated in place, and stays the same object until a
         step changes the network.
         """
         if source not in self._correct:
-            down = self._lasting("down")
-            parting = self._parted_by(down)
+            down = self._find_lasting_causes("down")
+            parting = self._compute_sides(down)
             self._reached[source] = frozenset(
-                node for node in range(self.nodes) if not _parted(source, node, down, parting)
+                node
+                for node in range(self.nodes)
+                if not _are_separated(source, node, down, parting)
             )
             self._correct[source] = set(self._reached[source]) - self.failed
         return self._correct[source]
 
-    def _recheck(self, nodes: Iterable[int]) -> None:
+    def _update_correct_nodes(self, nodes: Iterable[int]) -> None:
         """Updates `correct` for nodes whose agents have ended, stopped or started again."""
         for node in nodes if self._correct else ():
             fails = self.has_failed(node)
@@ -253,8 +261,10 @@ class State:
                 else:
                     correct.add(node)
 
-    def _take(self, step: Step, held: dict[Key, set[int]]) -> tuple[Key, ...]:
-        keys = self._keys(step)
+    def _begin_effect(self, step: Step, held: dict[Key, set[int]]) -> tuple[Key, ...]:
+        """Records the step's fault as a cause of its effect, and returns the newly affected
+        keys."""
+        keys = self._get_affected_keys(step)
         if step.do == "pause":
             keys = tuple(key for key in keys if key not in self._held["dead"])
         changed = tuple(key for key in keys if key not in held)
@@ -264,9 +274,11 @@ class State:
                 self._held["paused"].pop(key, None)
         return changed
 
-    def _let_go(self, step: Step, held: dict[Key, set[int]]) -> tuple[Key, ...]:
+    def _end_effect(self, step: Step, held: dict[Key, set[int]]) -> tuple[Key, ...]:
+        """Removes the step's fault, or all faults if it `lifts`, and returns the keys that are no
+        longer affected."""
         changed = []
-        for key in self._keys(step) or tuple(held):
+        for key in self._get_affected_keys(step) or tuple(held):
             faults = held.get(key, set())
             left = set() if step.lifts else faults - {step.fault}
             if left:
@@ -276,25 +288,28 @@ class State:
                 changed.append(key)
         return tuple(changed)
 
-    def _keys(self, step: Step) -> tuple[Key, ...]:
+    def _get_affected_keys(self, step: Step) -> tuple[Key, ...]:
         if step.effect and step.effect.on == "path":
             return ALL if step.lifts else (step.fault,)
         return (self._links[step.fault],) if step.fault in self._links else step.nodes
 
-    def _lasting(self, effect: str) -> dict[Key, set[int]]:
-        """The places of an effect, without those of slow nodes and flapping links."""
+    def _find_lasting_causes(self, effect: str) -> dict[Key, set[int]]:
+        """Returns the faults that cause an effect, by key, without the keys that only slow nodes or
+        flapping links affect."""
         held = self._held[effect]
         return {key: faults for key, faults in held.items() if faults - self._turns}
 
-    def _parted_by(self, down: Mapping[Key, set[int]]) -> list[list[int]]:
-        """The sides of all partitions in force, and of the links in `down`."""
+    def _compute_sides(self, down: Mapping[Key, set[int]]) -> list[list[int]]:
+        """Returns the side of each node, for each partition in force and for the links in
+        `down`."""
         links = [key for key in down if isinstance(key, str)]
         if self._mesh is None or not links:
             return [self._sides[key] for key in (*self._held["cut"], *links)]
         islands = self._mesh.islands(frozenset(map(self._mesh.link_named, links)))
         return [*(self._sides[key] for key in self._held["cut"]), islands]
 
-    def _numbered(self, sides: Sequence[frozenset[int]]) -> list[int]:
+    def _index_sides(self, sides: Sequence[frozenset[int]]) -> list[int]:
+        """Returns the number of each node's side, from 1; 0 for a node in no side."""
         number = [0] * self.nodes
         for place, side in enumerate(sides, 1):
             for node in side:
@@ -302,11 +317,13 @@ class State:
         return number
 
 
-def _parted(a: int, b: int, down: Mapping[Key, set[int]], sides: Sequence[list[int]]) -> bool:
+def _are_separated(
+    a: int, b: int, down: Mapping[Key, set[int]], sides: Sequence[list[int]]
+) -> bool:
     return a != b and (a in down or b in down or any(side[a] != side[b] for side in sides))
 
 
-def _numbers(keys: Iterable[Key]) -> set[int]:
+def _filter_int_keys(keys: Iterable[Key]) -> set[int]:
     return {key for key in keys if isinstance(key, int)}
 
 
@@ -316,9 +333,9 @@ class Playback:
     def __init__(self, timeline: Timeline) -> None:
         self._due = deque(step for step in timeline.steps if step.infected is None)
         self._waiting = [step for step in timeline.steps if step.infected is not None]
-        self._awaited = self._least()
+        self._awaited = self._find_next_threshold()
         self._turns = timeline.turns
-        self._returns = sum(map(self._brings_back, self._due))
+        self._returns = sum(map(self._may_restore_node, self._due))
         """Number of scheduled steps that may make a node correct again."""
 
     @property
@@ -335,11 +352,11 @@ class Playback:
         return self._returns > 0
 
     def take(self, now_s: float) -> list[Step]:
-        """The steps that are due by now."""
+        """Removes and returns the steps that are due by `now_s`."""
         taken = []
         while self._due and self._due[0].at_s <= now_s:
             taken.append(self._due.popleft())
-        self._returns -= sum(map(self._brings_back, taken))
+        self._returns -= sum(map(self._may_restore_node, taken))
         return taken
 
     def reached(self, fraction: float, now_s: float) -> None:
@@ -349,17 +366,18 @@ class Playback:
             return
         begun = [step for step in self._waiting if fraction >= (step.infected or 0.0)]
         self._waiting = [step for step in self._waiting if fraction < (step.infected or 0.0)]
-        self._awaited = self._least()
-        self._returns += sum(map(self._brings_back, begun))
+        self._awaited = self._find_next_threshold()
+        self._returns += sum(map(self._may_restore_node, begun))
         timed = [replace(step, at_s=now_s + step.at_s) for step in begun]
         self._due = deque(sorted([*self._due, *timed], key=lambda step: step.at_s))
 
-    def _least(self) -> float:
-        """The smallest fraction that a step waits for; infinite if there is none."""
+    def _find_next_threshold(self) -> float:
+        """Returns the smallest infected fraction that a step waits for; infinite if there is
+        none."""
         return min((step.infected or 0.0 for step in self._waiting), default=inf)
 
-    def _brings_back(self, step: Step) -> bool:
-        """Whether a step may make a node correct again. The turns of slow nodes and flapping links
-        never do."""
+    def _may_restore_node(self, step: Step) -> bool:
+        """Returns whether a step may make a node correct again. The turns of slow nodes and
+        flapping links never do."""
         returns = step.do in ENDS and EFFECTS[ENDS[step.do]].excludes
         return returns and step.fault not in self._turns

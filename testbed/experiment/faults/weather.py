@@ -64,15 +64,16 @@ class Row:
 
 
 def load(where: str, path: Path) -> tuple[Row, ...]:
-    """The rows of a file in the order of time. Raises `UsageError`, which names the row."""
+    """Reads a weather profile, and returns its rows in the order of time. Raises `UsageError`,
+    which names the row."""
     kind = text.unpacked_name(path).suffix.lower()
     if kind not in _READERS:
         raise UsageError(f"{where}: profile {path}: give a .csv or a .toml file")
     try:
         source = text.read(path)
-        _check_number(len(re.findall(_ROW[kind], source.lstrip())))  # parsing takes far longer
+        _check_row_count(len(re.findall(_ROW[kind], source.lstrip())))  # parsing takes far longer
         tables = _READERS[kind](source)
-        _check_number(len(tables))
+        _check_row_count(len(tables))
     except (OSError, csv.Error) as error:
         reason = error.strerror if isinstance(error, OSError) else error
         raise UsageError(f"{where}: profile {path}: {reason}; is it the file you mean?") from error
@@ -80,11 +81,11 @@ def load(where: str, path: Path) -> tuple[Row, ...]:
         raise UsageError(f"{where}: profile {path}: {error}") from error
     if not tables:
         raise UsageError(f"{where}: profile {path}: has no rows; see docs/guides/faults.md")
-    rows = [_row(f"{where}: {path.name}, row {number}", each) for number, each in tables]
+    rows = [_parse_row(f"{where}: {path.name}, row {number}", each) for number, each in tables]
     return tuple(sorted(rows, key=lambda row: row.time_s))
 
 
-def _check_number(rows: int) -> None:
+def _check_row_count(rows: int) -> None:
     if rows > MOST_ROWS:
         raise ValueError(
             f"{rows:,} rows; at most {MOST_ROWS:,} are possible; leave out those after the end of "
@@ -92,7 +93,7 @@ def _check_number(rows: int) -> None:
         )
 
 
-def _from_toml(source: str) -> list[tuple[int, Any]]:
+def _parse_toml_rows(source: str) -> list[tuple[int, Any]]:
     try:
         tables = toml.loads(source)
     except ValueError as error:
@@ -108,11 +109,11 @@ def _from_toml(source: str) -> list[tuple[int, Any]]:
 
 _READERS: dict[str, Callable[[str], list[tuple[int, Any]]]] = {
     ".csv": lambda source: spreadsheet.parse(source, NEEDED),
-    ".toml": _from_toml,
+    ".toml": _parse_toml_rows,
 }
 
 
-def _row(where: str, table: Any) -> Row:
+def _parse_row(where: str, table: Any) -> Row:
     if not isinstance(table, dict):
         raise UsageError(f"{where}: {table!r} is not a table; write [[at]] above it")
     given = {name: value for name, value in table.items() if value != ""}
@@ -143,12 +144,14 @@ def _row(where: str, table: Any) -> Row:
 
 
 def with_added_loss(rows: tuple[Row, ...], loss_ratio: float, per_link: bool) -> tuple[Row, ...]:
-    """The profile for a cell with this loss, which goes on whatever loss the rows set."""
+    """Returns the rows with the cell's `loss_ratio` attached, which acts in addition to any loss
+    that they set."""
     return (replace(rows[0], added_loss=(loss_ratio, loss_ratio * per_link)), *rows[1:])
 
 
 def ports(graph: Graph) -> dict[str, Impairment]:
-    """The impairment of each direction of each link, by the simulator's names for them."""
+    """Returns the impairment of each direction of each link, by port name: "h3", "h3>" or
+    "r1>r0"."""
     by_port: dict[str, Impairment] = {}
     for host in graph.hosts:
         by_port[host.name], by_port[f"{host.name}>"] = host.receive, host.send
@@ -159,7 +162,7 @@ def ports(graph: Graph) -> dict[str, Impairment]:
 
 
 def members(graph: Graph, link: str) -> list[str]:
-    """The ports that a row's `link` stands for. Raises `UsageError`."""
+    """Returns the ports that a row's `link` stands for. Raises `UsageError`."""
     if link in ports(graph):
         return [link]
     if link not in CLASSES:
@@ -229,7 +232,7 @@ class Weather:
     def take(self, number: int) -> dict[str, Impairment]:
         """Applies the row of that number. Returns the new impairments of its ports. Raises
         `UsageError`."""
-        return {name: now for names, now in self._take(self._rows[number]) for name in names}
+        return {name: now for names, now in self._apply_row(self._rows[number]) for name in names}
 
     def end(self) -> dict[str, Impairment]:
         """Ends the weather. Returns the original impairments of all ports that were changed."""
@@ -239,18 +242,18 @@ class Weather:
         return {name: each.at_first for each in changed for name in each.names}
 
     def courses(self) -> Iterator[tuple[list[str], tuple[Impairment, ...]]]:
-        """All states that ports go through: the names of ports that change together, and their
-        states."""
+        """Yields the names of each group of ports that change together, with all impairments that
+        the group goes through."""
         by_group: dict[int, dict[Impairment, None]] = {id(each): {} for each in self._alike}
         for row in self._rows:
-            self._take(row)
+            self._apply_row(row)
             for each in self._of_link[row.link]:
                 assert each.now is not None
                 by_group[id(each)][each.now] = None
         self.end()
         yield from ((each.names, tuple(by_group[id(each)])) for each in self._alike)
 
-    def _take(self, row: Row) -> list[tuple[list[str], Impairment]]:
+    def _apply_row(self, row: Row) -> list[tuple[list[str], Impairment]]:
         changed = []
         for each in self._of_link[row.link]:
             each.values.update(row.fields)
@@ -280,7 +283,7 @@ def check(graph: Graph, traces: Mapping[int, Sequence[Row]]) -> None:
             changed = needs(graph, [rows])
         except UsageError as error:
             raise UsageError(f"[[faults]] number {number}, {error}") from error
-        for override in sorted(_courses(graph, tuple(rows))[1]):
+        for override in sorted(_trace_weather(graph, tuple(rows))[1]):
             warnings.warn(f"{graph.name}: {override}", Notice, stacklevel=1)
         for name in changed:
             other = owners.setdefault(name, number)
@@ -292,15 +295,15 @@ def check(graph: Graph, traces: Mapping[int, Sequence[Row]]) -> None:
 
 
 def needs(graph: Graph, traces: Iterable[Sequence[Row]]) -> dict[str, tuple[Impairment, ...]]:
-    """All states that the ports of a network may get, so that the ports can be shaped from the
-    start.
+    """Returns all impairments that the weather gives each port, so that the ports can be shaped
+    from the start.
 
     Ports that change together share one tuple.
     """
     by_port: dict[str, tuple[Impairment, ...]] = {}
     # The cells of a network mostly have the same weather.
     for rows in dict.fromkeys(map(tuple, traces)):
-        for names, course in _courses(graph, rows)[0]:
+        for names, course in _trace_weather(graph, rows)[0]:
             for name in names:
                 before = by_port.get(name)
                 by_port[name] = tuple(dict.fromkeys((*before, *course))) if before else course
@@ -308,17 +311,18 @@ def needs(graph: Graph, traces: Iterable[Sequence[Row]]) -> dict[str, tuple[Impa
 
 
 @lru_cache(maxsize=4)
-def _courses(
+def _trace_weather(
     graph: Graph, rows: tuple[Row, ...]
 ) -> tuple[list[tuple[list[str], tuple[Impairment, ...]]], set[str]]:
-    """Cached, because each cell of a network calls it, and a day of weather takes seconds."""
+    """Returns the impairments that each group of ports goes through, and the notices of overridden
+    values. Cached, because each cell of a network calls it, and a day of weather takes seconds."""
     weather = Weather(graph, rows)
     return [*weather.courses()], weather.overridden
 
 
 def places(graph: Graph, changes: Mapping[str, T]) -> dict[tuple[str, str], T]:
-    """The same changes by (router, way), which is how shaping names ports: h1> is ("r1", "p0
-    in")."""
+    """Returns the changes keyed by (router, direction), as traffic shaping names ports: `h1>`
+    becomes ("r1", "p0 in")."""
     hosts = {host.name: host for host in graph.hosts}
     by_place = {}
     for name, change in changes.items():

@@ -36,11 +36,11 @@ class Overlay(NamedTuple):
     """Two numbers a line, from 0."""
 
 
-def read(path: Path) -> Overlay:
-    """Raises `OptionError`."""
+def read_overlay(path: Path) -> Overlay:
+    """Reads an edge list, and returns it with nodes numbered from 0. Raises `OptionError`."""
     try:
         whole = path.absolute()
-        return _read(whole, path.stat().st_mtime_ns, catalog.reading(str(whole)))
+        return _read_cached(whole, path.stat().st_mtime_ns, catalog.reading(str(whole)))
     except OSError as error:
         raise OptionError(f"overlay {path}: {error.strerror}; name an edge list") from None
     except ValueError as error:
@@ -48,16 +48,16 @@ def read(path: Path) -> Overlay:
 
 
 @lru_cache(maxsize=4)
-def _read(path: Path, _changed_ns: int, _reading: int) -> Overlay:
+def _read_cached(path: Path, _changed_ns: int, _reading: int) -> Overlay:
     source = text.read(path)
     if max(source.count("\n"), source.count("\r")) > MOST_LINES:
         raise ValueError(f"has more than {MOST_LINES:,} lines; leave some out")
     notes: set[str] = set()
-    edges = [*_edges(source, notes)]
+    edges = [*_parse_edges(source, notes)]
     names = [*dict.fromkeys(name for edge in edges for name in edge)]
     if not names:
         raise ValueError("has no edge between two nodes; write two names in each line")
-    _describe(path, edges)
+    _report_size(path, edges)
     with suppress(OptionError):  # stored runs are compared by this text, so a plain one stays
         _edge_list.parse(source, len(names))
         return Overlay(len(names), source)
@@ -73,8 +73,9 @@ def _read(path: Path, _changed_ns: int, _reading: int) -> Overlay:
     return Overlay(len(names), "".join(f"{numbers[a]} {numbers[b]}\n" for a, b in edges))
 
 
-def _describe(path: Path, edges: list[tuple[str, str]]) -> None:
-    """Most misreadings show in these numbers."""
+def _report_size(path: Path, edges: list[tuple[str, str]]) -> None:
+    """Issues a notice with the overlay's numbers of nodes, edges and components. Most misreadings
+    show in them."""
     import networkx as nx  # it takes 0.2 s, and few experiments have an overlay
 
     graph = nx.from_edgelist(edges)
@@ -85,22 +86,22 @@ def _describe(path: Path, edges: list[tuple[str, str]]) -> None:
     warnings.warn(f"{path.name}: an overlay of {size}", Notice, stacklevel=1)
 
 
-def _edges(source: str, notes: set[str]) -> Iterator[tuple[str, str]]:
+def _parse_edges(source: str, notes: set[str]) -> Iterator[tuple[str, str]]:
     if re.search(r"(?m)^(p \w+ \d+ \d+$|e \d+ \d+\s+e \d)", source[:10_000]):  # DIMACS
         source = re.sub(r"(?m)^([cp]\b.*|[ea] )", "", source)
-    lines = _lines(source, notes)
+    lines = _split_lines(source, notes)
     if source.startswith("%%MatrixMarket"):
         next(lines, None)  # the size of the matrix
     head = [*islice(lines, 2)]
     if not head:
         return
     width = len(head[0][1])
-    header = _header(head[0][1], head[-1][1] if head[1:] else [])
+    header = _find_node_columns(head[0][1], head[-1][1] if head[1:] else [])
     ends = header or (0, 1)
     if header:
         notes.add(f"line {head.pop(0)[0]} is taken for a header")
     rows = [*head, *lines]
-    if not header and width > 2 and _are_neighbours([words for _, words in rows]):
+    if not header and width > 2 and _is_adjacency_list([words for _, words in rows]):
         raise ValueError("lists the neighbours of each node; write one edge a line")
     for number, words in rows:
         # Otherwise these are lists of neighbours, or names with spaces.
@@ -119,15 +120,15 @@ def _edges(source: str, notes: set[str]) -> Iterator[tuple[str, str]]:
             yield a, b
 
 
-def _header(first: list[str], second: list[str]) -> tuple[int, int] | None:
-    """The columns of the two nodes if the first line names columns."""
-    header = [*map(_headings.column, first)]
+def _find_node_columns(first: list[str], second: list[str]) -> tuple[int, int] | None:
+    """Returns the columns of an edge's two nodes if the first line is a header; otherwise None."""
+    header = [*map(_headings.normalize_heading, first)]
     named = [at for at, name in enumerate(header) if _HEADING.fullmatch(name)]
     if {*first} & {*second} - {""} or any(map(_NUMBER.fullmatch, first)):
         return None
     if len({name.rstrip("0123456789") for name in first + second}) == 1:  # node1 node2, node3 node4
         return None
-    if ends := _headings.ends(header):
+    if ends := _headings.find_end_columns(header):
         return ends
     if len(named) == 2:
         return named[0], named[1]
@@ -138,16 +139,18 @@ def _header(first: list[str], second: list[str]) -> tuple[int, int] | None:
     return 0, 1
 
 
-def _are_neighbours(rows: list[list[str]]) -> bool:
-    """Whether each node has one line, with all its neighbours. They would look like weights."""
+def _is_adjacency_list(rows: list[list[str]]) -> bool:
+    """Returns whether each row lists one node with all its neighbours. They would look like
+    weights."""
     listed = {node: others for node, *others in rows}
     return len(listed) == len(rows) and all(
         node in listed.get(other, ()) for node, others in listed.items() for other in others
     )
 
 
-def _lines(source: str, notes: set[str]) -> Iterator[tuple[int, list[str]]]:
-    """The words of each line but comments, without the `{'weight': 4}` of networkx."""
+def _split_lines(source: str, notes: set[str]) -> Iterator[tuple[int, list[str]]]:
+    """Yields the number and the words of each line, without comments and networkx's `{'weight':
+    4}`."""
     for number, line in enumerate(source.splitlines(), 1):
         values, _, data = re.split(r"(?:^|\s)[#%]|(?<=\d)#", line, maxsplit=1)[0].partition("{")
         if data.strip("} "):

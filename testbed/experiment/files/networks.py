@@ -37,55 +37,56 @@ _Weights = Annotated[
 
 
 def find(name: str) -> Callable[..., Graph]:
-    """The `build` of a file. Raises GraphError."""
+    """Returns the `build` function of the network in a data file. Raises GraphError."""
     path = text.user_path(name).absolute()
     if not os.path.isfile(path):
         raise GraphError(f"topology {name}: no such file; check the path")
-    return _read(path, path.stat().st_mtime_ns, catalog.reading(str(path)))
+    return _read_cached(path, path.stat().st_mtime_ns, catalog.reading(str(path)))
 
 
 @lru_cache(maxsize=16)
-def _read(path: Path, _changed_ns: int, _reading: int) -> Callable[..., Graph]:
+def _read_cached(path: Path, _changed_ns: int, _reading: int) -> Callable[..., Graph]:
     notes: list[str] = []
     plain = text.unpacked_name(path)
     try:
         match plain.suffix.lower():
             case ".csv" | ".tsv":
                 table = text.read(path)
-                _pair_lists.check_size(spreadsheet._reader(table))
-                mesh = round_trips.read(spreadsheet._rows(table), notes)
+                _pair_lists.check_size(spreadsheet._make_reader(table))
+                mesh = round_trips.read(spreadsheet._iterate_rows(table), notes)
             case ".gml":
                 mesh = networkx_graph.read(networkx_graph.parse_gml(text.read(path)), notes)
             case ".graphml" | ".xml":
                 mesh = networkx_graph.read(networkx_graph.parse_graphml(text.read(path)), notes)
             case ".json":
-                mesh = networkx_graph.read(_node_link.parse(text.read(path)), notes)
+                mesh = networkx_graph.read(_node_link.parse_node_link(text.read(path)), notes)
             case _:
                 raise GraphError(_limits.UNKNOWN_FORMAT)
     except OSError as error:
         raise GraphError(f"{path.name}: {error.strerror}; make the file readable") from None
     except (ValueError, csv.Error) as error:
         raise GraphError(f"{path.name}: {error}") from None
-    return _builder(replace(mesh, name=plain.stem), notes, path.name)
+    return _make_builder(replace(mesh, name=plain.stem), notes, path.name)
 
 
 def of_networkx(graph: Any) -> Callable[..., Graph]:
-    """The `build` of a networkx graph. Raises GraphError."""
+    """Returns the `build` function of a networkx graph. Raises GraphError."""
     notes: list[str] = []
-    return _builder(replace(networkx_graph.read(graph, notes), name=name_of(graph)), notes)
+    return _make_builder(replace(networkx_graph.read(graph, notes), name=name_of(graph)), notes)
 
 
 def parameters() -> tuple[Parameter, ...]:
-    """The parameters of every network from a file or from networkx."""
-    return describe(_builder(Mesh((), ()), ()))
+    """Returns the parameters of every network from a file or from networkx."""
+    return describe(_make_builder(Mesh((), ()), ()))
 
 
 def name_of(graph: Any) -> str:
-    """The name of a networkx graph, fit for a file."""
+    """Returns a networkx graph's name in a form that is safe as a file name."""
     return "_".join(re.findall(r"\w+", str(graph.name)))[:60] or "graph"
 
 
-def _builder(mesh: Mesh, notes: Sequence[str], file: str = "") -> Callable[..., Graph]:
+def _make_builder(mesh: Mesh, notes: Sequence[str], file: str = "") -> Callable[..., Graph]:
+    """Issues the reader's notes, and returns a `build` function for the mesh."""
     for note in notes:
         warnings.warn(f"{file or mesh.name}: {note}", Notice, stacklevel=1)
 
@@ -96,18 +97,18 @@ def _builder(mesh: Mesh, notes: Sequence[str], file: str = "") -> Callable[..., 
                 f"routing = 'delay': {mesh.name} has the times of whole paths between regions; "
                 "leave routing out"
             )
-        return replace(mesh, sites=_weighted(mesh, weights), routing=routing)
+        return replace(mesh, sites=_apply_weights(mesh, weights), routing=routing)
 
     @wraps(build)
-    def checked(**values: Any) -> Graph:
+    def check_and_build(**values: Any) -> Graph:
         if values.get("weights") and values.get("hosts_per_subnet"):
             raise GraphError("weights and hosts_per_subnet both place the hosts; leave one out")
         return build(**values)
 
-    return checked
+    return check_and_build
 
 
-def _weighted(mesh: Mesh, weights: str) -> list[Site]:
+def _apply_weights(mesh: Mesh, weights: str) -> list[Site]:
     sites = {site.router: site for site in mesh.sites or ()}
     for part in filter(str.strip, re.split("[,;]", weights)):
         match = re.fullmatch(r"\s*(.+?)\s*=\s*(\d*\.?\d+)\s*", part)

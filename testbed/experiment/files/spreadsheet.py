@@ -40,64 +40,66 @@ Row = tuple[int, list[str]]
 
 
 def parse(text: str, needed: Sequence[str]) -> list[tuple[int, dict[str, str]]]:
-    """The non-empty rows of a table: their numbers, and their values by column.
+    """Returns the non-empty rows of a CSV table, each as its number and its values by column.
 
-    The header must have at least one of the `needed` columns. Column names have the form of
-    `_name`, numbers have a decimal point, and empty values are left out. Raises `ValueError` if the
-    text is not such a table, and `csv.Error` for a quotation mark that is not closed.
+    The header must have at least one of the `needed` columns. Column names become lower case with
+    underscores, numbers get a decimal point, and empty values are left out. Raises `ValueError` if
+    the text is not such a table, and `csv.Error` for a quotation mark that is not closed.
     """
     declared = _SEPARATOR_LINE.match(text)
     text = text[declared.end() :] if declared else text
     lines = io.StringIO(text, newline="")
     first = next((line for line in lines if line.strip(SEPARATORS + ' "\r\n')), "")
     separators = declared[1] if declared else SEPARATORS
-    separator = max(separators, key=lambda each: _found(first, each, needed))
-    if first and not _found(first, separator, needed):
+    separator = max(separators, key=lambda each: _count_needed_columns(first, each, needed))
+    if first and not _count_needed_columns(first, separator, needed):
         raise ValueError(
             f"its first line, {first.strip()[:40]!r}, names no column {' or '.join(needed)}; begin "
             "with the names of the columns"
         )
     lines.seek(0)
-    read = map(_stripped, csv.reader(lines, delimiter=separator, strict=True))
-    header = [_name(cell) for cell in next(filter(any, read), [])]
+    read = map(_strip_cells, csv.reader(lines, delimiter=separator, strict=True))
+    header = [_normalize_column_name(cell) for cell in next(filter(any, read), [])]
     rows = [(number, cells) for number, cells in enumerate(read, 1) if any(cells)]
-    _check(header, rows)
+    _check_columns(header, rows)
     return [
         # A row may end before the header does.
         (number, {name: each for name, each in zip(header, cells, strict=False) if each and name})
-        for number, cells in _with_points(rows, separator)
+        for number, cells in _replace_decimal_commas(rows, separator)
     ]
 
 
 def cells(text: str) -> list[Row]:
-    """The non-empty rows of a table of numbers whose header is not known, with the numbers of their
-    lines. The separator is the one that yields the most numbers. Raises like `parse`."""
-    return [*_rows(text)]
+    """Returns the non-empty rows of a table of numbers whose header is not known, with the numbers
+    of their lines. The separator is the one that yields the most numbers. Raises like `parse`."""
+    return [*_iterate_rows(text)]
 
 
-def _reader(text: str) -> Any:
-    """A `csv.reader` with the separator that fits."""
+def _make_reader(text: str) -> Any:
+    """Returns a `csv.reader` with the separator that the text declares, or that yields the most
+    numbers."""
     declared = _SEPARATOR_LINE.match(text)
     lines = io.StringIO("\n" + text[declared.end() :] if declared else text, newline="")
     sample = [line[:_SAMPLE_LETTERS] for line in islice(lines, _SAMPLE_ROWS)]
     lines.seek(0)
 
-    def fit(separator: str) -> tuple[int, int]:
+    def score_separator(separator: str) -> tuple[int, int]:
         split = [line.split(separator) for line in sample if separator in line]
         numbers = (_NUMBER.fullmatch(part.strip(' "\r\nms%')) for part in chain(*split))
         return sum(map(bool, numbers)), len(split)
 
     # The comma is tried last, because it also cuts a number out of `a;b;20,5`.
-    separator = declared[1] if declared else max(reversed(SEPARATORS), key=fit)
+    separator = declared[1] if declared else max(reversed(SEPARATORS), key=score_separator)
     return csv.reader(lines, delimiter=separator, skipinitialspace=True)
 
 
-def _rows(text: str) -> Iterator[Row]:
-    """The rows of `cells` one by one, so that a reader can stop at its limit."""
-    read = _reader(text)
+def _iterate_rows(text: str) -> Iterator[Row]:
+    """Yields the non-empty rows of a table of numbers with their line numbers, so that a caller can
+    stop at its limit."""
+    read = _make_reader(text)
     separator = read.dialect.delimiter
-    rows = _with_points(
-        ((read.line_num, row) for row in map(_stripped, read) if any(row)), separator
+    rows = _replace_decimal_commas(
+        ((read.line_num, row) for row in map(_strip_cells, read) if any(row)), separator
     )
     head = [*islice(rows, _SAMPLE_ROWS)]
     margin = min((next(at for at, cell in enumerate(row) if cell) for _, row in head), default=0)
@@ -106,42 +108,44 @@ def _rows(text: str) -> Iterator[Row]:
 
 
 def plain(text: str) -> str:
-    """A text that no spreadsheet takes for a formula. Users choose the names of their files."""
+    """Returns the text with a leading quote if a spreadsheet would take it for a formula. Users
+    choose the names of their files."""
     return f"'{text}" if text.startswith(("=", "+", "-", "@", "\t", "\r")) else text
 
 
 def write(table: pd.DataFrame, file: Path) -> None:
-    """Writes a table as CSV, with its texts `plain`. Numbers stay numbers, also negative ones."""
+    """Writes a table as CSV, with its texts escaped so that none is taken for a formula. Numbers
+    stay numbers, also negative ones."""
 
-    def safe(value: Any) -> Any:
+    def escape_value(value: Any) -> Any:
         return plain(value) if isinstance(value, str) else value
 
     texts = table.select_dtypes(exclude=["number", "bool"]).columns
     copy = table.copy()
     for name in texts:
-        copy[name] = table[name].astype(object).map(safe)
-    copy.rename(columns=safe).to_csv(file, index=False)
+        copy[name] = table[name].astype(object).map(escape_value)
+    copy.rename(columns=escape_value).to_csv(file, index=False)
 
 
-def _stripped(cells: Sequence[str]) -> list[str]:
+def _strip_cells(cells: Sequence[str]) -> list[str]:
     if len(cells) > _MOST_COLUMNS:
         raise ValueError(f"a row has {len(cells):,} values; give at most {_MOST_COLUMNS:,}")
     return [cell.strip() for cell in cells]
 
 
-def _name(cell: str) -> str:
-    """The name of a column as programs write it: `Delay (ms)` is delay_ms."""
+def _normalize_column_name(cell: str) -> str:
+    """Returns the name of a column as programs write it: `Delay (ms)` is delay_ms."""
     return "_".join(re.findall(r"\w+", cell.casefold()))
 
 
-def _found(line: str, separator: str, needed: Sequence[str]) -> int:
-    """How many of the needed columns a header has if this is its separator."""
+def _count_needed_columns(line: str, separator: str, needed: Sequence[str]) -> int:
+    """Returns how many `needed` columns a header line has when it is split at `separator`."""
     cells = next(csv.reader([line], delimiter=separator), [])
-    return len(set(map(_name, cells)).intersection(needed))
+    return len(set(map(_normalize_column_name, cells)).intersection(needed))
 
 
-def _check(header: Sequence[str], rows: Sequence[Row]) -> None:
-    """Raises `ValueError` for two columns of one name, and for a value in a column without one."""
+def _check_columns(header: Sequence[str], rows: Sequence[Row]) -> None:
+    """Raises `ValueError` for a repeated column name, or for a value in an unnamed column."""
     named = sorted(filter(None, header))
     for one, other in pairwise(named):
         if one == other:
@@ -157,7 +161,7 @@ def _check(header: Sequence[str], rows: Sequence[Row]) -> None:
                 )
 
 
-def _with_points(rows: Iterable[Row], separator: str) -> Iterator[Row]:
+def _replace_decimal_commas(rows: Iterable[Row], separator: str) -> Iterator[Row]:
     """Replaces decimal commas by points. Raises `ValueError` if a mark could mean something else,
     which may show only after the last row."""
     first: dict[str, tuple[int, str]] = {}

@@ -27,7 +27,8 @@ MOST_BYTES = 20_000_000
 
 
 def user_path(name: str | Path) -> Path:
-    """The path that a user typed. `~` is the home folder, even if no shell has replaced it."""
+    """Returns the path that a user typed. `~` is the home folder, even if no shell has replaced
+    it."""
     try:
         return Path(name).expanduser()
     except RuntimeError:  # there is no such user, and so no such file
@@ -35,7 +36,8 @@ def user_path(name: str | Path) -> Path:
 
 
 def read(path: Path) -> str:
-    """The text of a file, without its mark. Raises `OSError`, or `ValueError` if it is not text."""
+    """Returns the text of a file, unpacked and without its byte-order mark. Raises `OSError`, or
+    `ValueError` if it is not text."""
     with path.open("rb") as file:
         data = file.read(MOST_BYTES + 1)
     if len(data) <= MOST_BYTES and data.startswith((_GZIP, _XZ)):
@@ -48,13 +50,13 @@ def read(path: Path) -> str:
 
 
 def unpacked_name(name: str | Path) -> Path:
-    """`net.gml.gz` is `net.gml`."""
+    """Returns a path without the suffix `.gz` or `.xz`: `net.gml.gz` becomes `net.gml`."""
     path = Path(name)
     return path.with_suffix("") if path.suffix.lower() in (".gz", ".xz") else path
 
 
 def _unpack(data: bytes) -> bytes:
-    """Stops one byte past the limit."""
+    """Decompresses gzip or xz data, up to one byte more than `MOST_BYTES`."""
     import lzma  # a Python that was built without it can still read plain files
 
     opener = gzip.open if data.startswith(_GZIP) else lzma.open
@@ -66,7 +68,8 @@ def _unpack(data: bytes) -> bytes:
 
 
 def decode(data: bytes) -> str:
-    """The text of these bytes. Raises a `ValueError` that names the wrong line and the remedy."""
+    """Decodes bytes as UTF-8, or as their byte-order mark says. Raises a `ValueError` that names
+    the wrong line and the remedy."""
     name = next((name for mark, name in _MARKS.items() if data.startswith(mark)), "UTF-8")
     try:
         text = data.decode("utf-8-sig" if name == "UTF-8" else name)

@@ -16,12 +16,12 @@ _TOO_LONG = "a whole number beyond 64 bits"
 
 
 def loads(text: str) -> dict[str, Any]:
-    """The tables of a document. Raises `ValueError` if it is not TOML."""
+    """Parses a TOML document. Raises `ValueError` if it is not TOML."""
     text = re.sub(r"\r\n?", "\n", text)  # old programs for the Mac end lines by a lone \r
     try:
         tables = tomllib.loads(text)
     except tomllib.TOMLDecodeError as error:
-        raise ValueError(f"{error}{_cause(text, str(error))}") from error
+        raise ValueError(f"{error}{_explain_pasted_text(text, str(error))}") from error
     except ValueError:  # int() refuses more than 4,300 digits
         raise ValueError(_TOO_LONG) from None
     except RecursionError:
@@ -38,8 +38,9 @@ def loads(text: str) -> dict[str, Any]:
     return tables
 
 
-def _cause(text: str, error: str) -> str:
-    """What a web page, a letter or a PDF has left in the line of an error; "" if nothing."""
+def _explain_pasted_text(text: str, error: str) -> str:
+    """Returns a hint if the error's line has a code fence or a typographic character; otherwise
+    ""."""
     place = re.search(r"at line (\d+)", error)
     lines = text.splitlines()
     number = int(place[1]) if place else len(lines)

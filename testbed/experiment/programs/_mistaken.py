@@ -23,7 +23,8 @@ _OF_PROGRAMS = re.compile(rb"\b(socket|socketserver|asyncio|argparse|argv|stdin|
 
 @cache
 def is_program(name: str, *, surely: bool = True) -> bool:
-    """Whether a file behaves like a program. If `surely`, it also cannot define a protocol."""
+    """Returns whether a file looks like a stand-alone program. If `surely`, it also cannot define a
+    protocol."""
     path = Path(os.path.expanduser(name))
     if not (os.path.isfile(path) and os.access(path, os.R_OK)):
         return False
@@ -38,17 +39,22 @@ def is_program(name: str, *, surely: bool = True) -> bool:
     harmless = {*vars(builtins), *sys.stdlib_module_names}
     classes = [node for node in nodes if isinstance(node, ast.ClassDef)]
     for node in nodes:
-        if isinstance(node, ast.ImportFrom) and _root(node.module) in sys.stdlib_module_names:
+        if (
+            isinstance(node, ast.ImportFrom)
+            and _get_first_identifier(node.module) in sys.stdlib_module_names
+        ):
             harmless.update(alias.asname or alias.name for alias in node.names)
     return not surely or all(
-        _root(ast.unparse(base)) in harmless | {other.name for other in classes if other != each}
+        _get_first_identifier(ast.unparse(base))
+        in harmless | {other.name for other in classes if other != each}
         for each in classes
         for base in each.bases
     )
 
 
-def advice(name: str) -> str:
-    """The remedy, with a description to start from."""
+def suggest_description(name: str) -> str:
+    """Returns advice on how to run a program as a node, with a TOML description to start from
+    unless it is a Maelstrom node."""
     path = Path(os.path.expanduser(name))
     interpreter = [INTERPRETERS[path.suffix]] if path.suffix in INTERPRETERS else []
     if b"broadcast_ok" in path.read_bytes():
@@ -65,5 +71,5 @@ def advice(name: str) -> str:
     )
 
 
-def _root(dotted: str | None) -> str:
+def _get_first_identifier(dotted: str | None) -> str:
     return re.split(r"\W", dotted or "")[0]

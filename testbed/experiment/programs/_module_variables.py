@@ -20,12 +20,14 @@ from typing import Any
 
 
 def hash_set_variables(module: str, source: bytes) -> dict[str, str]:
-    """Returns the SHA-256 of each such value, by a name such as `helper.FAN_OUT`. The values
-    themselves may be private."""
+    """Returns the SHA-256 of each variable that differs from the literal in the module's source, by
+    a name such as `helper.FAN_OUT`. The values themselves may be private."""
     values, digests = getattr(sys.modules.get(module), "__dict__", {}), {}
     for name, expression in _find_assignments(source).items():
         with suppress(AttributeError, KeyError, RecursionError, TypeError, ValueError):
-            if _encode(ast.literal_eval(expression)) != (value := _encode(values[name])):
+            if _encode_as_json(ast.literal_eval(expression)) != (
+                value := _encode_as_json(values[name])
+            ):
                 digests[f"{module}.{name}"] = hashlib.sha256(value).hexdigest()
     return digests
 
@@ -35,7 +37,7 @@ def hash_all_variables(module: ModuleType) -> dict[str, bytes]:
     the attributes of the module's own classes and their objects, and all that can be pickled. Of
     any other object, it covers only the identity."""
 
-    def expand(value: Any) -> object:
+    def to_serializable(value: Any) -> object:
         if _has_own_class(value, module) or isinstance(value, SimpleNamespace):
             return {name: each for name, each in vars(value).items() if not name.startswith("__")}
         return [*value] if isinstance(value, set) else _hash_object(value)
@@ -44,7 +46,7 @@ def hash_all_variables(module: ModuleType) -> dict[str, bytes]:
     for name, value in [*vars(module).items()]:
         if not (name.startswith("__") or isinstance(value, ModuleType)):
             try:
-                text = json.dumps(value, default=expand)
+                text = json.dumps(value, default=to_serializable)
             except (AttributeError, RecursionError, TypeError, ValueError):
                 text = _hash_object(value)
             digests[name] = hashlib.sha256(text.encode()).digest()
@@ -87,7 +89,7 @@ def _find_assignments(source: bytes) -> dict[str, ast.expr]:
     return expressions
 
 
-def _encode(value: object) -> bytes:
+def _encode_as_json(value: object) -> bytes:
     return json.dumps(value, default=_to_json).encode()
 
 

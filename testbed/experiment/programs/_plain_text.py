@@ -14,19 +14,20 @@ _ESCAPES = re.compile(
 
 
 def plain(text: str) -> str:
-    """The text without escape sequences. A carriage return within a line begins a new one."""
+    """Returns the text without escape sequences. A carriage return within a line begins a new
+    one."""
     return re.sub(r"\r+\n?", "\n", _ESCAPES.sub("", text).strip("\r"))
 
 
 def readings(text: str) -> list[str]:
-    """The forms in which a pattern may expect a text, best first. The last one is the text itself,
-    for patterns that spell the codes out."""
+    """Returns the variants of a program's output to match a pattern against, with the cleaned one
+    first. The last one is the text itself, for patterns that spell the codes out."""
     if "\x1b" not in text and "\r" not in text:
         return [text]
     return [*dict.fromkeys([plain(text), plain(text.replace("\r", "")), text])]
 
 
 def matches(pattern: str, text: str) -> list[re.Match[str]]:
-    """The matches in the first reading of a text that has any."""
+    """Returns a pattern's matches in the first variant of the text that has any."""
     found = ([*re.finditer(pattern, each, re.MULTILINE)] for each in readings(text))
     return next(filter(None, found), [])

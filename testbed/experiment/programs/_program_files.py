@@ -15,7 +15,12 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from pathlib import Path
 
-from testbed.experiment._private_files import UNREADABLE, find_environment, is_users, why_private
+from testbed.experiment._private_files import (
+    UNREADABLE,
+    find_environment,
+    is_user_file,
+    why_private,
+)
 from testbed.experiment.programs import catalog
 
 _MODULES = {".py", ".js", ".mjs", ".cjs", ".ts", ".rb", ".lua", ".pm", ".class", ".beam", ".so"}
@@ -34,11 +39,12 @@ _NAMED = 10
 
 
 def choose(description: Path) -> tuple[set[Path], str]:
-    """The files to send, and a notice about those that stay; "" if none stays."""
-    sent, private, left = divide(description)
+    """Returns the program's files to send, and a notice about the files left behind; "" if there
+    are none."""
+    sent, private, left = classify_files(description)
     code = {Path(os.path.normpath(file)) for file in catalog.files(str(description))}
-    left |= {*private, *(file for file in code - sent if is_users(file))}
-    private |= dict.fromkeys(venvs := environments(description), "a virtual environment")
+    left |= {*private, *(file for file in code - sent if is_user_file(file))}
+    private |= dict.fromkeys(venvs := find_environments(description), "a virtual environment")
     left = {path for path in left if venvs.isdisjoint(path.parents)} | venvs
     left.discard(description.with_name("results"))
     if not left:
@@ -61,41 +67,43 @@ def choose(description: Path) -> tuple[set[Path], str]:
     return sent, f"{description.name} is sent without {names}{more}; {'; '.join(remedies)}"
 
 
-def divide(description: Path) -> tuple[set[Path], dict[Path, str], set[Path]]:
+def classify_files(description: Path) -> tuple[set[Path], dict[Path, str], set[Path]]:
     """Returns the program's files that may be copied, its private files with the reason for each,
     and the other entries of their folders. A hidden entry is listed only if code names it."""
 
-    def reason(file: Path) -> str:
+    def explain_private_file(file: Path) -> str:
         # A path such as `{here}/../common` makes the folder above one of the user's.
         return why_private(file, [Path(os.path.commonpath([description.parent, file]))])
 
-    files, left = _with_mentioned({description, *_named(description)})
-    private = {file: why for file in files - {description} if (why := reason(file))}
+    files, left = _add_mentioned_files({description, *_list_named_files(description)})
+    private = {file: why for file in files - {description} if (why := explain_private_file(file))}
     return files - private.keys(), private, left
 
 
-def divide_command(named: set[Path]) -> tuple[set[Path], dict[Path, str], set[Path]]:
-    """`divide` for a program without a description, from the files that its command names."""
-    files, left = _with_mentioned(named)
+def classify_command_files(named: set[Path]) -> tuple[set[Path], dict[Path, str], set[Path]]:
+    """Returns the copyable files, the private files and the other folder entries of a program that
+    has only a command. `named` are the files in that command."""
+    files, left = _add_mentioned_files(named)
     folders = {file.parent for file in named}
     private = {file: why for file in files if (why := why_private(file, folders))}
     return files - private.keys(), private, left
 
 
-def environments(description: Path) -> set[Path]:
-    """The virtual environments in which a description names something."""
-    paths = (*_named_paths(description), *map(Path, catalog.files(str(description))))
+def find_environments(description: Path) -> set[Path]:
+    """Returns the virtual environments that contain a path from a program's description."""
+    paths = (*_list_named_paths(description), *map(Path, catalog.files(str(description))))
     return {*filter(None, map(find_environment, paths))} - {*description.parents}
 
 
-def _named(description: Path) -> Iterator[Path]:
-    """The files that a description names with `{here}`, and those in the folders that it names."""
-    for path in _named_paths(description):
+def _list_named_files(description: Path) -> Iterator[Path]:
+    """Yields the files that a description names with `{here}`, and those in the folders that it
+    names."""
+    for path in _list_named_paths(description):
         if find_environment(path) in (None, *description.parents):
-            yield from _below(path, ())
+            yield from _walk_files(path, ())
 
 
-def _named_paths(description: Path) -> Iterator[Path]:
+def _list_named_paths(description: Path) -> Iterator[Path]:
     text = description.read_text(encoding="utf-8", errors="replace")
     for rest in re.findall(r"\{here\}/(?=([^\"'\n]+))", text):
         # A name may have blanks, and other words may follow it. The longest one that exists counts.
@@ -106,60 +114,63 @@ def _named_paths(description: Path) -> Iterator[Path]:
             yield path
 
 
-def _below(path: Path, above: tuple[Path, ...]) -> Iterator[Path]:
+def _walk_files(path: Path, above: tuple[Path, ...]) -> Iterator[Path]:
     if os.path.isfile(path):
         yield path
     elif os.path.isdir(path) and (real := path.resolve()) not in above:
-        for entry in _entries([path]):
-            yield from _below(entry, (*above, real))
+        for entry in _list_entries([path]):
+            yield from _walk_files(entry, (*above, real))
 
 
-def _with_mentioned(named: set[Path]) -> tuple[set[Path], set[Path]]:
-    """These files with all that they mention, and the other entries of their folders."""
-    sent, text = {*named}, _text(named)
+def _add_mentioned_files(named: set[Path]) -> tuple[set[Path], set[Path]]:
+    """Returns the `named` files plus the files that they mention, and the remaining entries of
+    their folders."""
+    sent, text = {*named}, _concatenate_small_files(named)
     folders = {file.parent for file in named}
-    left = _entries(folders) - named - folders
+    left = _list_entries(folders) - named - folders
     seen = {folder.resolve() for folder in folders}
-    while found := {path for path in left if _mentions(text, path) and not _may_be_secret(path)}:
+    while found := {
+        path for path in left if _is_mentioned(text, path) and not _may_be_secret(path)
+    }:
         files = {*filter(os.path.isfile, found)}
         below = {path for path in found if os.path.isdir(path) and path.resolve() not in seen}
         seen |= {folder.resolve() for folder in below}
         sent |= files
-        text += _text(files)
-        left = (left - found) | _entries(below)
-    left |= {path for file in sent for path in _mentioned_above(file)} - sent
-    return sent, {path for path in left if path.name[0] != "." or _mentions(text, path)}
+        text += _concatenate_small_files(files)
+        left = (left - found) | _list_entries(below)
+    left |= {path for file in sent for path in _find_parent_references(file)} - sent
+    return sent, {path for path in left if path.name[0] != "." or _is_mentioned(text, path)}
 
 
-def _mentioned_above(file: Path) -> Iterator[Path]:
-    """The files and folders that a file names by a path such as `../common/util`."""
-    for name in {*re.findall(r"\.\./[\w./-]*\w", os.fsdecode(_text([file])))}:
+def _find_parent_references(file: Path) -> Iterator[Path]:
+    """Yields the existing paths that a file names in a form such as `../common/util`."""
+    for name in {*re.findall(r"\.\./[\w./-]*\w", os.fsdecode(_concatenate_small_files([file])))}:
         for suffix in ("", *_MODULES):
             if os.path.exists(path := os.path.normpath(f"{file.parent}/{name}{suffix}")):
                 yield Path(path)
 
 
 def _may_be_secret(path: Path) -> bool:
-    """Whether a mention is too little to send a file: it is hidden, or it is data without a suffix.
-    Code and comments have words such as `key` and `token` by chance."""
+    """Returns whether a path is hidden, or a data file without a suffix. A mere mention does not
+    send such a file. Code and comments have words such as `key` and `token` by chance."""
     is_data = os.path.isfile(path) and not os.access(path, os.X_OK)
     return path.name[0] == "." or (is_data and not path.suffix)
 
 
-def _mentions(text: bytes, path: Path) -> bool:
+def _is_mentioned(text: bytes, path: Path) -> bool:
     module = path.name.partition(".")[0] if path.suffix in _MODULES else ""
     name = os.fsencode(module or path.name)
     whole = rb"(?<!\w)%s(?!\w)" % re.escape(name)
     return path.name in _IMPLIED or (name in text and re.search(whole, text) is not None)
 
 
-def _text(files: Iterable[Path]) -> bytes:
+def _concatenate_small_files(files: Iterable[Path]) -> bytes:
     readable = (file for file in files if os.access(file, os.R_OK))
     small = (file for file in readable if file.stat().st_size <= _LARGEST_SOURCE)
     return b"".join(file.read_bytes() + b"\n" for file in small)
 
 
-def _entries(folders: Iterable[Path]) -> set[Path]:
+def _list_entries(folders: Iterable[Path]) -> set[Path]:
     entries: set[Path] = set()
     for folder in folders:
         with suppress(PermissionError):

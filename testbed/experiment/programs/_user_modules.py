@@ -44,7 +44,7 @@ _run_state: set[tuple[Path, str]] = set()
 """The files and names of the variables that runs have changed, such as counters and caches."""
 
 
-def watch(protocol: Path) -> None:
+def watch_protocol(protocol: Path) -> None:
     """Records from now on which files a user's protocol opens."""
     if (path := protocol.absolute()) not in _protocols:
         _opened_files.start()
@@ -53,18 +53,19 @@ def watch(protocol: Path) -> None:
             _protocols.add(path)
 
 
-def files(protocol: Path) -> list[str]:
-    """The files of the modules that a protocol imports, directly or through each other."""
+def list_module_files(protocol: Path) -> list[str]:
+    """Returns the files of the user's modules that a protocol imports, directly or indirectly, and
+    starts to watch them."""
     paths: dict[str, Path] = {}
     waiting = [(protocol, "")]
     while waiting:
-        for name in imported_names(*waiting.pop()):
-            if name not in paths and (module := _locate(name)):
+        for name in list_imported_names(*waiting.pop()):
+            if name not in paths and (module := _locate_module(name)):
                 paths[name] = module[0]
                 waiting.append(module)
     imported = _find_imported([protocol, *paths.values()])
     for name, path in (imported | paths).items():
-        _first_read.setdefault(name, (path, _text(path)))
+        _first_read.setdefault(name, (path, _read_source(path)))
         _opened_files.watch(path)
     for loaded in (sys.modules[name] for name in imported):
         if loaded not in _as_imported:
@@ -72,14 +73,14 @@ def files(protocol: Path) -> list[str]:
     return sorted(map(str, paths.values()))
 
 
-def follow_loaded(script: Path) -> list[Path]:
+def track_script_modules(script: Path) -> list[Path]:
     """Returns the modules beside a topology script that both it and this process import. From now
     on, `forget_edited` notices their edits."""
     paths = []
-    for name in imported_names(script, ""):
+    for name in list_imported_names(script, ""):
         path = Path(getattr(sys.modules.get(name), "__file__", None) or "")
         if script.parent in path.parents and not is_installed(path):
-            _first_read.setdefault(name, (path, _text(path)))
+            _first_read.setdefault(name, (path, _read_source(path)))
             paths.append(path)
     return paths
 
@@ -89,7 +90,9 @@ def _find_imported(readers: Collection[Path]) -> dict[str, Path]:
     opened = {path for reader in readers for path in _opened_files.opened_by(reader)}
     stems = {Path(path.removesuffix("/__init__.py")).stem for path in opened}
     names = [name for name in [*sys.modules] if name.rpartition(".")[2] in stems] if stems else []
-    found = {name: _locate(name) for name in names if name.partition(".")[0] not in _NOT_THE_USERS}
+    found = {
+        name: _locate_module(name) for name in names if name.partition(".")[0] not in _NOT_THE_USERS
+    }
     return {name: each[0] for name, each in found.items() if each and str(each[0]) in opened}
 
 
@@ -117,13 +120,13 @@ def forget_edited() -> None:
     set its variables. No script holds a protocol's own file, so that is loaded again if it has read
     data."""
     _opened_files.log_again()
-    edited = {name for name, (path, text) in _first_read.items() if _text(path) != text}
+    edited = {name for name, (path, text) in _first_read.items() if _read_source(path) != text}
     with_new_data = {name for name, (path, _) in _first_read.items() if find_stale_data(path)}
     readers = [*filter(_opened_files.has_read_data, _protocols)]
     reloaded = {name: path for name, (path, _) in _first_read.items() if _is_reloaded(path)}
-    _first_read.update({name: (path, _text(path)) for name, path in reloaded.items()})
-    for name in sorted(_with_importers(_with_importers(edited) - reloaded.keys())):
-        _unload(name, edited)
+    _first_read.update({name: (path, _read_source(path)) for name, path in reloaded.items()})
+    for name in sorted(_add_importers(_add_importers(edited) - reloaded.keys())):
+        _unload_module(name, edited)
     _as_imported.update({sys.modules[name]: None for name in reloaded.keys() & sys.modules.keys()})
     _read_data_again(with_new_data & _first_read.keys())
     for protocol in readers:
@@ -135,8 +138,10 @@ def forget_edited() -> None:
 def _read_data_again(with_new_data: set[str]) -> None:
     """Reloads each of these modules with its importers, unless that would undo what a script has
     set. They stay the same objects, so that a script which holds one can still set variables."""
-    groups = (_with_importers({name}) & sys.modules.keys() for name in with_new_data)
-    names = {name for group in groups if all(map(_is_as_imported, group)) for name in group}
+    groups = (_add_importers({name}) & sys.modules.keys() for name in with_new_data)
+    names = {
+        name for group in groups if all(map(_is_untouched_since_import, group)) for name in group
+    }
     # In `sys.modules`, a module comes after the modules that it has imported.
     for name in [each for each in sys.modules if each in names]:
         module, path = sys.modules[name], _first_read[name][0]
@@ -144,15 +149,16 @@ def _read_data_again(with_new_data: set[str]) -> None:
         try:
             _as_imported[module] = hash_all_variables(importlib.reload(module))
         except (Exception, SystemExit):  # the protocol's import will report it
-            for each in sorted(_with_importers({name})):
-                _unload(each, {name})
+            for each in sorted(_add_importers({name})):
+                _unload_module(each, {name})
             return _read_data_again(with_new_data & _first_read.keys())
         finally:
             _opened_files.pop_reloaded_code(path)  # this reload is not the user's
 
 
-def _is_as_imported(name: str) -> bool:
-    """Whether it is certain that no script has set a variable of a module, or holds one to set."""
+def _is_untouched_since_import(name: str) -> bool:
+    """Returns whether it is certain that no script has set a variable of a module, or holds one to
+    set."""
     module, path = sys.modules[name], _first_read[name][0]
     if (before := _as_imported.get(module)) is None or is_shared_with_script(module):
         return False
@@ -164,21 +170,25 @@ def _is_reloaded(path: Path) -> bool:
     """Whether the user has reloaded a module since the last call, and after its last edit."""
     if code := _opened_files.pop_reloaded_code(path):
         with suppress(SyntaxError, ValueError):
-            return code == compile(_text(path), code.co_filename, "exec", dont_inherit=True)
+            return code == compile(_read_source(path), code.co_filename, "exec", dont_inherit=True)
     return False
 
 
-def _with_importers(edited: set[str]) -> set[str]:
-    """Adds the modules that would keep running the old code, and the modules of such packages."""
+def _add_importers(edited: set[str]) -> set[str]:
+    """Returns the `edited` modules plus their submodules and all modules that import them, directly
+    or not."""
     names = {*edited}
     for name, (path, _) in _first_read.items() if edited else ():
         parent = name.rpartition(".")[0]
-        if edited & {parent, *imported_names(path, name if path.stem == "__init__" else parent)}:
+        if edited & {
+            parent,
+            *list_imported_names(path, name if path.stem == "__init__" else parent),
+        }:
             names.add(name)
-    return names if names == edited else _with_importers(names)
+    return names if names == edited else _add_importers(names)
 
 
-def _unload(name: str, edited: set[str]) -> None:
+def _unload_module(name: str, edited: set[str]) -> None:
     variables = hash_variables([_first_read[name][0]])
     path, _ = _first_read.pop(name)
     _opened_files.forget(path)
@@ -222,18 +232,19 @@ def is_installed(module: Path) -> bool:
     return not _INSTALLED.isdisjoint(module.parts)
 
 
-def _text(path: Path) -> bytes:
+def _read_source(path: Path) -> bytes:
     with suppress(OSError):
         return path.read_bytes()
     return b""
 
 
-def imported_names(path: Path, package: str) -> Iterator[str]:
-    """The names in a file that may be modules of the user, each after its packages."""
+def list_imported_names(path: Path, package: str) -> Iterator[str]:
+    """Yields the names that a file imports and that may be the user's modules, each after its
+    parent packages."""
     names: list[str] = []
     # Running the file reports these errors.
     with suppress(SyntaxError, ValueError, ImportError, RecursionError, MemoryError):
-        for node in ast.walk(ast.parse(_text(path))):
+        for node in ast.walk(ast.parse(_read_source(path))):
             if isinstance(node, ast.Import):
                 names += (each.name for each in node.names)
             elif isinstance(node, ast.ImportFrom):
@@ -244,8 +255,9 @@ def imported_names(path: Path, package: str) -> Iterator[str]:
             yield from (".".join(parts[: end + 1]) for end in range(len(parts)))
 
 
-def _locate(name: str) -> tuple[Path, str] | None:
-    """The file and the package of a module; None if it is installed, or is no Python file."""
+def _locate_module(name: str) -> tuple[Path, str] | None:
+    """Returns the file and the package of a module; None if it is installed, or is no Python
+    file."""
     with suppress(Exception):  # this imports the module's package, which may fail in any way
         spec = find_spec(name)
         if spec and spec.origin and spec.origin.endswith(".py"):

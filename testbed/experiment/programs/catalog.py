@@ -44,8 +44,8 @@ class ProgramStub(Protocol):
 
 
 @cache
-def _stand_in(options: tuple[tuple[str, Any], ...], speaks: str) -> type[Protocol]:
-    """The class that stands for a program with these options, each with its default."""
+def _make_stub_class(options: tuple[tuple[str, Any], ...], speaks: str) -> type[Protocol]:
+    """Returns a protocol class that stands for a program, with these options and their defaults."""
     if not options:
         return ProgramStub
     choices = {description.NEIGHBOURS: description.SHAPES} if speaks else {}
@@ -69,8 +69,8 @@ def find(name: str) -> Program | None:
     if name.startswith(f"{MAELSTROM}:"):
         return description.parse(name)
     if name.lower().endswith(".toml"):
-        return _read(text.user_path(name).absolute(), name)
-    return _read(FOLDER / f"{name}.toml", name) if name in names() else None
+        return _read_cached(text.user_path(name).absolute(), name)
+    return _read_cached(FOLDER / f"{name}.toml", name) if name in names() else None
 
 
 def load(name: str) -> Plugin:
@@ -79,21 +79,23 @@ def load(name: str) -> Plugin:
     """
     program = find(name)
     if program is not None:
-        stub = _stand_in((*program.options.items(),), program.speaks)
+        stub = _make_stub_class((*program.options.items(),), program.speaks)
         return Plugin(program.name, program.path, stub, {})
     is_path = name.endswith(".py") or "/" in name
     if is_path and _mistaken.is_program(name):
         raise OptionError(
             f"protocol {name}: this is a program, with no subclass of agents.api.Protocol; "
-            f"{_mistaken.advice(name)}"
+            f"{_mistaken.suggest_description(name)}"
         )
     if is_path:
-        _user_modules.watch(text.user_path(name))
+        _user_modules.watch_protocol(text.user_path(name))
     try:
         return registry.load(name)
     except OptionError as error:
         if is_path and _mistaken.is_program(name, surely=False):
-            raise OptionError(f"{error}. If it is a program, {_mistaken.advice(name)}") from error
+            raise OptionError(
+                f"{error}. If it is a program, {_mistaken.suggest_description(name)}"
+            ) from error
         if is_path or name in registry.names():
             raise
     beside = next((each for each in (name, f"{name}.toml") if os.path.isfile(each)), None)
@@ -105,17 +107,20 @@ def forget_edited() -> None:
     """Makes `find` and `load` read the files of users again."""
     _user_modules.forget_edited()
     registry.forget_edited()
-    _read.cache_clear()
+    _read_cached.cache_clear()
     _mistaken.is_program.cache_clear()
 
 
 def files(name: str) -> list[str]:
-    """The files with the code of a protocol or program: its own, the user's modules that it
+    """Returns the files with the code of a protocol or program: its own, the user's modules that it
     imports, and the files that its commands name by a whole path."""
     program = find(name)
     if program is None:
         shipped = name in registry.names()
-        return [name, *(() if shipped else _user_modules.files(Path(name).expanduser()))]
+        return [
+            name,
+            *(() if shipped else _user_modules.list_module_files(Path(name).expanduser())),
+        ]
     return [str(program.path), *program.code_files()]
 
 
@@ -125,5 +130,5 @@ def known() -> list[str]:
 
 
 @cache
-def _read(path: Path, source: str) -> Program:
+def _read_cached(path: Path, source: str) -> Program:
     return description.read(path, source)

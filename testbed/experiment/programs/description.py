@@ -287,8 +287,9 @@ class Program:
             )
 
     def counted(self, logs: Iterable[str]) -> dict[str, int]:
-        """Returns the totals over all hosts. Of a group `count`, the last match in each host's log
-        counts. Of a group `more`, all matches are added."""
+        """Returns the total of each `counts` pattern over the logs of all hosts. Of a group
+        `count`, the last match in each host's log counts. Of a group `more`, all matches are
+        added."""
         totals = dict.fromkeys(self.counts, 0)
         for log in logs:
             for name, pattern in self.counts.items():
@@ -302,12 +303,14 @@ class Program:
 
     @property
     def questions(self) -> tuple[str, ...]:
-        """The words of `ask`. An address is one word."""
+        """The words of the command `ask`, or its address as a single word. An address is one
+        word."""
         return (self.ask,) if isinstance(self.ask, str) else self.ask
 
     def on(self, commands: Mapping[str, tuple[str, ...]], number: int) -> Iterator[tuple[str, ...]]:
-        """The entries of a table like `roles` that are for the host with this number, from 0."""
-        return (words for key, words in commands.items() if _chooses(key, number))
+        """Returns the commands in a table such as `roles` that apply to the host with this number,
+        from 0."""
+        return (words for key, words in commands.items() if _selects_host(key, number))
 
     def filled(self, words: Iterable[str], values: Mapping[str, object]) -> list[str]:
         """Returns the words of a command with the placeholders filled in."""
@@ -320,15 +323,15 @@ class Program:
         return bool(sends or self.patterns.keys() & {"delivered", "sent"})
 
     def hostname(self, number: int) -> str:
-        """The name by which programs know the host with this number, from 0."""
+        """Returns the name by which programs know the host with this number, from 0."""
         if isinstance(self.hostnames, str):
             return _COUNTER.sub(
                 lambda first: str(int(first[1]) + number).zfill(len(first[1])), self.hostnames
             )
         return self.hostnames[number] if number < len(self.hostnames) else f"h{number + 1}"
 
-    def _templates(self) -> Iterator[tuple[str, str]]:
-        """Each text that may have placeholders, after its key."""
+    def _list_templates(self) -> Iterator[tuple[str, str]]:
+        """Yields the key and the text of each value that may contain placeholders."""
         for key in ("start", "each_peer", "join", "rejoin", "beside", "multicast"):
             yield from ((key, word) for word in getattr(self, key))
         yield from (("ask", word) for word in self.questions)
@@ -339,7 +342,7 @@ class Program:
         yield "first_input", self.first_input
 
     def code_files(self) -> list[str]:
-        """The files that its commands name by a whole path."""
+        """Returns the existing files that the program's commands name by an absolute path."""
         words = (*self.start, *self.multicast, *self.beside, *self.questions)
         paths = (word.replace("{here}", str(self.path.parent)) for word in words)
         return [path for path in paths if path[:1] == "/" and os.path.isfile(path)]
@@ -347,11 +350,14 @@ class Program:
     def uses(self, placeholder: str) -> bool:
         """Whether the description has a placeholder, or its code names the matching variable."""
         variable = f"TESTBED_{placeholder.upper()}"
-        if any(f"{{{placeholder}}}" in each or variable in each for _, each in self._templates()):
+        if any(
+            f"{{{placeholder}}}" in each or variable in each for _, each in self._list_templates()
+        ):
             return True
         readable = (Path(file) for file in self.code_files() if os.access(file, os.R_OK))
         return any(
-            variable.encode() in _variables(file, file.stat().st_mtime_ns) for file in readable
+            variable.encode() in _find_testbed_variables(file, file.stat().st_mtime_ns)
+            for file in readable
         )
 
     def check_payload(self, size: int) -> None:
@@ -364,7 +370,7 @@ class Program:
             )
 
     def unused_payload(self, size: int) -> Iterator[str]:
-        """A remark if the payload does not reach the program."""
+        """Yields a warning's text if `payload_bytes` does not reach the program."""
         unused = f"payload_bytes = {size} is unused, because"
         if any(map(self.uses, {"payload", *_OF_THE_PAYLOAD} - self.options.keys())):
             return
@@ -374,7 +380,7 @@ class Program:
             yield unused + " the description has no {payload}, {payload_bytes} or {payload_file}"
 
     def unused_options(self, options: Mapping[str, object]) -> Iterator[str]:
-        """A remark for each changed option that may not reach the program."""
+        """Yields a warning's text for each changed option that may not reach the program."""
         for name, value in options.items():
             is_ours = self.speaks and name == NEIGHBOURS
             if value != self.options[name] and not is_ours and not self.uses(name):
@@ -385,12 +391,13 @@ class Program:
 
 
 @cache
-def _variables(file: Path, _changed_ns: int) -> bytes:
-    """Our environment variables that a script or a binary names."""
+def _find_testbed_variables(file: Path, _changed_ns: int) -> bytes:
+    """Returns the `TESTBED_` variable names that occur in a script or a binary."""
     return b" ".join(re.findall(rb"TESTBED_\w+", file.read_bytes()))
 
 
-def _chooses(key: str, number: int) -> bool:
+def _selects_host(key: str, number: int) -> bool:
+    """Returns whether a key such as `h1-h3` includes the host with this number, from 0."""
     match = HOSTS.fullmatch(key)
     assert match is not None
     first, dash, last = match.groups()
@@ -411,7 +418,7 @@ def parse(source: str) -> Program:
     if not words:
         raise UsageError(f"protocol {source!r}: no command; write {MAELSTROM}:./my-node")
     installed = "/" not in words[0] and shutil.which(words[0])
-    words = [words[0] if installed else _whole_path(words[0]), *map(_whole_path, words[1:])]
+    words = [words[0] if installed else _make_absolute(words[0]), *map(_make_absolute, words[1:])]
     first = Path(words[0])
     if "/" in words[0] and not os.path.isfile(first):
         raise UsageError(f"protocol {source!r}: no such file; give the command of a node")
@@ -426,7 +433,7 @@ def parse(source: str) -> Program:
     )
 
 
-def _whole_path(word: str) -> str:
+def _make_absolute(word: str) -> str:
     """Makes a word absolute if it is a path, because a program runs in a folder of its own."""
     exists = os.path.exists(word) if "/" in word else os.path.isfile(word)
     is_path = exists or word.startswith(("./", "../", "~/"))
@@ -436,11 +443,11 @@ def _whole_path(word: str) -> str:
 def read(path: Path, source: str = "") -> Program:
     """Reads and checks a description. Errors refer to it as `source`. Raises `UsageError`."""
     source = source or str(path)
-    tables = _tables(path, source)
+    tables = _read_toml(path, source)
     for key, value in tables.items():
         if key not in KINDS:
             raise UsageError(f"{source}: unknown key {key}; {suggest_names(key, KINDS)}")
-        _check_kind(source, key, value)
+        _check_value_type(source, key, value)
     if not tables.get("start"):
         raise UsageError(f"{source}: no start; write {KINDS['start'][1]}")
     ways = [key for key in ("speaks", "multicast", "tell") if key in tables]
@@ -448,7 +455,7 @@ def read(path: Path, source: str = "") -> Program:
         raise UsageError(
             f"{source}: {' and '.join(ways)} cannot be combined; keep only one of them"
         )
-    values = {key: _frozen(value) for key, value in tables.items()}
+    values = {key: _convert_lists_to_tuples(value) for key, value in tables.items()}
     if "base_port" in values:
         values.setdefault("ports", ())
     if values.get("speaks"):
@@ -482,7 +489,7 @@ def read(path: Path, source: str = "") -> Program:
         _check_pattern(source, f"[counts] {key}", pattern, group)
     _check_hosts(source, program)
     _check_hostnames(source, program)
-    _check_numbers(source, program)
+    _check_ports_signal_and_files(source, program)
     return program
 
 
@@ -515,7 +522,7 @@ def check_commands(program: Program) -> None:
         ) from None
 
 
-def _tables(path: Path, source: str) -> dict[str, Any]:
+def _read_toml(path: Path, source: str) -> dict[str, Any]:
     try:
         return toml.loads(text.read(path))
     except FileNotFoundError:
@@ -526,13 +533,13 @@ def _tables(path: Path, source: str) -> dict[str, Any]:
         raise UsageError(f"{source}: not TOML: {error}; correct that place") from error
 
 
-def _frozen(value: Any) -> Any:
+def _convert_lists_to_tuples(value: Any) -> Any:
     if isinstance(value, dict):
-        return {key: _frozen(each) for key, each in value.items()}
+        return {key: _convert_lists_to_tuples(each) for key, each in value.items()}
     return tuple(value) if isinstance(value, list) else value
 
 
-def _check_kind(source: str, key: str, value: Any) -> None:
+def _check_value_type(source: str, key: str, value: Any) -> None:
     kind, example = KINDS[key]
     number = isinstance(value, int | float) and not isinstance(value, bool)
     words = isinstance(value, list) and all(isinstance(word, str) for word in value)
@@ -567,8 +574,8 @@ def _check_placeholders(source: str, program: Program) -> None:
             )
     known = {**PLACEHOLDERS, **_OF_OTHER_PORTS, **_OF_THE_PAYLOAD, **program.options}
     further = {"multicast": OF_A_MULTICAST, "tell": OF_A_MULTICAST, "each_peer": _OF_A_PEER}
-    for key, each in program._templates():
-        _check_text(source, key, each, {**known, **further.get(key, {})})
+    for key, each in program._list_templates():
+        _check_template(source, key, each, {**known, **further.get(key, {})})
         for wrong, right in PEERS_BY_PORT.items() if program.base_port else ():
             if wrong in each:
                 raise UsageError(
@@ -581,7 +588,7 @@ def _check_placeholders(source: str, program: Program) -> None:
         raise UsageError(f"{source}: {key} has no {{id}}, which identifies a delivery; add it")
 
 
-def _check_text(source: str, key: str, words: str, known: Mapping[str, object]) -> None:
+def _check_template(source: str, key: str, words: str, known: Mapping[str, object]) -> None:
     try:
         fields = list(string.Formatter().parse(words))
     except ValueError:
@@ -659,7 +666,7 @@ def _check_hostnames(source: str, program: Program) -> None:
         taken.add(name.lower())
 
 
-def _check_numbers(source: str, program: Program) -> None:
+def _check_ports_signal_and_files(source: str, program: Program) -> None:
     has_port = program.ports or program.base_port
     if not has_port or not all(0 < port <= _LAST_PORT for port in program.ports):
         raise UsageError(

@@ -66,7 +66,7 @@ class Article(NamedTuple):
 
     @classmethod
     def read(cls, data: bytes) -> Article:
-        """Raises `ValueError` for what is no article."""
+        """Parses an article. Raises `ValueError` if it is malformed."""
         head, gap, _ = data.partition(b"\r\n\r\n")
         headers: dict[str, str] = {}
         name = ""
@@ -86,7 +86,7 @@ class Article(NamedTuple):
         return cls(headers["message-id"], tuple(headers["path"].split("!")), headers, data)
 
     def through(self, name: str) -> Article:
-        """The article with one more server in its Path."""
+        """Returns the article with the server `name` prepended to its Path."""
         old = self.headers["path"]
         lines = self.data.split(b"\r\n")
         place = next(n for n, line in enumerate(lines) if line[:5].lower() == b"path:")
@@ -114,14 +114,14 @@ class Store:
             with contextlib.suppress(ValueError):  # a line that a crash has torn
                 if tab:
                     self.history[id] = float(at)
-                    self.order += [id] if self._place(id).exists() else []
+                    self.order += [id] if self._get_article_path(id).exists() else []
         self._log = self.file.open("a")
 
-    def _place(self, id: str) -> Path:
+    def _get_article_path(self, id: str) -> Path:
         return self.articles / hashlib.sha256(id.encode()).hexdigest()[:32]
 
     def add(self, article: Article) -> None:
-        place = self._place(article.id)
+        place = self._get_article_path(article.id)
         part = place.with_suffix(".part")
         part.write_bytes(article.data)
         part.replace(place)
@@ -129,13 +129,14 @@ class Store:
         self.remember(article.id)
 
     def remember(self, id: str) -> None:
+        """Records an article's id in the history, so that further copies are refused."""
         self.history[id] = self.now()
         self._log.write(f"{id}\t{self.history[id]:.3f}\n")
         self._log.flush()
 
     def get(self, id: str) -> Article | None:
         try:
-            return Article.read(self._place(id).read_bytes())
+            return Article.read(self._get_article_path(id).read_bytes())
         except (FileNotFoundError, ValueError):
             return None
 
@@ -143,7 +144,7 @@ class Store:
         """Removes old articles, and later forgets them."""
         now = self.now()
         for id in [id for id, at in self.history.items() if now - at > KEPT_S]:
-            self._place(id).unlink(missing_ok=True)
+            self._get_article_path(id).unlink(missing_ok=True)
             if now - self.history[id] > REMEMBERED_S:
                 del self.history[id]
         part = self.file.with_suffix(".part")
@@ -165,14 +166,16 @@ class Server:
         self.counts: Counter[str] = Counter()
 
     def wants(self, id: str) -> str:
-        """Whether an article is wanted: "yes", "no", or "later", when it may be on its way."""
-        if id in self.store.history or not _is_id(id):
+        """Returns whether the server wants an article: "yes", "no", or "later" if a peer is about
+        to send it."""
+        if id in self.store.history or not _is_message_id(id):
             return "no"
         return "later" if id in self.coming else "yes"
 
     def take(self, data: bytes, id: str) -> bool:
-        """Keeps an article that is new and whole, and passes it on. A bad one is remembered."""
-        if id in self.store.history or not _is_id(id):
+        """Stores and forwards a new, valid article, and returns whether it was accepted. The id of
+        an invalid article is remembered."""
+        if id in self.store.history or not _is_message_id(id):
             return False
         try:
             article = Article.read(data)
@@ -189,7 +192,7 @@ class Server:
         return True
 
     def post(self, name: str, text: str) -> None:
-        """Makes an article of a text."""
+        """Creates an article with this name and text, stores it, and offers it to the peers."""
         id = f"<{name}@test>"
         lines = (
             *("Path: not-for-mail", f"Message-ID: {id}", f"Date: {formatdate()}"),
@@ -199,7 +202,7 @@ class Server:
         self.take("\r\n".join(lines).encode(), id)
 
 
-def _is_id(text: str) -> bool:
+def _is_message_id(text: str) -> bool:
     inside = text[1:-1]
     plain = text.isascii() and text.isprintable() and not set("<> ") & set(inside)
     return (
@@ -211,7 +214,8 @@ def _is_id(text: str) -> bool:
 
 
 async def read_line(reader: asyncio.StreamReader) -> bytes | None:
-    """A command without its end; None if it was too long. Raises `EOFError` at the end."""
+    """Reads a command line without its line end; None if it was too long. Raises `EOFError` at the
+    end."""
     whole, line = True, b""
     while not line.endswith(b"\n"):
         try:
@@ -225,7 +229,7 @@ async def read_line(reader: asyncio.StreamReader) -> bytes | None:
 
 
 async def read_block(reader: asyncio.StreamReader) -> bytes | None:
-    """The lines up to a single dot; None if they were too long to keep."""
+    """Reads the lines up to a single dot; None if they were too long to keep."""
     lines: list[bytes] = []
     size, begins = 0, True
     while True:
@@ -246,7 +250,7 @@ async def read_block(reader: asyncio.StreamReader) -> bytes | None:
 
 
 def block(data: bytes) -> bytes:
-    """Lines as they are sent: with dots doubled, and a single one at the end."""
+    """Encodes lines as an NNTP data block: leading dots are doubled, and a single dot ends it."""
     lines = data.removesuffix(b"\r\n").split(b"\r\n") if data else []
     stuffed = (b"." + line if line.startswith(b".") else line for line in lines)
     return b"".join(line + b"\r\n" for line in stuffed) + b".\r\n"
@@ -282,6 +286,7 @@ class Client:
             self.writer.close()
 
     async def say(self, line: str, data: bytes = b"") -> None:
+        """Sends a response line and an optional data block to the client."""
         self.writer.write(line.encode() + b"\r\n" + data)
         async with asyncio.timeout(SLOW_S):
             await self.writer.drain()
@@ -311,39 +316,43 @@ class Client:
     # From peers
 
     async def check(self, id: str) -> None:
+        """Answers CHECK: tells the peer whether to send an article."""
         wanted = self.server.wants(id)
         if wanted == "yes":
-            self._expect(id)
+            self._mark_incoming(id)
         code = {"yes": 238, "later": 431, "no": 438}[wanted]
         await self.say(f"{code} {id}")
 
     async def take_this(self, id: str) -> None:
+        """Answers TAKETHIS: reads an article, and accepts or rejects it."""
         data = await read_block(self.reader)
-        self._came(id)
+        self._unmark_incoming(id)
         taken = data is not None and self.server.take(data, id)
         await self.say(f"{239 if taken else 439} {id}")
 
     async def i_have(self, id: str) -> None:
+        """Answers IHAVE: asks for the article if it is wanted, and then accepts or rejects it."""
         wanted = self.server.wants(id)
         if wanted != "yes":
             await self.say("435 not wanted" if wanted == "no" else "436 try again later")
             return
-        self._expect(id)
+        self._mark_incoming(id)
         await self.say("335 send it")
         data = await read_block(self.reader)
-        self._came(id)
+        self._unmark_incoming(id)
         taken = data is not None and self.server.take(data, id)
         await self.say("235 thank you" if taken else "437 rejected")
 
-    def _expect(self, id: str) -> None:
+    def _mark_incoming(self, id: str) -> None:
         self.coming.add(id)
         self.server.coming.add(id)
 
-    def _came(self, id: str) -> None:
+    def _unmark_incoming(self, id: str) -> None:
         self.coming.discard(id)
         self.server.coming.discard(id)
 
     async def mode(self, kind: str) -> None:
+        """Answers MODE STREAM and MODE READER."""
         answers = {"STREAM": "203 streaming permitted", "READER": "201 no posting"}
         await self.say(answers.get(kind.upper(), "501 unknown mode"))
 
@@ -361,15 +370,16 @@ class Client:
     # From newsreaders
 
     async def group(self, name: str) -> None:
+        """Answers GROUP: selects the newsgroup and its first article."""
         if name != GROUP:
             await self.say("411 no such group")
             return
         self.selected = True
         self.number = min(1, len(self.store.order))
-        await self.say(f"211 {self._extent()} {GROUP}")
+        await self.say(f"211 {self._format_group_range()} {GROUP}")
 
     async def list_group(self, name: str = "", _: str = "") -> None:
-        """The numbers of all articles that are there."""
+        """Answers LISTGROUP with the numbers of all articles."""
         if not name and not self.selected:
             await self.say("412 no group selected")
         elif name not in ("", GROUP):
@@ -378,13 +388,15 @@ class Client:
             self.selected = True
             self.number = min(1, len(self.store.order))
             there = "\r\n".join(map(str, range(1, len(self.store.order) + 1)))
-            await self.say(f"211 {self._extent()} {GROUP} list follows", block(there.encode()))
+            await self.say(
+                f"211 {self._format_group_range()} {GROUP} list follows", block(there.encode())
+            )
 
     async def new_groups(self, *_: str) -> None:
         await self.say("231 none", block(b""))
 
-    def _extent(self) -> str:
-        """Number, first and last of the group's articles."""
+    def _format_group_range(self) -> str:
+        """Returns the count, the first number and the last number of the group's articles."""
         last = len(self.store.order)
         return f"{last} {min(1, last)} {last}"
 
@@ -400,8 +412,9 @@ class Client:
         else:
             await self.say("503 no such list")
 
-    def _found(self, which: str) -> tuple[int, Article | None, str]:
-        """The number and the article of that name, and what to say if there is none."""
+    def _select_article(self, which: str) -> tuple[int, Article | None, str]:
+        """Returns the number and the article for a message id or number, and the error response if
+        there is no such article."""
         if which.startswith("<"):
             return 0, self.store.get(which), "430 no such article"
         if not self.selected:
@@ -418,8 +431,10 @@ class Client:
             self.number = number
         return number, article, "423 no article of that number"
 
-    async def _show(self, code: int, which: str, part: Callable[[Article], bytes] | None) -> None:
-        number, article, missing = self._found(which)
+    async def _send_article_part(
+        self, code: int, which: str, part: Callable[[Article], bytes] | None
+    ) -> None:
+        number, article, missing = self._select_article(which)
         if article is None:
             await self.say(missing)
         else:
@@ -427,33 +442,37 @@ class Client:
             await self.say(f"{code} {number} {article.id}", data)
 
     async def article(self, which: str = "") -> None:
-        await self._show(220, which, lambda article: article.data)
+        await self._send_article_part(220, which, lambda article: article.data)
 
     async def head(self, which: str = "") -> None:
-        await self._show(221, which, lambda article: article.head)
+        await self._send_article_part(221, which, lambda article: article.head)
 
     async def body(self, which: str = "") -> None:
-        await self._show(222, which, lambda article: article.body)
+        await self._send_article_part(222, which, lambda article: article.body)
 
     async def stat(self, which: str = "") -> None:
-        await self._show(223, which, None)
+        await self._send_article_part(223, which, None)
 
     async def over(self, which: str = "") -> None:
-        """Subjects and so on of a range of articles, or of one."""
+        """Answers OVER with the overview lines of one article or a range."""
         if which.startswith("<"):
             articles = [(0, self.store.get(which))]
         elif not self.selected:
             await self.say("412 no group selected")
             return
         else:
-            articles = [*self._range(which or f"{self.number}")]
-        lines = [_overview(number, article) for number, article in articles if article is not None]
+            articles = [*self._list_articles_in_range(which or f"{self.number}")]
+        lines = [
+            _format_overview_line(number, article)
+            for number, article in articles
+            if article is not None
+        ]
         if lines:
             await self.say("224 overview follows", block("\r\n".join(lines).encode()))
         else:
             await self.say("430 no such article" if which.startswith("<") else "423 none there")
 
-    def _range(self, text: str) -> Iterator[tuple[int, Article | None]]:
+    def _list_articles_in_range(self, text: str) -> Iterator[tuple[int, Article | None]]:
         first, dash, last = text.partition("-")
         low = int(first) if first.isascii() and first.isdecimal() else 0
         high = int(last) if last.isascii() and last.isdecimal() else len(self.store.order)
@@ -461,7 +480,7 @@ class Client:
             yield number, self.store.get(self.store.order[number - 1])
 
     async def step(self, by: int) -> None:
-        """To the next article, or back."""
+        """Moves the current article by `by`, for NEXT and LAST."""
         number = self.number + by
         if not self.selected:
             await self.say("412 no group selected")
@@ -511,7 +530,7 @@ class Client:
     """What answers each command, and how many arguments it has: at least, at most."""
 
 
-def _overview(number: int, article: Article) -> str:
+def _format_overview_line(number: int, article: Article) -> str:
     fields = [article.headers.get(name.lower(), "").replace("\t", " ") for name in OVERVIEW]
     lines = article.body.count(b"\r\n")
     return "\t".join([str(number), *fields, str(len(article.data)), str(lines)])
@@ -545,34 +564,34 @@ class Feed:
         """Feeds the peer, and connects again whenever that ends."""
         while True:
             try:
-                await self._connected()
+                await self._feed_over_connection()
             except (EOFError, OSError, TimeoutError, ValueError):
                 pass
             self.queue.extendleft(self.pending)  # whatever was not answered is offered again
             self.pending.clear()
             await asyncio.sleep(RETRY_S)
 
-    async def _connected(self) -> None:
+    async def _feed_over_connection(self) -> None:
         reader, writer = await asyncio.open_connection(*self.where)
         try:
-            await _expect(reader, b"20")
+            await _expect_response(reader, b"20")
             writer.write(b"MODE STREAM\r\n")
-            await _expect(reader, b"203")
+            await _expect_response(reader, b"203")
             async with asyncio.TaskGroup() as group:
-                group.create_task(self._offer(writer))
-                group.create_task(self._hear(reader, writer))
+                group.create_task(self._offer_queued_articles(writer))
+                group.create_task(self._handle_responses(reader, writer))
         except* (EOFError, OSError, TimeoutError, ValueError):
             pass
         finally:
             writer.close()
 
-    async def _offer(self, writer: asyncio.StreamWriter) -> None:
+    async def _offer_queued_articles(self, writer: asyncio.StreamWriter) -> None:
         while True:
             while self.queue and len(self.pending) < WINDOW:
                 id = self.queue.popleft()
                 self.pending.add(id)
                 if self.blind:
-                    self._send(writer, id)
+                    self._send_article(writer, id)
                 else:
                     self.server.counts["CHECK"] += 1
                     writer.write(f"CHECK {id}\r\n".encode())
@@ -581,7 +600,7 @@ class Feed:
             self.news.clear()
             await self.news.wait()
 
-    def _send(self, writer: asyncio.StreamWriter, id: str) -> None:
+    def _send_article(self, writer: asyncio.StreamWriter, id: str) -> None:
         article = self.server.store.get(id)
         if article is None:  # it has expired meanwhile
             self.pending.discard(id)
@@ -589,7 +608,9 @@ class Feed:
         self.server.counts["TAKETHIS"] += 1
         writer.write(f"TAKETHIS {id}\r\n".encode() + block(article.data))
 
-    async def _hear(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def _handle_responses(
+        self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+    ) -> None:
         while True:
             line = await read_line(reader)
             code, _, id = (line or b"").decode("utf-8", "replace").partition(" ")
@@ -597,23 +618,23 @@ class Feed:
             if code == "400":
                 raise EOFError
             if code == "238" and id in self.pending:
-                self._send(writer, id)
+                self._send_article(writer, id)
                 async with asyncio.timeout(SLOW_S):
                     await writer.drain()
                 continue
             self.pending.discard(id)
             if code == "431":
-                asyncio.get_running_loop().call_later(RETRY_S, self._again, id)
+                asyncio.get_running_loop().call_later(RETRY_S, self._requeue_article, id)
             elif code in ("438", "439"):
                 self.server.counts["refused"] += 1
             self.news.set()
 
-    def _again(self, id: str) -> None:
+    def _requeue_article(self, id: str) -> None:
         self.queue.append(id)
         self.news.set()
 
 
-async def _expect(reader: asyncio.StreamReader, code: bytes) -> None:
+async def _expect_response(reader: asyncio.StreamReader, code: bytes) -> None:
     async with asyncio.timeout(SLOW_S):
         line = await read_line(reader)
     if not (line or b"").startswith(code):
@@ -624,7 +645,7 @@ async def _expect(reader: asyncio.StreamReader, code: bytes) -> None:
 async def running(
     name: str, folder: Path, address: str, port: int, peers: dict[str, tuple[str, int]], blind: bool
 ) -> AsyncIterator[Server]:
-    """A server that listens, and feeds its peers, given by their names."""
+    """Runs a server that listens and feeds its `peers`, for the duration of the block."""
     server = Server(name, Store(folder))
     server.feeds = [Feed(server, peer, *where, blind) for peer, where in peers.items()]
 
@@ -656,12 +677,12 @@ async def main() -> None:
         lines = asyncio.StreamReader()
         await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(lines), sys.stdin)
 
-        async def post() -> None:
+        async def post_input_lines() -> None:
             while line := await lines.readline():
                 name, _, text = line.decode().strip().partition(" ")
                 server.post(name, text)
 
-        posting = asyncio.create_task(post())
+        posting = asyncio.create_task(post_input_lines())
         while not ended.is_set():
             with contextlib.suppress(TimeoutError):
                 await asyncio.wait_for(ended.wait(), 3600)
