@@ -29,21 +29,23 @@ READER += ("completeness", "answer_table", "table_file")
 
 
 @pytest.mark.parametrize("seed", first_seeds(16, of=len(SEEDS), short=6))
-def test_the_output_is_true(seed: int, tmp_path: Path) -> None:
+def test_the_checker_finds_no_error_in_the_output_of_a_generated_experiment(
+    seed: int, tmp_path: Path
+) -> None:
     case = generator.draw(seed)
     report = checker.check(case, tmp_path)
     assert not report.findings, "\n".join([case.text, report.screen, *report.findings])
 
 
 @pytest.mark.parametrize("file", FOUND, ids=lambda file: file.stem)
-def test_a_fault_that_was_found_stays_mended(file: Path, tmp_path: Path) -> None:
+def test_recorded_failing_cases_now_pass_the_checker(file: Path, tmp_path: Path) -> None:
     text = file.read_text()
     case = generator.with_files(int(text.splitlines()[0].split()[-1]), tomllib.loads(text))
     report = checker.check(case, tmp_path)
     assert not report.findings, "\n".join([report.screen, *report.findings])
 
 
-def test_all_that_the_product_lists_is_drawn() -> None:
+def test_the_generator_covers_all_protocols_topologies_faults_and_fields() -> None:
     words = {word for seed in range(2000) for word in re.findall(r"\w+", generator.draw(seed).text)}
     assert {*registry.names(), *catalog.names(), *KINDS, *FIELDS} <= words
 

@@ -215,7 +215,7 @@ def check_once(tmp_path_factory: pytest.TempPathFactory) -> Callable[[str], chec
 
 
 @pytest.mark.parametrize("name", FAULTS)
-def test_the_checker_notices(
+def test_the_checker_notices_each_planted_fault(
     name: str,
     check_once: Callable[[str], checker.Report],
     tmp_path: Path,

@@ -35,6 +35,6 @@ def test_every_check_has_a_mutant() -> None:
     assert set(CHECKS) == {mutant.check for mutant in MUTANTS}
 
 
-def test_the_page_lists_them_all() -> None:
+def test_the_generated_page_of_mutants_is_up_to_date() -> None:
     """`python -m tests.mutants.page` writes it anew."""
     assert page.PAGE.read_text(encoding="utf-8") == page.text()

@@ -34,7 +34,7 @@ def test_the_page_has_a_reason_for_each_mutant_that_is_not_noticed() -> None:
     assert unexplained == []
 
 
-def test_the_kept_result_can_be_had_again(tmp_path: Path) -> None:
+def test_the_recorded_verdict_on_a_mutant_is_reproducible(tmp_path: Path) -> None:
     right, wrong, *_ = trials.mutants("centralized")
     assert trials.judged(right, tmp_path) == {"C13": []}
     assert trials.judged(wrong, tmp_path) == JUDGED[wrong.key] != {"C13": []}

@@ -50,12 +50,12 @@ def follow(page: str, debian: Debian) -> None:
             assert " ping " not in step.typed or "bytes from" in said
 
 
-def test_the_readme_and_the_tutorial(debian: Debian) -> None:
+def test_the_commands_of_the_readme_and_the_tutorial_work(debian: Debian) -> None:
     follow("README.md", debian)
     follow("docs/tutorial.md", debian)
 
 
-def test_the_table_of_the_readme_with_own_files(debian: Debian) -> None:
+def test_the_commands_in_the_readmes_table_work_with_a_users_files(debian: Debian) -> None:
     debian.output("make setup")
     saved = {step.command: step.typed for step in pages.steps("docs/guides/programs.md")}
     program = next(command for command in saved if command.endswith(".py"))

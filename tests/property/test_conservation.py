@@ -186,7 +186,7 @@ def agents_of(terms: KernelCounts) -> dict[int, AgentCounts]:
 
 
 @given(st.randoms(use_true_random=False), st.integers(0, 60))
-def test_every_history_is_explained(random: Random, datagrams: int) -> None:
+def test_counters_balance_for_every_random_traffic_history(random: Random, datagrams: int) -> None:
     terms = terms_of(history(random, datagrams))
     assert imbalances(GRAPH, terms, agents_of(terms)) == []
 

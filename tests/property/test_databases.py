@@ -70,7 +70,7 @@ schedules = st.builds(
 @pytest.mark.parametrize("name", DATABASES)
 @settings(max_examples=40)
 @given(schedule=schedules)
-def test_the_last_word_of_a_node_that_stays_up_holds_everywhere(
+def test_all_replicas_converge_on_the_last_update_of_a_live_node(
     name: str, schedule: Schedule
 ) -> None:
     last = PAYLOADS[(len(schedule.multicasts) - 1) % len(PAYLOADS)]

@@ -201,7 +201,7 @@ actions = st.lists(
     delay=delays,
     loss=losses,
 )
-def test_both_drivers_make_the_same_of_any_actions(
+def test_both_drivers_carry_out_any_actions_alike(
     answers: Sequence[Sequence[Any]], chosen: dict[str, Any], delay: float, loss: float
 ) -> None:
     def scripted() -> Plugin:

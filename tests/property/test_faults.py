@@ -127,7 +127,7 @@ def test_a_node_is_active_only_while_it_is_up(tables: list[dict[str, Any]], seed
 
 @settings(max_examples=100, deadline=None)
 @given(drawn, st.integers(0, 2**32))
-def test_a_run_is_whole_when_all_correct_nodes_have_it(
+def test_a_run_is_complete_when_all_correct_nodes_have_the_multicast(
     tables: list[dict[str, Any]], seed: int
 ) -> None:
     played = built(tables, seed)

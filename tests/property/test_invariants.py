@@ -78,7 +78,7 @@ def test_a_protocol_keeps_its_promises(name: str, schedule: Schedule) -> None:
 
 @pytest.mark.parametrize("examples", [8, pytest.param(25, marks=pytest.mark.seeds)])
 @pytest.mark.parametrize(("name", "values"), VARIANTS, ids=str)
-def test_it_keeps_them_with_other_options_as_far_as_these_leave_them(
+def test_a_protocol_keeps_its_remaining_promises_under_other_options(
     name: str, values: dict[str, Any], examples: int
 ) -> None:
     plugin = registry.load(name)
@@ -95,8 +95,6 @@ def test_it_keeps_them_with_other_options_as_far_as_these_leave_them(
 @pytest.mark.parametrize("name", NAMES)
 @settings(max_examples=10, deadline=None)
 @given(schedule=schedules)
-def test_strange_datagrams_neither_stop_it_nor_make_it_invent(
-    name: str, schedule: Schedule
-) -> None:
+def test_fuzzed_datagrams_break_no_promise_of_a_protocol(name: str, schedule: Schedule) -> None:
     plugin = registry.load(name)
     assert promises.broken_under_fuzzing(plugin, schedule) == []

@@ -81,7 +81,7 @@ def test_every_bit_of_one_datagram_is_covered() -> None:
 
 
 @given(st.binary(max_size=1500))
-def test_arbitrary_bytes_get_a_reason(data: bytes) -> None:
+def test_arbitrary_bytes_are_rejected_with_a_reason(data: bytes) -> None:
     assert isinstance(decode(data, {0: MessageTypes(0, {0: Ping})}), Reason)
 
 

@@ -20,7 +20,7 @@ from tests.network.weather import Sample, let_go
         ("nfqueue", 10**6, 10**6, 10**6, 120_000, "nothing"),
     ],
 )
-def test_a_limit_is_laid_to_the_side_that_gave_out(
+def test_a_throughput_limit_is_attributed_to_the_side_that_failed(
     monkeypatch: pytest.MonkeyPatch,
     backend: str,
     sender_per_s: int,

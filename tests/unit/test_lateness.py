@@ -106,7 +106,7 @@ def test_a_test_that_is_late_on_purpose_has_a_result(session: pytest.Pytester) -
     assert session.runpytest_inprocess().parseoutcomes() == {"passed": 2}
 
 
-def test_after_tests_beside_each_other_the_late_ones_are_among_the_quiet(
+def test_late_tests_of_a_parallel_session_run_again_with_the_quiet_ones(
     session: pytest.Pytester,
 ) -> None:
     session.makepyfile(f"""

@@ -104,7 +104,9 @@ def test_a_new_name_is_in_the_reference_or_private() -> None:
         ("topologies/new.py", "def build(): ...\nSIZE = 4", ["topologies.new:SIZE"]),
     ],
 )
-def test_the_rule_on_examples(tmp_path: Path, file: str, source: str, missing: list[str]) -> None:
+def test_unlisted_public_names_are_found_in_example_sources(
+    tmp_path: Path, file: str, source: str, missing: list[str]
+) -> None:
     (tmp_path / file).parent.mkdir(parents=True)
     (tmp_path / file).write_text(source)
     reference = "### `testbed.Listed`\nIt has a `helper`.\n| `residue` | ratio |"

@@ -141,7 +141,9 @@ def list_breaks() -> Iterator[str]:
         ("", "() self", False),
     ],
 )
-def test_the_rule_on_examples(old: str, new: str, expected: bool) -> None:
+def test_compatibility_is_decided_correctly_for_example_signatures(
+    old: str, new: str, expected: bool
+) -> None:
     assert is_compatible(old.split(), new.split()) == expected
 
 

@@ -71,7 +71,7 @@ def test_the_short_tier_imports_only_long_files_with_a_short_test(pytester, monk
         ([0, 5], "refused", ["--need-hosts"], 1, "No hosts were tested"),
     ],
 )
-def test_the_end_of_a_tier(
+def test_a_tier_ends_with_the_right_status_and_last_line(
     monkeypatch, capsys, statuses, problem, flags, status, last_line
 ) -> None:
     sessions = iter(statuses)

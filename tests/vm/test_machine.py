@@ -28,7 +28,7 @@ def folder(tmp_path: Path) -> Iterator[Path]:
     shutil.rmtree(tmp_path)  # gigabytes
 
 
-def test_the_life_of_a_virtual_machine(folder: Path) -> None:
+def test_a_libvirt_machine_works_through_its_life_cycle(folder: Path) -> None:
     root, guest = emulated.made(folder, emulated.LIBVIRT, emulated.CLOUD_IMAGE)
     emulated.cloud_image(guest, folder / "site")
 
@@ -43,7 +43,7 @@ def test_the_life_of_a_virtual_machine(folder: Path) -> None:
     lab.call(in_a_lab)
 
 
-def test_the_life_of_a_container(folder: Path) -> None:
+def test_a_container_works_through_its_life_cycle(folder: Path) -> None:
     root, guest = emulated.made(folder, emulated.PODMAN, ("apt-utils",))
     with emulated.with_podman(root, guest) as computer:
         computer.vagrant("up", "--provider", "docker")

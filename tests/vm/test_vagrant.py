@@ -72,7 +72,9 @@ class Guest(Machine):
 
 
 @pytest.mark.timeout(1200)  # nine commands of Vagrant, each of which takes half a minute if busy
-def test_the_cycle_of_a_machine(tmp_path: Path) -> None:
+def test_a_vagrant_machine_works_through_its_life_cycle_from_a_windows_clone(
+    tmp_path: Path,
+) -> None:
     sshd = packages.unpacked("openssh-server", tmp_path) / "usr" / "sbin" / "sshd"
     packages.need("vagrant", "vagrant")
     clone = tmp_path / "a clone"  # as Git on Windows checks it out

@@ -159,7 +159,7 @@ def test_datagrams_of_another_program_are_noticed() -> None:
     assert complaints[0].startswith("h2, sending: 1 datagrams vanished: 1 sent against 0")
 
 
-def test_a_stretch_of_time_balances_by_itself() -> None:
+def test_counter_differences_between_two_readings_balance() -> None:
     with Network(LOSSY) as net:
         bench = Bench(net, LOSSY)
         bench.sockets.send(EVERY_PAIR, count=50)
@@ -172,7 +172,7 @@ def test_a_stretch_of_time_balances_by_itself() -> None:
         assert sum(host.sent for host in added.hosts.values()) == 16 * 60
 
 
-def test_datagrams_stand_still_when_nothing_is_under_way() -> None:
+def test_kernel_datagram_counts_change_only_with_traffic() -> None:
     graph = two_subnets(4)
     with Network(graph) as net:
         sockets = Sockets(net, graph)

@@ -192,7 +192,7 @@ def test_a_set_may_be_longer_than_a_message_to_the_kernel() -> None:
     )
 
 
-def test_datagrams_between_two_readings_are_no_complaint(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_traffic_between_two_readings_causes_no_complaint(monkeypatch: pytest.MonkeyPatch) -> None:
     graph = two_subnets(4)
     with Network(graph) as net:
         counted, sockets = routers.install(net, graph), Sockets(net, graph)

@@ -69,7 +69,7 @@ def run(wrong: Wrong, trace: Path) -> str:
         return "; ".join(session.finish().complaints)
 
 
-def test_the_books_balance_where_nothing_is_wrong(tmp_path: Path) -> None:
+def test_counters_balance_on_a_faultless_network(tmp_path: Path) -> None:
     assert run(nothing, tmp_path) == ""
 
 
@@ -89,7 +89,7 @@ def test_counters_report_the_defect_of_a_mutant_network(
     assert words in run(wrong, tmp_path)
 
 
-def test_a_single_line_that_a_trace_has_lost_is_missed(
+def test_one_receipt_missing_from_a_trace_is_detected(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def one_less(folder: Path, kills: dict[int, int]) -> dict[int, AgentCounts]:

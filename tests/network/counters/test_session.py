@@ -85,7 +85,7 @@ def test_core_counts_equal_tcpdump_to_the_packet(tmp_path: Path, graph: Graph, l
     assert seen == Counter({PUSH: sum(count.packets for count in counts)})
 
 
-def test_agents_that_do_not_fall_silent_are_a_complaint_and_no_crash(
+def test_agents_that_keep_sending_cause_a_complaint_and_no_crash(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("testbed.emulator.hosts._accounting.DRAIN_S", 0.3)
@@ -99,7 +99,7 @@ def test_agents_that_do_not_fall_silent_are_a_complaint_and_no_crash(
     assert "datagrams were still sent" in complaint
 
 
-def test_the_books_balance_under_loss(tmp_path: Path) -> None:
+def test_counters_balance_under_loss(tmp_path: Path) -> None:
     with Session(two_subnets.build(hosts=8, loss_ratio=0.5), ["push"], tmp_path) as session:
         assert session.net["h1"].cmd("ip -6 addr") == "", "IPv6 would add packets of its own"
         spread(session, 0.5)
@@ -111,7 +111,7 @@ def test_the_books_balance_under_loss(tmp_path: Path) -> None:
     assert 0 < lost["dropped"] < lost["offered"]
 
 
-def test_a_loss_that_is_not_the_one_asked_for_is_complained_of(tmp_path: Path) -> None:
+def test_a_loss_ratio_other_than_the_requested_one_causes_a_complaint(tmp_path: Path) -> None:
     with Session(two_subnets.build(hosts=8, loss_ratio=0.5), ["push"], tmp_path) as session:
         spread(session, 0.8)
         # The kernel keeps 0.5, which the books explain; but the harness is to have asked for 0.2.
@@ -123,7 +123,7 @@ def test_a_loss_that_is_not_the_one_asked_for_is_complained_of(tmp_path: Path) -
     assert complaint.startswith("loss 0.2 asked, 0.")
 
 
-def test_the_books_balance_where_every_link_delays(tmp_path: Path) -> None:
+def test_counters_balance_when_every_link_has_a_delay(tmp_path: Path) -> None:
     graph = two_subnets.build(hosts=6, access_delay_ms=40, core_delay_ms=60, access="jitter_ms=9")
     with Session(graph, ["push"], tmp_path, seed=3) as session:
         assert session.shaping.backend != "none"
@@ -214,7 +214,7 @@ def test_a_queue_process_that_dies_voids_the_run(tmp_path: Path) -> None:
     assert any("queue process" in each for each in complaints)
 
 
-def test_each_core_gets_as_many_crews_as_asked_for_each_in_a_session_of_its_own(
+def test_each_core_gets_the_requested_agent_processes_in_separate_sessions(
     tmp_path: Path,
 ) -> None:
     graph = two_subnets.build(hosts=64)
@@ -246,7 +246,7 @@ def test_an_agent_that_is_killed_is_reported_and_replaced(tmp_path: Path) -> Non
         assert session.finish().complaints == []
 
 
-def test_a_stranger_s_datagrams_are_found_by_the_books(tmp_path: Path) -> None:
+def test_counters_detect_datagrams_of_another_program(tmp_path: Path) -> None:
     with Session(two_subnets.build(hosts=4), ["push"], tmp_path) as session:
         h1, h2 = session.net.get("h1", "h2")
         h1.cmd(f"echo garbage > /dev/udp/{h2.IP()}/9000")

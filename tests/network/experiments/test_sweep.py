@@ -37,7 +37,7 @@ def answers(document: dict[str, Any]) -> list[dict[str, Any]]:
     return [{k: v for k, v in row.items() if k != "run_dir"} for row in document["rows"]]
 
 
-def test_a_sweep_that_is_killed_again_and_again_ends_as_if_it_had_not_been(tmp_path: Path) -> None:
+def test_a_repeatedly_killed_sweep_gives_the_results_of_an_undisturbed_one(tmp_path: Path) -> None:
     more = ("--simulate", "--workers", "2", "--repeats", "20", "--over", "loss_ratio=0,0.2")
     undisturbed = sweep(tmp_path / "undisturbed", *more)
     folder = tmp_path / "killed"
@@ -52,7 +52,7 @@ def test_a_sweep_that_is_killed_again_and_again_ends_as_if_it_had_not_been(tmp_p
     assert not list(found.glob(f"**/{PARTIAL}*"))
 
 
-def test_a_sweep_on_hosts_that_is_killed_twice_keeps_each_trial_that_was_whole(
+def test_a_sweep_on_hosts_that_is_killed_twice_keeps_its_finished_trials(
     tmp_path: Path,
 ) -> None:
     more = ("--workers", "1", "--repeats", "1", "--set", "round_s=0.1")

@@ -21,7 +21,7 @@ pytestmark = [pytest.mark.network, pytest.mark.in_lab]
 
 
 @pytest.mark.long
-def test_the_dead_do_nothing_and_the_others_get_the_multicast(tmp_path: Path) -> None:
+def test_killed_nodes_are_silent_and_survivors_get_the_multicast(tmp_path: Path) -> None:
     tables = run(tmp_path, fault(kind="kill", at_round=0, nodes=0.5), "run.repeats=12")
     assert tables.health["unexplained"] == []
     assert len(tables.manifest["timelines"]) == 2

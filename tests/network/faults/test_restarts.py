@@ -113,7 +113,7 @@ def test_a_killed_source_restarts_with_its_stored_state(tmp_path: Path) -> None:
     assert list(delivered["sequence"]) == list(sent["sequence"])
 
 
-def test_a_node_that_settled_in_an_earlier_life_is_settled(tmp_path: Path) -> None:
+def test_deliveries_before_a_restart_count_towards_settling(tmp_path: Path) -> None:
     file = tmp_path / "keeper.py"
     file.write_text(KEEPER)
     order = Order(1, 1, str(file), {}, "free", 1.0, [1], 8, 5, 0.1, settle=True)

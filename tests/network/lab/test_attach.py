@@ -171,7 +171,7 @@ def test_of_several_labs_one_is_named_by_number_or_words(
         attach.main("h1", ["true"], run="gamma")
 
 
-def test_a_lab_without_hosts_is_none_to_choose_from(start: Callable[[str], object]) -> None:
+def test_attach_ignores_a_lab_without_hosts(start: Callable[[str], object]) -> None:
     """As that of a simulation."""
     start("bare")
     start("beta")
@@ -191,7 +191,7 @@ def test_a_lab_is_listed_as_long_as_it_lives(
     assert attach.labs() == []
 
 
-def test_a_lab_is_not_entered_by_a_number_that_has_gone_to_another(
+def test_attach_refuses_a_lab_whose_pid_was_reused(
     start: Callable[[str], object], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     start("one")

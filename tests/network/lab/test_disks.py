@@ -186,7 +186,9 @@ def emulated(folder: Path) -> Path:
     ],
     ids=["for any file", "at the start", "in a run"],
 )
-def test_a_lab_without_room_for_traces_is_said_to_be(tmp_path: Path, room: str, words: str) -> None:
+def test_a_lab_without_room_for_traces_raises_an_error_with_the_path(
+    tmp_path: Path, room: str, words: str
+) -> None:
     def full() -> None:
         namespaces.mount("none", "/run", "tmpfs", 0, room)
         emulated(tmp_path)

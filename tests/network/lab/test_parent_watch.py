@@ -38,14 +38,14 @@ def test_a_parent_that_waits_for_the_command_is_watched(named: Path, name: str) 
     assert watched(str(named / name), "-c", WAIT, "0") == 1
 
 
-def test_a_chain_of_them_is_watched(named: Path) -> None:
+def test_a_chain_of_waiting_parents_is_watched(named: Path) -> None:
     chain = [
         part for name in ("sudo", "make", "sh") for part in (str(named / name), "-c", WAIT, "0")
     ]
     assert watched(*chain) == 3
 
 
-def test_the_chain_ends_at_the_first_that_is_none(named: Path) -> None:
+def test_the_watched_chain_ends_at_the_first_parent_of_another_kind(named: Path) -> None:
     chain = [
         part for name in ("sudo", "login", "make") for part in (str(named / name), "-c", WAIT, "0")
     ]

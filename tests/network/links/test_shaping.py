@@ -395,7 +395,7 @@ def test_a_graph_without_loss_is_left_alone() -> None:
 
 
 @only("nftables")
-def test_rules_changed_behind_the_back_are_noticed(backend: str) -> None:
+def test_external_changes_to_the_rules_are_detected(backend: str) -> None:
     graph = two_subnets(4, receive=loss(0.25))
     with Network(graph) as net:
         applied = shaping.apply(net, graph, backend)
@@ -411,7 +411,7 @@ def test_rules_changed_behind_the_back_are_noticed(backend: str) -> None:
 
 
 @only("netem")
-def test_a_queue_changed_behind_the_back_is_noticed(backend: str) -> None:
+def test_external_changes_to_a_queue_are_detected(backend: str) -> None:
     graph = two_subnets(4, receive=loss(0.25))
     with Network(graph) as net:
         applied = shaping.apply(net, graph, backend)

@@ -99,7 +99,7 @@ def test_only_the_runs_that_lost_packets_are_void(start_network) -> None:
 
 
 @pytest.mark.long
-def test_the_place_is_found_in_a_topo_with_other_traffic(start_network) -> None:
+def test_vanished_datagrams_are_located_in_a_topo_with_other_traffic(start_network) -> None:
     net = start_network(Line(loss=10, delay="5ms"))
     sabotage(net, "r0", "forward", f"ip daddr {net['h4'].IP()} {EVERY_THIRD}")
     sender = net.socket("h1")

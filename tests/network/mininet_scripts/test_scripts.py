@@ -310,7 +310,7 @@ def test_starting_all_switches_starts_the_time_limit(read):
 
 
 @pytest.mark.long
-def test_what_an_experiment_lacks_is_named(read):
+def test_parts_of_a_script_left_out_of_the_experiment_are_named(read):
     more = """
 net.addHost("alone"), net.addController("c1", RemoteController)
 h1.cmd("nft add table ip mine"), os.system("ovs-ofctl del-flows s1")

@@ -93,7 +93,7 @@ HABITS = {
 
 @pytest.mark.parametrize("habit", HABITS)
 @NO_ALARM
-def test_a_habit_costs_no_host(tmp_path: Path, habit: str) -> None:
+def test_a_flood_reaches_all_hosts_with_each_programming_habit(tmp_path: Path, habit: str) -> None:
     assert reached_live(flood(tmp_path, *HABITS[habit])) == 4
 
 
@@ -276,7 +276,7 @@ def test_a_program_may_open_its_port_on_loopback_long_before(tmp_path, late_s, m
         assert reached_live(flood(tmp_path, {BIND: f"{clients}; {wait}; {hello}"}, more)) == 4
 
 
-def test_a_program_that_cannot_work_spoils_only_itself(tmp_path: Path) -> None:
+def test_a_broken_program_voids_only_its_own_runs(tmp_path: Path) -> None:
     with pytest.warns(Notice, match="nobody listens there"):
         tables = play(tmp_path, flood(tmp_path, {PEER: "(peer, 7001)"}), "push", nodes="4,6")
     assert tables.runs.groupby("protocol")["voided"].all().to_dict() == {

@@ -241,7 +241,7 @@ def test_a_transaction_gets_to_every_node_of_litecoin(tmp_path, monkeypatch, lit
         ),
     ],
 )
-def test_a_program_that_does_not_start_is_named_with_its_last_words(
+def test_a_program_that_does_not_start_is_named_with_its_last_output(
     tmp_path: Path, source: str, said: str
 ) -> None:
     with pytest.raises(SessionError) as raised:

@@ -103,7 +103,7 @@ def test_a_multicast_crosses_each_link_of_the_core_once(protocol: str, tmp_path:
 
 
 @pytest.mark.parametrize("place", [1, 2])
-def test_in_a_chain_one_asks_and_one_answers(place: int, tmp_path: Path) -> None:
+def test_a_loss_in_a_chain_causes_one_request_and_one_repair(place: int, tmp_path: Path) -> None:
     """C1 = D1 = 1, C2 = D2 = 0: only the first one behind the loss speaks, and the last before.
 
     Not next to the source: a repair takes 3 d there, and a node asks again after 2 d. Of two
@@ -166,7 +166,7 @@ def test_a_loss_on_a_link_is_shared_by_all_behind_it() -> None:
     assert any(heard[4] != heard[8] for heard in patterns)
 
 
-def test_a_loss_at_the_receiver_is_its_own() -> None:
+def test_receivers_lose_a_multicast_independently() -> None:
     graph = star.build(hosts=12, subnets=3, loss_ratio=0.5)
     with Network(graph) as net:
         bench = Bench(net, graph)

@@ -140,7 +140,7 @@ def test_after_a_link_was_down_multicasts_take_the_ways_of_before() -> None:
 
 
 @pytest.mark.parametrize("router", [None, "r1"], ids=["of a host", "of a router"])
-def test_copies_for_a_link_that_is_down_are_known_to_the_packet(router: str | None) -> None:
+def test_copies_withheld_from_a_downed_link_are_counted_exactly(router: str | None) -> None:
     last = DEEP.hosts[-1]
     with Network(DEEP) as net:
         bench = Bench(net, DEEP)

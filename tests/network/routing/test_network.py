@@ -390,7 +390,7 @@ def test_more_nodes_than_open_files_are_refused() -> None:
         Network(two_subnets.build(hosts=30)).build()
 
 
-def test_the_kernels_own_words_are_in_an_error() -> None:
+def test_an_error_quotes_the_kernels_message() -> None:
     anywhere = ipaddress.IPv4Address("192.0.2.1")
     with (
         NetlinkSocket("here") as channel,

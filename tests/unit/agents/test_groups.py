@@ -18,7 +18,7 @@ def test_names_are_numbers() -> None:
 
 
 @pytest.mark.parametrize("name", ["subnet:3", "subnet:-1", "subnet:", "subnet", "All", "", "x:1"])
-def test_a_name_that_is_none_says_which_there_are(name: str) -> None:
+def test_an_unknown_group_name_is_refused_with_the_valid_names(name: str) -> None:
     with pytest.raises(ValueError, match=r'"all", or "subnet:0" to "subnet:2"'):
         groups.number(name, VIEW)
 

@@ -42,7 +42,7 @@ def test_each_new_member_of_the_base_classes_is_a_guarded_hook() -> None:
 
 
 @pytest.mark.parametrize("name", _hooks.NAMES)
-def test_a_member_of_another_form_is_not_the_hook(name: str) -> None:
+def test_a_users_member_of_another_form_does_not_override_the_hook(name: str) -> None:
     for kind, member in USERS_MEMBERS.items():
         if isinstance(member, cached_property):
             member = cached_property(member.func)  # each may have only one name

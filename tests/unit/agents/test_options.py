@@ -89,7 +89,7 @@ class Bare:
     copies: int
 
 
-def test_a_field_without_more_is_an_option_of_any_value() -> None:
+def test_a_plain_dataclass_field_is_an_unbounded_option() -> None:
     (copies,) = describe(Plain)
     assert (copies.default, copies.domain, copies.unit) == (3, "int", "")
     assert make(Plain, {"copies": "5"}) == Plain(5)

@@ -132,7 +132,7 @@ def test_a_number_next_to_those_that_a_protocol_names_is_found(
     assert {one.TYPE, two.TYPE, three.TYPE} == {0x80, 0x81, 0x82}
 
 
-def test_a_conflict_between_others_is_not_laid_to_an_own_protocol() -> None:
+def test_a_type_conflict_between_other_protocols_does_not_refuse_the_users() -> None:
     class One(Message):
         TYPE = 0x90
 

@@ -30,7 +30,7 @@ def world(tmp_path: Path) -> World:
     return World(tmp_path / "2.trace")
 
 
-def test_groups_and_neighbours_are_aimed_at_by_number(world: World) -> None:
+def test_group_sends_and_broadcasts_use_group_numbers(world: World) -> None:
     word = Word(2, 1)
     world.protocol.answers["round"] = [
         Send("all", word),
@@ -135,7 +135,7 @@ def test_deliveries_before_a_restart_count_towards_settling(tmp_path: Path) -> N
     assert [each["is"] for each in world.reports] == ["infected", "settled"]
 
 
-def test_a_second_life_draws_anew(tmp_path: Path) -> None:
+def test_a_restarted_node_gets_new_random_numbers(tmp_path: Path) -> None:
     first, second = (World(tmp_path / "a", again=again, timing="free") for again in (0, 1))
     assert first.protocol.rng.random() != second.protocol.rng.random()
     assert first.run.timing.due != second.run.timing.due
@@ -149,7 +149,7 @@ def test_a_stepped_clock_moves_the_time_that_the_protocol_sees(world: World) -> 
     assert world.protocol.calls == [("start", 0.0), ("round", 1, 11.0), ("a", 11.5)]
 
 
-def test_multicasts_due_by_a_time() -> None:
+def test_due_by_counts_the_multicasts_due_up_to_a_time() -> None:
     assert streams.due_by(10**9, 0.4, 9) == 3
     assert streams.due_by(0, 0.0, 5) == 5
     assert streams.due_by(10**12, 1.0, 5) == 5

@@ -83,6 +83,6 @@ def test_the_same_generator_gives_the_same_ticks() -> None:
 
 
 @pytest.mark.parametrize(("mode", "round_s"), [("fast", 1.0), ("free", 0.0), ("sync", -1.0)])
-def test_nonsense_is_refused(mode: str, round_s: float) -> None:
+def test_an_invalid_mode_or_round_length_is_refused(mode: str, round_s: float) -> None:
     with pytest.raises(ValueError, match="choose"):
         Timing(mode, round_s, Random(1))

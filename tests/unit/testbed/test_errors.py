@@ -21,7 +21,7 @@ def test_similar_names_are_suggested(name: str, known: list[str], words: str) ->
     assert suggest_names(name, known) == words
 
 
-def test_near_keeps_a_long_list_on_one_line() -> None:
+def test_a_long_list_of_suggestions_is_cut_to_one_line() -> None:
     words = suggest_names("h1025", [f"h{number}" for number in range(1, 1025)])
     assert words.startswith("did you mean ")
     assert words.endswith(" and 1012 more")

@@ -108,7 +108,7 @@ def test_a_hierarchy_has_hosts_in_its_leaves_only_from_left_to_right() -> None:
     assert graph.path(1, 0) == ("r4", "r1", "r3")
 
 
-def test_half_at_the_receiver_and_half_on_each_of_two_links_leaves_an_eighth() -> None:
+def test_loss_ratios_of_links_and_receiver_compound_along_a_path() -> None:
     graph = two_subnets.build(hosts=8, loss_ratio=0.5, link_loss_ratio=0.5)
     assert graph.path_loss(0, 7) == 0.875
     assert graph.path_loss(0, 1) == 0.5
@@ -139,7 +139,7 @@ def test_a_subnet_of_one_host_has_no_class_of_its_own() -> None:
     assert set(graph.loss_classes()) == {("s1", "s1"), ("s1", "s2"), ("s2", "s1")}
 
 
-def test_hosts_that_receive_unalike_are_classes_by_name() -> None:
+def test_hosts_with_unequal_receive_loss_get_their_own_loss_classes() -> None:
     graph = two_subnets.build(hosts=4)
     bad = type(graph.hosts[0])
     first = graph.hosts[0]
@@ -160,7 +160,7 @@ def test_a_switched_subnet_needs_no_router_inside_itself() -> None:
     assert two_subnets.build(hosts=4).path(0, 1) == ("r1",)
 
 
-def test_an_unknown_part_is_named_with_those_there_are() -> None:
+def test_an_unknown_router_subnet_or_node_is_refused_with_the_valid_ones() -> None:
     with pytest.raises(GraphError, match=r"no router 'r9'; there are r0, r1, r2"):
         TWO.children("r9")
     with pytest.raises(GraphError, match=r"no subnet 's'; "):

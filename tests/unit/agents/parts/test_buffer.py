@@ -75,7 +75,7 @@ def three(**options: Any) -> Buffer:
     ],
 )
 @pytest.mark.parametrize("limit", [1, 2, 3])
-def test_a_packet_carries_the_first_by_the_policy(
+def test_a_packet_carries_the_rumors_that_the_policy_ranks_first(
     policy: str, order: list[int], limit: int
 ) -> None:
     expected = order[:limit] if limit < 3 else [1, 2, 3]  # without a choice: as they came
@@ -86,7 +86,9 @@ def test_a_packet_carries_the_first_by_the_policy(
     ("eviction", "lost"),
     [("most_recent", 1), ("oldest_first", 4), ("highest_priority", 2), ("least_sent", 1)],
 )
-def test_a_full_buffer_loses_the_last_by_the_eviction(eviction: str, lost: int) -> None:
+def test_a_full_buffer_drops_the_rumor_that_the_eviction_policy_ranks_last(
+    eviction: str, lost: int
+) -> None:
     node = three(buffer_limit=3, eviction=eviction)
     actions = node.hear(bundle(4, age=6), 4.0)
     assert actions[0] == Deliver(MessageId(7, 4), 1)
@@ -118,7 +120,7 @@ def test_ones_own_multicast_can_be_evicted_at_once() -> None:
     assert actions == [Deliver(MessageId(ME, 2)), Note(AGE_AT_LOSS, 0)]
 
 
-def test_equal_priorities_fall_to_the_most_recent() -> None:
+def test_equal_priorities_are_ordered_by_recency() -> None:
     node = buffer(policy="highest_priority", packet_limit=2)
     for number, priority in ((1, 1), (2, 1), (3, 0), (4, 1)):
         hear(node, number, float(number), priority=priority)
@@ -126,7 +128,7 @@ def test_equal_priorities_fall_to_the_most_recent() -> None:
 
 
 @pytest.mark.parametrize("policy", POLICIES)
-def test_ties_fall_to_chance_evenly(policy: str) -> None:
+def test_ties_are_broken_uniformly_at_random(policy: str) -> None:
     """Of four rumors that came in one bundle each is in half of the packets of two."""
     counts: Counter[int] = Counter()
     packets = 2000
@@ -168,7 +170,7 @@ def test_an_inversion_is_a_rumour_carried_while_a_higher_one_is_left_out(
     assert notes(actions, INVERSIONS) == [inversions]
 
 
-def test_a_packet_that_carries_everything_inverts_nothing() -> None:
+def test_a_packet_that_carries_all_rumors_has_no_priority_inversion() -> None:
     assert notes(three(policy="oldest_first").begin_round(1), INVERSIONS) == [0]
 
 
@@ -209,7 +211,7 @@ def test_a_counter_can_end_in_the_middle_of_a_round() -> None:
     assert [carried(actions, to) for to in (1, 2, 4)] == [[1], [1], []]
 
 
-def test_an_older_copy_ends_a_rumour() -> None:
+def test_a_copy_past_the_age_limit_retires_a_rumor() -> None:
     node = buffer(retention="age")
     hear(node, 1, 1.0)
     hear(node, 1, 2.0, age=14)

@@ -45,7 +45,7 @@ def test_a_body_ends_only_where_the_next_entry_does_not_fit(entries: list[Entry]
 
 
 @given(st.binary(max_size=MAX_BODY))
-def test_any_bytes_are_entries_that_pack_to_the_same_bytes_or_none(body: bytes) -> None:
+def test_arbitrary_bytes_are_refused_or_repack_to_the_same_bytes(body: bytes) -> None:
     try:
         entries = unpack(body)
     except ValueError:
@@ -57,7 +57,9 @@ def test_any_bytes_are_entries_that_pack_to_the_same_bytes_or_none(body: bytes) 
     ("count", "size", "datagrams"),
     [(0, 64, 0), (1, MAX_PAYLOAD, 1), (10, 64, 1), (17, 64, 1), (18, 64, 2), (10, 1200, 10)],
 )
-def test_a_packet_takes_so_many_datagrams(count: int, size: int, datagrams: int) -> None:
+def test_the_datagram_count_follows_the_number_and_size_of_entries(
+    count: int, size: int, datagrams: int
+) -> None:
     assert len(pack(entry(number, size) for number in range(count))) == datagrams
 
 

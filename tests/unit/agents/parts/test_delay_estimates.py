@@ -7,7 +7,7 @@ import pytest
 from agents.parts.delay_estimates import LEAST_S, DelayEstimates, Echo, as_stamp, stamp
 
 
-def test_half_of_the_round_trip_less_the_hold_is_the_distance() -> None:
+def test_the_distance_is_half_the_round_trip_without_the_hold_time() -> None:
     mine = DelayEstimates(1.0)
     mine.echoed(7, stamp(1.0), as_stamp(0.3), 1.4)
     assert mine.to(7) == pytest.approx(0.05)
@@ -45,7 +45,7 @@ def test_a_clock_that_wraps_between_stamp_and_echo_is_no_harm() -> None:
     assert mine.to(7) == pytest.approx(0.05)
 
 
-def test_a_hold_longer_than_the_round_trip_is_passed_over() -> None:
+def test_a_hold_time_longer_than_the_round_trip_is_ignored() -> None:
     mine = DelayEstimates(1.0)
     mine.echoed(7, stamp(1.0), as_stamp(0.5), 1.4)
     assert mine.to(7) == 1.0

@@ -31,7 +31,7 @@ def meet(made: MedianCounter, *told: int | None) -> None:
     made.begin_round()
 
 
-def test_the_worked_number() -> None:
+def test_the_counter_limit_matches_worked_examples() -> None:
     assert [limit(nodes) for nodes in (2, 64, 256, 2**16)] == [2, 4, 4, 5]
 
 
@@ -48,7 +48,7 @@ def test_the_worked_number() -> None:
         ((), 2),
     ],
 )
-def test_the_counter_rises_when_most_partners_are_as_far(
+def test_the_counter_rises_when_most_partners_have_at_least_the_same_count(
     told: tuple[int | None, ...], after: int
 ) -> None:
     made = spreading(counter=2)
@@ -56,7 +56,7 @@ def test_the_counter_rises_when_most_partners_are_as_far(
     assert counter(made) == after
 
 
-def test_beyond_the_limit_and_after_meeting_c_a_node_cools_down() -> None:
+def test_a_node_cools_down_past_the_limit_or_after_meeting_a_cooling_node() -> None:
     made = spreading(counter=3)
     meet(made, 3)
     assert counter(made) == COOLING
@@ -65,7 +65,7 @@ def test_beyond_the_limit_and_after_meeting_c_a_node_cools_down() -> None:
     assert counter(made) == COOLING
 
 
-def test_it_cools_down_for_as_many_rounds_as_the_limit_and_is_silent() -> None:
+def test_a_node_cools_down_for_the_limits_number_of_rounds_and_then_stops() -> None:
     made = spreading(counter=3)
     meet(made, 3)
     for _ in range(2):
@@ -85,7 +85,7 @@ def test_a_rumor_received_in_state_c_cools_for_whole_rounds() -> None:
     assert made.hot == {}
 
 
-def test_the_round_in_which_it_was_heard_counts_for_nothing_but_a_c() -> None:
+def test_in_the_round_of_first_receipt_only_a_cooling_partner_counts() -> None:
     made = MedianCounter(3, 30)
     made.start(ID, 1)
     meet(made, 3, 3)
@@ -95,7 +95,7 @@ def test_the_round_in_which_it_was_heard_counts_for_nothing_but_a_c() -> None:
     assert counter(made) == COOLING
 
 
-def test_among_the_silent_a_node_stops_after_its_patience() -> None:
+def test_a_node_with_only_silent_partners_stops_after_a_round_limit() -> None:
     made = MedianCounter(3, patience=5)
     made.start(ID)
     for _ in range(5):

@@ -38,7 +38,7 @@ def test_a_whole_sequence_is_one_range(ids: list[MessageId]) -> None:
     assert len(digest) == gaps * RANGE.size
 
 
-def test_a_digest_keeps_to_its_room_and_says_nothing_wrong() -> None:
+def test_a_digest_keeps_its_size_limit_and_lists_only_stored_ids() -> None:
     ids = [MessageId(0, 2 * number) for number in range(10)]
     digest = store(ids).digest(Random(1), 5 * RANGE.size + 3)
     told = [MessageId(origin, first) for origin, first, _ in RANGE.iter_unpack(digest)]

@@ -45,7 +45,7 @@ def test_giving_up_reports_gaps_as_lost_and_delivers_the_rest_in_order() -> None
     assert fifo.give_up_below(7, 5) == []
 
 
-def test_a_gap_without_end_is_told_in_bounded_work() -> None:
+def test_giving_up_a_huge_gap_yields_a_bounded_number_of_actions() -> None:
     fifo = Fifo()
     fifo.add(id(3))
     done = fifo.give_up_below(7, 2**32 - 1)
@@ -62,7 +62,7 @@ def test_ones_own_stream_goes_on_after_a_restart() -> None:
     assert fifo.next(7) == 4
 
 
-def test_a_number_too_far_ahead_is_not_reached() -> None:
+def test_a_sequence_number_beyond_the_window_is_out_of_reach() -> None:
     fifo = Fifo()
     assert fifo.reaches(id(WINDOW)) and not fifo.reaches(id(WINDOW + 1))
 

@@ -17,7 +17,7 @@ def test_after_gaps_of_a_second_phi_is_8_after_18_seconds() -> None:
     assert 8 * log(10) == pytest.approx(18.42, abs=0.01)
 
 
-def test_long_gaps_do_not_count_and_one_instant_is_one_sign() -> None:
+def test_long_gaps_and_simultaneous_arrivals_are_not_sampled() -> None:
     arrivals = PhiAccrualDetector(0.0, longest_s=2.0)
     for time in (1.0, 1.0, 50.0, 51.0):
         arrivals.arrive(time)

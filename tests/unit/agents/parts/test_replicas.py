@@ -33,7 +33,7 @@ def test_replicas_converge_in_any_merge_order() -> None:
     assert (one.checksum, one.state) == (other.checksum, other.state) != (0, 0)
 
 
-def test_swapped_values_are_other_data() -> None:
+def test_swapping_two_values_changes_the_state_hash() -> None:
     pairs = [(b"a", b"1"), (b"b", b"2")], [(b"a", b"2"), (b"b", b"1")]
     states = [merged([Entry(k, 1, 1, 1, v) for k, v in each]).state for each in pairs]
     assert states[0] != states[1]

@@ -31,7 +31,7 @@ def gossip(held: RetentionState, rng: Random, rounds: int = 200) -> list[int]:
     return sends
 
 
-def test_two_ln_of_a_thousand_others_is_fourteen_rounds() -> None:
+def test_the_round_limit_for_1001_nodes_with_c_2_is_14() -> None:
     assert round_limit(2, 1001) == 14
     assert gossip(hold("rounds", c=2), Random(1)) == [B] * 14
 

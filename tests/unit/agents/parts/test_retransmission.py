@@ -28,11 +28,11 @@ def test_the_wait_doubles_up_to_its_limit() -> None:
     assert waits(outstanding(), 5) == [1.0, 2.0, 4.0, 8.0, 8.0]
 
 
-def test_an_answer_takes_longer_that_takes_more_round_trips() -> None:
+def test_the_timeout_scales_with_the_expected_round_trips() -> None:
     assert waits(outstanding(), 2, trips=1.5) == [1.5, 3.0]
 
 
-def test_a_receipt_gives_a_second_for_each_level_and_all_tries_back() -> None:
+def test_a_receipt_allows_a_second_for_each_level_and_resets_the_tries() -> None:
     made = outstanding(max_tries=2)
     name = made.sent(TO, ID, 0.0).name
     assert made.due(name) == Due(TO, ID, over=False, has_it=False)
@@ -42,7 +42,7 @@ def test_a_receipt_gives_a_second_for_each_level_and_all_tries_back() -> None:
     assert made.due(name) == Due(TO, ID, over=False, has_it=True)
 
 
-def test_the_receipt_is_the_round_trip_and_the_word_that_ends_it_is_not() -> None:
+def test_the_round_trip_is_measured_by_the_receipt_and_not_by_the_final_ack() -> None:
     made = outstanding()
     made.sent(TO, ID, 0.0)
     made.received(TO, ID, 0.1, levels=3)
@@ -51,7 +51,7 @@ def test_the_receipt_is_the_round_trip_and_the_word_that_ends_it_is_not() -> Non
     assert waits(made, 1, NEXT) == [0.4]
 
 
-def test_an_answer_that_waited_for_others_measures_nothing() -> None:
+def test_an_ack_that_waited_for_others_gives_no_round_trip_sample() -> None:
     made = outstanding()
     made.sent(TO, ID, 0.0)
     made.answered(TO, ID, 0.1, measures=False)
@@ -106,7 +106,7 @@ def test_a_receiver_is_given_up_after_its_tries() -> None:
     assert made.due(name) is None
 
 
-def test_an_answer_nobody_waits_for_is_none() -> None:
+def test_an_unexpected_ack_is_ignored() -> None:
     made = outstanding()
     assert made.answered(TO, NEXT, 0.0) is None
     assert made.answered(3, ID, 0.0) is None

@@ -40,7 +40,7 @@ def test_a_node_reports_to_the_nearest_designated_receiver(
     assert way_up(view(me), source) == above
 
 
-def test_every_way_up_is_that_of_the_first_above_it() -> None:
+def test_a_path_to_the_source_continues_as_the_path_of_its_first_hop() -> None:
     for source in range(16):
         for me in range(16):
             first, *rest = way_up(view(me), source) or (source,)
@@ -98,7 +98,7 @@ def session(*numbers: int, now: float = 0.0) -> Session:
     return made
 
 
-def test_gaps_are_lacked_at_once_and_the_end_when_it_had_time_to_arrive() -> None:
+def test_gaps_count_as_missing_at_once_and_the_tail_only_after_a_delay() -> None:
     dr = session(1, 2, 3, 4, now=5.0)
     status = Status(1, frozenset({3}))
     assert dr.lacks(status, 64, before=4.9) == [1, 2]
@@ -119,7 +119,7 @@ def test_a_request_is_ignored_just_after_its_repair() -> None:
     assert list(dr.asked) == [1]
 
 
-def test_the_slowest_that_still_reports_holds_the_window() -> None:
+def test_the_slowest_receiver_that_still_reports_limits_the_window() -> None:
     source = session()
     assert source.acknowledged(0.0) is None
     source.report(2, 5, now=1.0)

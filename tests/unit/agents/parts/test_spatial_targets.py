@@ -14,7 +14,7 @@ GROUPS = (range(8, 16), range(16), range(32))
 
 
 @pytest.mark.parametrize("power", [0.0, 2.0])
-def test_partners_across_the_largest_group(power: float) -> None:
+def test_the_share_of_far_partners_matches_the_formula(power: float) -> None:
     nearby, rng = SpatialSampler(View(9, GROUPS), power), Random(1)
     drawn = [nearby.pick(rng) for _ in range(4000)]
     assert 9 not in drawn and len(set(drawn)) == 31

@@ -20,7 +20,7 @@ def test_a_full_message_fits_and_comes_back() -> None:
     assert unpack(body) == session
 
 
-def test_bytes_more_or_less_are_refused() -> None:
+def test_a_session_message_of_the_wrong_length_is_refused() -> None:
     body = pack(Session(1, ((2, 3),), (Echo(4, 5, 6),)))
     for cut in (body[:-1], body + b"\0", b"", body[:7]):
         with pytest.raises(ValueError, match="bytes"):

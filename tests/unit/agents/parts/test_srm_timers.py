@@ -77,7 +77,7 @@ def test_the_first_requester_narrows_its_window() -> None:
     assert (made.start, made.width) == (0.9, 3.9)
 
 
-def test_the_closest_is_so_for_one_loss() -> None:
+def test_being_the_closest_requester_narrows_the_window_only_once() -> None:
     made = window(0.5, 0.5)
     made.sent()
     made.begin()
@@ -85,7 +85,7 @@ def test_the_closest_is_so_for_one_loss() -> None:
     assert made.width == 3.9
 
 
-def test_a_duplicate_from_nearby_shows_that_one_is_not_the_closest() -> None:
+def test_a_duplicate_request_from_nearby_widens_the_window() -> None:
     made = window(2.0, 0.5)
     made.sent()
     made.duplicate(True, 0.05, 0.08)
@@ -94,7 +94,7 @@ def test_a_duplicate_from_nearby_shows_that_one_is_not_the_closest() -> None:
     assert made.width == 4.5
 
 
-def test_the_first_sample_of_an_average_counts_whole() -> None:
+def test_the_first_sample_initializes_the_average() -> None:
     made = AdaptiveWindow(1.0, 4.0, 2.0, 64)
     made.begin()
     made.waited(6.0)
@@ -171,14 +171,14 @@ def test_timers_that_wait_no_time_are_refused(options: dict[str, object]) -> Non
         ({"timers": "adaptive", "d2": 2}, r"^d2=2: .*log_repair=false .defaults d2=1,"),
     ],
 )
-def test_a_window_that_another_would_take_the_place_of_is_refused(
+def test_window_options_that_would_be_overridden_are_refused(
     options: dict[str, object], words: str
 ) -> None:
     with pytest.raises(OptionError, match=words):
         make(SrmOptions, options).check(100)
 
 
-def test_windows_within_their_bounds_are_as_they_were_asked_for() -> None:
+def test_windows_within_their_bounds_keep_the_requested_values() -> None:
     options = {"timers": "adaptive", "c1": 1.5, "c2": 50, "log_repair": False, "d1": 2, "d2": 3}
     asked = make(SrmOptions, options)
     asked.check(100)

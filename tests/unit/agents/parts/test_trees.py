@@ -48,7 +48,7 @@ def test_a_kary_tree_is_the_complete_one(nodes: int, k: int) -> None:
         assert max(len(made.children(root, node)) for node in range(nodes)) == min(k, nodes - 1)
 
 
-def test_the_worked_number() -> None:
+def test_a_binary_tree_of_seven_has_the_expected_children_and_ancestors() -> None:
     made = trees("kary", 2, 7)
     assert made.children(0, 0) == [1, 2]
     assert made.ancestors(0, 5) == [2, 0]
@@ -75,7 +75,7 @@ def test_bfs_is_at_most_two_steps_deep() -> None:
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_levels_below_are_never_fewer_than_there_are(kind: str) -> None:
+def test_levels_below_is_an_upper_bound_on_the_depth(kind: str) -> None:
     made = trees(kind, 2)
     for root in range(20):
         deepest = len(levels(made, root)) - 1

@@ -96,7 +96,7 @@ def test_without_a_limit_that_binds_the_policies_deliver_alike() -> None:
         assert share(policy=policy, packet_limit=200, buffer_limit=200) > 0.97
 
 
-def test_past_the_capacity_no_policy_delivers_more_than_it() -> None:
+def test_an_overloaded_packet_limit_caps_delivery_under_each_policy() -> None:
     """B = 2: 2 x 2 / 0.25 s = 16 of the 40 multicasts a second come to a node at most."""
     for policy in ("most_recent", "oldest_first", "highest_priority", "least_sent"):
         assert share(policy=policy, packet_limit=2) < 0.6
@@ -117,7 +117,7 @@ def delay_s(policy: str) -> float:
     return float(np.mean(found["time_ns"] / SECOND - 0.1 * (found["sequence"] - 1)))
 
 
-def test_the_most_recent_travel_fast_and_the_oldest_slowly() -> None:
+def test_most_recent_has_the_lowest_delay_and_oldest_first_the_highest() -> None:
     middle = [delay_s(policy) for policy in ("random_subset", "least_sent")]
     assert 2 * delay_s("most_recent") < min(middle)
     assert 1.3 * max(middle) < delay_s("oldest_first")

@@ -76,7 +76,7 @@ def test_messages_that_the_origin_gave_up_are_reported_lost() -> None:
     assert list(done)[:3] == [Lost(FIRST), Lost(MessageId(1, 2)), Deliver(MessageId(1, 3))]
 
 
-def test_copies_name_the_oldest_that_may_still_come() -> None:
+def test_each_copy_carries_the_oldest_sequence_that_its_receiver_has_not_acked() -> None:
     maker = node(nodes=3, order="list")
     maker.multicast(b"", 0.0)
     maker.on_message(CentralizedAck(*FIRST), 0, 0.1)
@@ -97,13 +97,13 @@ def test_at_a_rate_one_copy_follows_the_other() -> None:
     assert times == [0.0, 0.008, 0.016] and sends(actions) == []
 
 
-def test_a_timer_that_a_clock_has_rounded_down_is_in_time() -> None:
+def test_a_pacing_timer_that_fires_early_by_rounding_still_sends() -> None:
     maker = node(nodes=4, rate_mbit=1.0 / 3, mode="fire_and_forget")
     maker.multicast(bytes(1000), 0.0)
     assert len(sends(maker.on_timer(PACE, maker.free_at - 4e-10))) == 1
 
 
-def test_a_pause_is_not_made_up_for_but_a_late_timer_is() -> None:
+def test_pacing_catches_up_after_a_late_timer_but_not_after_an_idle_pause() -> None:
     maker = node(nodes=4, rate_mbit=1.0, mode="fire_and_forget")
     maker.multicast(bytes(928), 0.0)
     assert len(sends(maker.on_timer(PACE, 0.017))) == 2
@@ -114,7 +114,7 @@ def test_data_that_its_origin_did_not_send_is_noted() -> None:
     assert node(me=2).on_message(data(1), 3, 0.0) == [Note("not_from_origin", 3)]
 
 
-def test_a_number_that_no_stream_reaches_is_not_acknowledged() -> None:
+def test_a_sequence_number_too_far_ahead_is_not_acknowledged() -> None:
     assert node(me=2).on_message(data(2**31), 1, 0.0) == [Note("too_far_ahead", 2**31)]
 
 

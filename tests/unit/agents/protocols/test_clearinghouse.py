@@ -99,6 +99,6 @@ def leaves_the_net(seed: int) -> bool:
     return False
 
 
-def test_the_body_of_an_update_must_be_that_update() -> None:
+def test_an_update_whose_body_does_not_match_its_id_is_rejected() -> None:
     other = ClearinghouseMail(0, 2, body=ITEM.encode())
     assert node().on_message(other, 0, 1.0) == [Note("bad_body", len(other.body))]

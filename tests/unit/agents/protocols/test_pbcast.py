@@ -107,7 +107,7 @@ def test_a_node_that_has_everything_asks_for_nothing() -> None:
     assert list(full.on_message(digest(Span(0, 1, 1)), 0, 1.0)) == []
 
 
-def test_a_multicast_is_kept_for_so_many_rounds_after_it_came() -> None:
+def test_a_multicast_is_buffered_for_buffer_rounds_after_its_arrival() -> None:
     late = node(buffer_rounds=3)
     list(late.on_round(5, 5.0))
     list(late.on_message(PbcastData(0, 1, 0, 2), 0, 5.5))
@@ -115,7 +115,7 @@ def test_a_multicast_is_kept_for_so_many_rounds_after_it_came() -> None:
     assert told == [True, True, True, False, False]
 
 
-def test_or_after_the_round_of_its_origin() -> None:
+def test_without_independent_rounds_buffering_counts_from_the_origins_round() -> None:
     late = node(buffer_rounds=3, independent_rounds=False)
     list(late.on_round(4, 4.0))
     list(late.on_message(PbcastData(0, 1, 0, 2), 0, 4.5))
@@ -199,7 +199,7 @@ def test_without_a_first_phase_only_digests_go_out() -> None:
     assert len(sent(list(quiet.on_round(1, 1.0)))) == 1
 
 
-def test_nonsense_is_noted_and_survived() -> None:
+def test_malformed_messages_are_noted_without_a_crash() -> None:
     made = source()
     assert list(made.on_message(PbcastData(99, 1), 1, 0.0)) == [Note("unknown_origin", 99)]
     for kind in (PbcastDigest, PbcastSolicit):

@@ -41,11 +41,11 @@ def sent(maker: PushPull, k: int) -> list[Message]:
     return [send.message for send in sends if isinstance(send, Send)]
 
 
-def test_a_node_that_has_nothing_polls_all_the_same() -> None:
+def test_a_node_without_messages_still_polls() -> None:
     assert sent(node(), 1) == [PushPullPoll(1, UNNAMED, 0, 1)]
 
 
-def test_a_call_without_a_fresh_multicast_is_no_data() -> None:
+def test_a_call_without_a_fresh_multicast_is_a_control_message() -> None:
     maker = source(retention="infect_and_die")
     call, poll = (*sent(maker, 1), *sent(maker, 2))
     assert isinstance(call, PushPullCall) and call.DATA
@@ -60,7 +60,7 @@ def test_a_poll_has_room_for_more_of_the_digest_than_a_call() -> None:
     assert len(sent(maker, 2)[0].body) == 20 * RANGE.size
 
 
-def test_in_two_ways_a_poll_is_answered_and_nothing_is_asked_for() -> None:
+def test_a_two_way_exchange_answers_a_poll_without_a_request() -> None:
     callee = node(me=3)
     callee.multicast(b"other", 0.0)
     (answer,) = callee.on_message(PushPullPoll(1, UNNAMED, 0, 1, HERE), 1, 1.0)
@@ -96,7 +96,7 @@ def test_a_message_is_not_forwarded_at_the_instant_it_arrives() -> None:
     assert len(callee.on_message(EMPTY, 2, 1.1)) == 1
 
 
-def test_a_multicast_is_pushed_for_its_rounds_and_fetched_ever_after() -> None:
+def test_a_multicast_can_still_be_pulled_after_its_push_rounds() -> None:
     maker = source(retention="infect_and_die")
     assert [message.sequence for message in sent(maker, 1)] == [1]
     assert [message.sequence for message in sent(maker, 2)] == [UNNAMED]
@@ -104,7 +104,7 @@ def test_a_multicast_is_pushed_for_its_rounds_and_fetched_ever_after() -> None:
     assert maker.on_message(EMPTY, 2, 2.5) == [Send(2, answer)]
 
 
-def test_sends_count_where_they_decide() -> None:
+def test_counter_retention_stops_pushing_after_k_sends() -> None:
     maker = source(retention="counter", k_counter=3, fan_out=2)
     pushed = [[message.sequence == 1 for message in sent(maker, k)] for k in (1, 2, 3)]
     assert pushed == [[True, True], [True, False], [False, False]]
@@ -127,7 +127,7 @@ def test_short_and_bad_bodies_are_noted() -> None:
 
 @pytest.mark.parametrize("kind", [PushPullCall, PushPullItem])
 @pytest.mark.parametrize("options", [{}, {"termination": "median_counter"}])
-def test_a_head_that_is_longer_than_its_body_brings_nothing(
+def test_a_body_shorter_than_its_header_says_is_noted_and_not_stored(
     kind: type[Message], options: dict[str, Any]
 ) -> None:
     maker = node(**options)

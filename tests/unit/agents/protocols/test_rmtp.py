@@ -60,7 +60,7 @@ def test_a_loss_in_a_far_subnet_is_repaired_by_its_designated_receiver() -> None
     assert [(me, send.to) for _, me, send in group.of(RmtpRepair)] == [(4, 6)]
 
 
-def test_a_subnet_that_lost_it_whole_gets_it_from_above_once() -> None:
+def test_a_packet_lost_by_a_whole_subnet_is_repaired_once_from_above() -> None:
     group = Group(Rmtp, [4, 4], drop=lost_at(4, 5, 6, 7))
     stream(group)
     group.until(4.0)
@@ -108,7 +108,7 @@ def test_a_long_round_trip_makes_status_rarer() -> None:
     assert group.of(RmtpRttMeasure)
 
 
-def test_a_lost_end_is_told_by_the_next_advertisement() -> None:
+def test_a_lost_last_packet_is_recovered_after_the_next_advertisement() -> None:
     group = Group(Rmtp, [4, 4], drop=lambda a, b, message: isinstance(message, RmtpData))
     group.multicast(0)
     group.until(5.0)
@@ -209,7 +209,7 @@ def test_a_packet_beyond_the_receive_window_is_not_cached() -> None:
     assert rmtp.sessions[0].highest == 4 and not rmtp.sessions[0].cache
 
 
-def test_nonsense_is_noted_and_survived() -> None:
+def test_malformed_messages_are_noted_without_a_crash() -> None:
     rmtp = node(5)
     assert list(rmtp.on_message(RmtpData(99, 1), 0, 0.0)) == [Note("unknown_origin", 99)]
     for kind in (RmtpSndAckToMe, RmtpRttMeasure, RmtpStatus):

@@ -107,7 +107,7 @@ def test_the_counter_counts_rounds_of_unnecessary_contacts_in_a_row() -> None:
     assert spreader.on_round(5, 5.0) == () and not spreader.hot
 
 
-def test_one_round_is_one_test_however_many_came() -> None:
+def test_all_feedback_of_one_round_changes_the_counter_once() -> None:
     spreader = source(direction="pull", k_counter=3)
     for _ in range(5):
         spreader.on_message(feedback(False), 2, 0.5)

@@ -251,7 +251,7 @@ def test_a_request_shows_that_the_multicast_exists() -> None:
     assert srm.missing[SECOND].round == 1 and srm.missing[FIRST].round == 0
 
 
-def test_a_repair_makes_deaf_to_requests_for_three_distances() -> None:
+def test_requests_are_ignored_for_three_distances_after_a_repair() -> None:
     srm = node(first_distance_s=0.1)
     list(srm.on_message(SrmData(0, 1), 0, 0.0))
     request = SrmRequest(0, 1, 0, 0, DISTANCE.pack(1))
@@ -275,7 +275,7 @@ def test_a_repair_heard_first_cancels_ones_own() -> None:
     assert repairs[0] < 5 and repairs[1] == 15
 
 
-def test_a_hostile_sequence_number_shows_a_bounded_loss() -> None:
+def test_a_huge_sequence_number_marks_a_bounded_number_of_messages_missing() -> None:
     srm = node()
     list(srm.on_message(SrmData(0, 2**32 - 1), 0, 0.0))
     assert len(srm.missing) == MOST_AHEAD

@@ -213,7 +213,7 @@ def test_the_retransmission_timeout_depends_on_the_edge_and_not_on_the_height() 
         assert isinstance(again, Send) and isinstance(again.message, TreeRepair)
 
 
-def test_an_inner_node_says_at_once_that_it_has_it_and_later_that_all_below_have() -> None:
+def test_an_inner_node_sends_a_receipt_at_once_and_an_ack_after_its_children() -> None:
     inner = node(1)
     first = inner.on_message(data(), 0, 0.0)
     assert Send(0, TreeReceipt(*ID, body=BELOW.pack(1))) in first
@@ -226,7 +226,7 @@ def test_a_leaf_answers_once() -> None:
     assert answer == Send(6, TreeAck(*ID, body=BELOW.pack(2)))
 
 
-def test_a_duplicate_is_answered_and_says_whether_others_lag() -> None:
+def test_a_duplicate_is_answered_with_a_receipt_or_an_ack_by_the_subtrees_state() -> None:
     inner = node(1)
     inner.on_message(data(), 0, 0.0)
     assert sends(inner.on_message(data(), 0, 0.5)) == [
@@ -237,7 +237,7 @@ def test_a_duplicate_is_answered_and_says_whether_others_lag() -> None:
     assert sends(inner.on_message(data(), 0, 0.7)) == [Send(0, TreeAck(*ID, body=BELOW.pack(2)))]
 
 
-def test_a_child_that_has_it_is_asked_for_those_below_and_gets_no_copy_again() -> None:
+def test_after_a_receipt_the_parent_sends_queries_and_no_further_copies() -> None:
     """A second for each level below it, doubled each time that some still lag."""
     root = node(0)
     root.multicast(b"payload", 0.0)
@@ -260,7 +260,7 @@ def test_a_child_that_does_not_answer_to_questions_is_given_up() -> None:
     assert [send.to for send in sends(times[-1])] == [3, 4]
 
 
-def test_a_lost_acknowledgement_is_made_up_for_by_the_next_word() -> None:
+def test_a_later_receipt_replaces_a_lost_acknowledgement() -> None:
     """Each tells below what number everything is complete."""
     root = node(0)
     for _ in range(2):
@@ -295,19 +295,19 @@ def test_a_stream_through_losses_arrives_in_a_deep_tree(aggregate: bool, end_s: 
     assert len(group.delivered) > 0.99 * 10 * 128
 
 
-def test_a_node_that_is_not_the_parent_is_told_so() -> None:
+def test_data_from_a_node_other_than_the_parent_is_answered_with_a_detach() -> None:
     leaf = node(14)
     leaf.on_message(data(1, ancestors=(2, 0)), 6, 0.0)
     assert Send(5, TreeDetach(0, 2)) in leaf.on_message(data(2, ancestors=(2, 0)), 5, 0.1)
 
 
-def test_no_node_joins_below_itself() -> None:
+def test_an_ancestor_cannot_attach_as_a_child() -> None:
     top = node(2)
     top.on_message(data(1), 0, 0.0)
     assert top.on_message(TreeAttach(0, 1), 0, 1.0) == [Note("ancestor_joins", 0)]
 
 
-def test_a_node_that_was_down_joins_where_it_was() -> None:
+def test_a_restarted_node_reattaches_to_its_stored_parent() -> None:
     before, after = node(14), node(14)
     kept = [a for a in before.on_message(data(1, ancestors=(2, 0)), 6, 0.0) if isinstance(a, Store)]
     assert [store.key for store in kept] == [f"{ANCESTORS}/0"]
@@ -325,7 +325,7 @@ def test_a_new_child_receives_its_missing_messages() -> None:
     assert [send.message.sequence for send in done[1:]] == [2, 3]
 
 
-def test_levels_make_the_first_wait_longer_where_the_answer_comes_straight_to_the_root() -> None:
+def test_without_aggregation_the_first_timeout_grows_with_the_depth() -> None:
     """As many ways down as there are levels and one way back: two ways are a round trip."""
     root = node(0, aggregate=False)
     waits = [a.at for a in root.multicast(b"", 0.0) if isinstance(a, SetTimer) if "rto" in a.name]

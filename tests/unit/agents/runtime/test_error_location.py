@@ -34,7 +34,7 @@ def test_an_error_from_elsewhere_has_no_line() -> None:
     assert words(Broken().divide, object()) == "ZeroDivisionError: division by zero"
 
 
-def test_an_error_without_words_ends_with_its_name() -> None:
+def test_an_error_without_a_message_is_described_by_its_class_name() -> None:
     assert words(Broken().refuse, object()) == "NotImplementedError"
 
 

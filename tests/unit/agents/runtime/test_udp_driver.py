@@ -316,7 +316,7 @@ def test_a_send_that_fails_is_counted(bench: Bench) -> None:
     assert drop.value > 0
 
 
-def test_a_clock_that_was_moved_stands_so_for_runs_that_start_later(bench: Bench) -> None:
+def test_a_clock_offset_applies_to_runs_that_start_later(bench: Bench) -> None:
     bench.tell(do="clock", ahead_s=100.0)
     bench.start()
     bench.until(Event.start)

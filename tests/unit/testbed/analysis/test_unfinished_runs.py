@@ -169,7 +169,7 @@ def test_networks_from_files_are_compared_at_each_size(simulate: Simulate, tmp_p
 
 
 @pytest.mark.parametrize(("at_round", "misled"), [(0, None), (8, 0), (30, None)])
-def test_a_right_update_misleads_nobody(
+def test_an_intact_update_does_not_count_as_misleading(
     simulate: Simulate, at_round: int, misled: int | None
 ) -> None:
     flip = f'[[faults]]\nkind = "flip"\nnodes = "source"\nbit = 31\nat_round = {at_round}'
@@ -215,6 +215,8 @@ def test_rounds_of_different_lengths_are_not_compared(simulate: Simulate) -> Non
     assert "Rounds differ (2 s for push_pull, 0.1 s for pull)" in result.headline
 
 
-def test_the_state_before_an_update_is_not_the_right_data(simulate: Simulate) -> None:
+def test_the_outdated_metric_is_omitted_while_an_update_is_not_yet_applied(
+    simulate: Simulate,
+) -> None:
     waits, applies = simulate(protocols=["refdbms", "clearinghouse"], linger_rounds=0).summary
     assert "outdated" not in waits and applies["outdated"]["mean"] == 0

@@ -241,7 +241,7 @@ STORED = Path(__file__).parents[3] / "data" / "format2"
 
 
 @pytest.mark.long
-def test_the_home_folder_is_found_where_no_shell_replaces_its_sign(
+def test_a_tilde_is_expanded_where_the_shell_does_not_expand_it(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """As in --results=~/results, and in quotes."""
@@ -260,7 +260,7 @@ def test_the_home_folder_is_found_where_no_shell_replaces_its_sign(
     assert not any(here.iterdir())
 
 
-def test_the_home_folder_of_nobody_is_no_folder_here(capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_tilde_with_an_unknown_user_is_refused(capsys: pytest.CaptureFixture[str]) -> None:
     line = complaint(capsys, "simulate", "latency", "--results=~nobody-of-that-name/results")
     assert "there is no such user; write ./~nobody-of-that-name/results" in line
 

@@ -101,7 +101,7 @@ def test_ctrl_c_after_the_answer_keeps_the_verdicts_on_bounds(tmp_path):
     assert row["verdict"] == "refuted"
 
 
-def test_a_reader_that_leaves_costs_no_plot(tmp_path):
+def test_plots_are_drawn_even_if_stdout_is_a_closed_pipe(tmp_path):
     read, write = os.pipe()
     os.close(read)
     with open(write, "wb") as pipe:

@@ -66,7 +66,7 @@ def test_a_fault_tied_to_a_single_multicast_needs_one_run_at_a_time(
         cell(tmp_path, fault, concurrent=2)
 
 
-def test_a_set_with_the_source_is_the_only_one(tmp_path: Path) -> None:
+def test_a_partition_refuses_further_sets_beside_the_source(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match=r"sets = \['source', 's1'\]: .*; give it alone"):
         cell(tmp_path, 'kind = "partition"\nsets = ["source", "s1"]')
 

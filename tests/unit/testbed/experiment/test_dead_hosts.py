@@ -42,14 +42,14 @@ def cells(name: str, *settings: str) -> tuple[experiment.Cell, ...]:
     return experiment.load(name, settings=["nodes=8", "protocol=push", *settings]).cells
 
 
-def test_it_is_the_fault_of_half_the_nodes_die() -> None:
+def test_dead_ratio_gives_the_same_fault_as_half_the_nodes_die() -> None:
     short = cells("latency", "dead_ratio=0,0.25,0.5")
     long = cells("half_the_nodes_die", "faults.0.nodes=0,0.25,0.5")
     assert [cell.faults for cell in short[1:]] == [cell.faults for cell in long[1:]]
     assert [cell.dead_ratio for cell in short] == [0, 0.25, 0.5]
 
 
-def test_it_replaces_the_share_of_that_fault_and_is_added_to_others() -> None:
+def test_dead_ratio_replaces_an_initial_kill_and_adds_to_other_faults() -> None:
     (shipped,) = cells("half_the_nodes_die")
     with pytest.warns(Notice, match="dead_ratio replaces nodes = 0.5"):
         quarter, half = cells("half_the_nodes_die", "dead_ratio=0.25,0.5")
@@ -84,7 +84,7 @@ def test_a_random_fault_draws_among_the_living(tmp_path: Path, fault: str, hit: 
         assert len({*timeline.targets[0]} - {*timeline.targets[1]}) == hit
 
 
-def test_two_halves_divide_the_living_and_leave_no_host_over(tmp_path: Path) -> None:
+def test_a_partition_into_halves_splits_the_live_hosts_and_covers_all(tmp_path: Path) -> None:
     for timeline in draw_with(tmp_path, 0.375, 'kind = "partition"\nsets = [0.5, 0.5]'):
         assert [len(side - {*timeline.targets[1]}) for side in timeline.sides[0]] == [3, 2]
         assert len(timeline.targets[0]) == 8
@@ -157,7 +157,7 @@ def test_a_standstill_lasts_as_long_as_dead_hosts_explain_it(dead, loss, rounds)
     assert horizon.end_ns == rounds * 1e9
 
 
-def test_a_manifest_without_it_has_no_such_key() -> None:
+def test_a_manifest_omits_dead_ratio_if_it_is_not_set() -> None:
     assert "dead_ratio" not in experiment.load("half_the_nodes_die").manifest()["cells"][0]
 
 

@@ -70,7 +70,9 @@ def write(folder: Path, first_copy: str = "", targets: str = "[near, *gateway]")
         ({"targets": "[self.rng.randrange(nodes)] * 2 * (self.age < 5)"}, "", ()),
     ],
 )
-def test_places_with_an_early_load(tmp_path: Path, code, settings, places) -> None:
+def test_a_cell_lists_the_places_that_have_an_early_load(
+    tmp_path: Path, code, settings, places
+) -> None:
     settings = settings.split() + ([] if "nodes" in settings else ["nodes=16"])
     protocols = [write(tmp_path, **code)]
     (cell,) = experiment.load("core_load", protocols=protocols, settings=settings).cells

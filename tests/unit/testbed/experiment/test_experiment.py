@@ -95,12 +95,12 @@ def test_defaults_are_filled_in(mine: Path) -> None:
     assert "retention" in cell.options
 
 
-def test_a_list_of_the_run_goes_along_the_sizes(mine: Path) -> None:
+def test_a_list_in_the_run_table_gives_one_value_for_each_size(mine: Path) -> None:
     cells = experiment.load(str(mine)).cells
     assert {(cell.nodes, cell.run.repeats) for cell in cells} == {(8, 30), (16, 20), (32, 10)}
 
 
-def test_a_table_of_the_run_goes_by_protocol(mine: Path) -> None:
+def test_a_run_setting_may_have_a_value_for_each_protocol(mine: Path) -> None:
     cells = experiment.load(str(mine)).cells
     assert {(c.nodes, c.run.rounds) for c in cells if c.protocol == "push"} == {
         (8, 1),
@@ -115,14 +115,14 @@ def test_other_sizes_take_the_value_of_the_nearest_one(mine: Path) -> None:
     assert {(cell.nodes, cell.run.repeats) for cell in cells} == {(9, 30), (200, 10)}
 
 
-def test_full_changes_single_values(mine: Path) -> None:
+def test_the_full_variant_overrides_single_values(mine: Path) -> None:
     cells = experiment.load(str(mine), variant="full").cells
     assert {cell.nodes for cell in cells} == {8, 64}
     assert {cell.run.repeats for cell in cells} == {100}
     assert {cell.run.horizon_rounds for cell in cells} == {99}
 
 
-def test_full_takes_the_values_of_default_first(mine: Path) -> None:
+def test_the_full_variant_inherits_from_the_default_variant(mine: Path) -> None:
     text = mine.read_text() + "[default]\nrepeats = [3, 2, 1]\nround_s = 0.7\n"
     mine.write_text(text)
     repeats, round_s = {}, {}
@@ -184,7 +184,7 @@ def test_a_protocol_of_ones_own_takes_the_place_of_the_others(mine: Path, tmp_pa
     assert {cell.run.rounds for cell in cells} == {9}
 
 
-def test_repeats_may_be_given_apart(mine: Path) -> None:
+def test_the_repeats_argument_overrides_the_file(mine: Path) -> None:
     assert {c.run.repeats for c in experiment.load(str(mine), repeats=7).cells} == {7}
 
 
@@ -328,7 +328,7 @@ def test_a_bad_option_of_any_protocol_is_refused_with_its_domain_and_default(
         ("topology.two_subnets.loss=[]", "topology.two_subnets.loss = []: name at least one"),
     ],
 )
-def test_a_bad_option_is_worded_like_this(setting: str, says: str) -> None:
+def test_a_bad_option_is_refused_with_the_expected_message(setting: str, says: str) -> None:
     assert says in refusal("third_approach", setting)
 
 
@@ -410,7 +410,7 @@ def test_a_file_that_says_nothing_is_no_default_experiment(tmp_path: Path, text:
     assert "empty.toml: is empty; write [grid]" in refusal(path)
 
 
-def test_a_folder_is_called_one(tmp_path: Path) -> None:
+def test_a_directory_is_refused_as_an_experiment_file(tmp_path: Path) -> None:
     assert "Is a directory; give a file" in refusal(tmp_path)
 
 

@@ -35,7 +35,9 @@ def load(folder: Path, settings: str) -> Cell:
         (f"{QUEUE} rounds=20000", 1, (3, 20000), (3, 20000)),
     ],
 )
-def test_the_number_and_the_length_of_runs(tmp_path, settings, at_once, virtual, real) -> None:
+def test_plan_runs_chooses_the_number_and_length_of_runs_for_each_clock(
+    tmp_path, settings, at_once, virtual, real
+) -> None:
     cell = load(tmp_path, settings)
     assert _saturation.plan_runs(cell, at_once) == virtual
     assert _saturation.plan_runs(cell, at_once, in_real_time=True) == real

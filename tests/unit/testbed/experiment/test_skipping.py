@@ -29,7 +29,9 @@ def loaded(name, *settings):
         ("latency", "protocol=serf", "program serf"),
     ],
 )
-def test_hosts_refuse_it_before_they_start(tmp_path, name, setting, words):
+def test_hosts_refuse_settings_that_need_real_time_before_they_start(
+    tmp_path, name, setting, words
+):
     with pytest.raises(UsageError, match=f"{words}.* --set clock=real"):
         emulation.emulate(
             loaded(name, *setting.split()), seed=1, folder=tmp_path, progress=Progress()

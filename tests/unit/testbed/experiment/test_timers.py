@@ -232,7 +232,9 @@ def test_runs_follow_the_round_that_hosts_choose(tmp_path: Path, period, rounds)
         (86400, "", 100, 100),
     ],
 )
-def test_the_length_of_runs(tmp_path: Path, period_s, settings, virtual, real) -> None:
+def test_the_planned_length_of_runs_follows_the_timers_period(
+    tmp_path: Path, period_s, settings, virtual, real
+) -> None:
     cell = load(tmp_path, every(period_s), settings)
     assert _saturation.plan_runs(cell, 1)[1] == virtual
     assert _saturation.plan_runs(cell, 1, in_real_time=True)[1] == real

@@ -166,7 +166,9 @@ def test_a_keyword_means_the_option_although_only_the_swept_values_load(plan, tm
         assert "expect" not in plan("sweep", protocols=file, expect="acks", **stream)
 
 
-def test_a_name_that_is_no_later_setting_keeps_its_place(tmp_path: Path) -> None:
+def test_a_bare_name_of_both_an_option_and_a_parameter_keeps_its_released_meaning(
+    tmp_path: Path,
+) -> None:
     tree, mine = tmp_path / "tree.py", tmp_path / "mine.py"
     tree.write_text(TOPOLOGY.replace('{name}: str = ""', "fan_out: int = 2, width: int = 2"))
     mine.write_text(PROTOCOL.format(name="width"))

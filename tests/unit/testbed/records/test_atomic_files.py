@@ -61,7 +61,9 @@ def test_an_interrupt_leaves_no_file(tmp_path: Path) -> None:
     assert os.listdir(tmp_path) == []
 
 
-def test_the_disk_knows_of_each_new_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_parent_of_each_new_folder_is_synced(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     told: list[Path] = []
     monkeypatch.setattr(atomic_files, "fsync", told.append)
     atomic_files.make(tmp_path / "sweeps" / "latency-1" / "latency")
@@ -87,7 +89,7 @@ def test_a_folder_is_made_where_one_may_write_and_not_read(
 
 
 @pytest.mark.parametrize("number", [errno.EINVAL, errno.ENOENT], ids=["vfat", "exFAT"])
-def test_a_name_that_a_drive_refuses_is_said_to_be_one(
+def test_a_folder_name_refused_by_the_drive_is_reported_as_such(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, number: int
 ) -> None:
     def mkdir(*_: object, **__: object) -> None:
@@ -100,7 +102,7 @@ def test_a_name_that_a_drive_refuses_is_said_to_be_one(
         atomic_files.make(folder)
 
 
-def test_a_drive_may_know_no_fsync_but_must_not_fail_at_it(
+def test_an_unsupported_fsync_is_ignored_but_an_io_error_is_raised(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     numbers = iter([errno.EINVAL, errno.EIO])
@@ -141,7 +143,7 @@ def test_the_remedy_of_a_write_error_fits_its_errno(
         (errno.EMFILE, "; allow more open files (ulimit -n)"),
     ],
 )
-def test_another_folder_is_no_remedy_once_something_is_kept(
+def test_no_other_folder_is_advised_once_results_are_kept(
     tmp_path: Path, number: int, remedy: str
 ) -> None:
     with pytest.raises(ResultsError) as refusal, atomic_files.catch_write_errors(tmp_path / "x"):

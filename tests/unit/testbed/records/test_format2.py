@@ -131,7 +131,7 @@ def planned() -> Plan:
     )
 
 
-def test_a_sweep_opens_and_is_gone_on_with_by_its_own_code_only(stored: Path) -> None:
+def test_a_stored_sweep_opens_but_resumes_only_with_its_own_code(stored: Path) -> None:
     (folder,) = stored.glob("sweeps/*")
     table = pd.read_parquet(folder / sweeps.TABLE)
     for row in table.itertuples():

@@ -237,7 +237,7 @@ def test_a_truncated_table_is_named(tmp_path: Path) -> None:
         run_directory.load(run)
 
 
-def test_the_disk_knows_that_a_run_was_thrown_away(
+def test_discarding_a_run_syncs_its_parent_folder(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     run_dir = tmp_path / "latency" / "one"
@@ -260,7 +260,7 @@ def test_a_results_folder_that_cannot_be_made_is_a_usage_error(tmp_path: Path) -
         run_directory.check_writable(tmp_path / "file" / "x")
 
 
-def test_the_disk_knows_of_a_new_results_folder(
+def test_creating_the_results_folder_syncs_its_parent(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     told: list[Path] = []
@@ -371,7 +371,7 @@ def test_under_sudo_only_newly_created_files_are_given_to_the_caller(
     assert set(given) == inodes(second.parent / "latest", second, *second.rglob("*"))
 
 
-def test_under_sudo_new_plots_change_hands_and_the_run_does_not(
+def test_under_sudo_only_new_plots_are_given_to_the_caller(
     tmp_path: Path, given: dict[int, tuple[int, int]]
 ) -> None:
     run = write_whole(tmp_path)

@@ -176,7 +176,7 @@ def test_runs_of_a_second_directory_are_drawn_with_those_of_the_first(
         (b'{"verdicts": [{}]}', "not verdicts"),
     ],
 )
-def test_verdicts_that_are_none_do_not_touch_the_page(
+def test_invalid_verdict_files_leave_the_page_unchanged(
     content: bytes | None,
     words: str,
     tmp_path: Path,

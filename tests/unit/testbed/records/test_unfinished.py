@@ -88,7 +88,9 @@ def test_resume_passes_over_a_run_that_its_own_process_completes_meanwhile(tmp_p
 
 
 @pytest.mark.parametrize("engine", ["event", "rounds"])
-def test_a_run_that_goes_on_has_the_files_of_one_in_one_go(tmp_path: Path, engine: str) -> None:
+def test_a_resumed_run_has_the_same_files_as_an_uninterrupted_one(
+    tmp_path: Path, engine: str
+) -> None:
     settings = loaded("timing=sync")
     one, two = tmp_path / "one", tmp_path / "two"
     with pytest.raises(KeyboardInterrupt):

@@ -14,7 +14,7 @@ from testbed.records.atomic_files import ResultsError
 from testbed.reports import plots, redraw
 
 
-def test_another_folder_is_no_remedy_for_the_plots_of_a_run(
+def test_a_full_disk_during_a_redraw_advises_room_and_no_other_folder(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def full(*_: object, **__: object) -> None:

@@ -111,7 +111,7 @@ def test_equal_runs_have_no_interval_though_their_mean_is_rounded() -> None:
     assert text_tables.mean(None) == ""
 
 
-def test_a_sweep_leaves_never_to_the_page_and_cuts_no_name(
+def test_a_sweeps_screen_omits_a_column_of_never_and_cuts_no_name(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("COLUMNS", "80")

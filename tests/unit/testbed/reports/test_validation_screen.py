@@ -152,7 +152,7 @@ def test_a_path_stays_whole(screen) -> None:
         (0.979, (0.9, 1.1), "0.9 to 1.1"),
     ],
 )
-def test_rules_in_words(predicted, margin, rule) -> None:
+def test_each_decision_rule_has_the_expected_wording(predicted, margin, rule) -> None:
     row = replace(verdict("C1", "form"), predicted=predicted, margin=Interval(*margin))
     assert wording.rule(row) == rule
 

@@ -48,12 +48,14 @@ def test_the_command_fails_and_names_the_line(method, tmp_path, capfd) -> None:
 @pytest.mark.parametrize(
     "statement", ["sys.exit(0)", "argparse.ArgumentParser().parse_args(['x'])"]
 )
-def test_so_it_does_if_the_file_exits_when_it_is_imported(statement, tmp_path, capfd) -> None:
+def test_an_exit_during_import_fails_and_names_the_line(statement, tmp_path, capfd) -> None:
     assert simulate(protocol(tmp_path, "import", statement), tmp_path) == 1
     assert "(mine.py, line 3): a plug-in must not exit" in capfd.readouterr().err
 
 
-def test_so_it_does_if_the_method_is_inherited(tmp_path, capfd, monkeypatch) -> None:
+def test_an_exit_in_an_inherited_method_fails_and_names_the_line(
+    tmp_path, capfd, monkeypatch
+) -> None:
     Path(protocol(tmp_path)).rename(tmp_path / "exiting_base.py")
     monkeypatch.syspath_prepend(tmp_path)
     (tmp_path / "heir.py").write_text("import exiting_base\nclass Heir(exiting_base.Mine): pass")

@@ -18,7 +18,7 @@ def worked(**tasks: Callable[[], Any]) -> dict[str, Any]:
     return run_parallel(tasks, lambda *_: None)
 
 
-def test_answers_come_by_name() -> None:
+def test_results_are_keyed_by_task_name() -> None:
     assert worked(one=lambda: 1, two=lambda: [2]) == {"one": 1, "two": [2]}
 
 
@@ -56,7 +56,7 @@ def test_a_resource_shortage_is_reported_without_a_traceback(
     assert capfd.readouterr().err == ""
 
 
-def test_another_refusal_of_the_system_is_a_bug() -> None:
+def test_an_unexpected_os_error_is_reported_as_a_bug() -> None:
     with pytest.raises(TestbedError, match=r"^C11: PermissionError: .*; a bug, with"):
         worked(C11=lambda: _raise(OSError(errno.EACCES, "Permission denied")))
 
@@ -73,7 +73,7 @@ def test_a_signal_that_ends_a_task_is_named(number: int, words: str) -> None:
         worked(C1=lambda: os.kill(os.getpid(), number))
 
 
-def test_a_process_that_ends_without_an_answer_is_told() -> None:
+def test_a_process_that_exits_without_a_result_is_reported_with_its_status() -> None:
     with pytest.raises(TestbedError, match=r"^C1: its process ended with status 3; run"):
         worked(C1=lambda: os._exit(3))
 

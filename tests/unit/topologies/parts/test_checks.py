@@ -129,7 +129,7 @@ def chain(levels: int) -> Graph:
     return Graph.grow("chain", routers, [("r0", 2), (routers[-1].name, 2)])
 
 
-def test_levels_end_where_a_datagram_would() -> None:
+def test_the_number_of_router_levels_is_limited_by_the_highest_ttl() -> None:
     assert len(chain(253).path(0, 3)) == 254
     with pytest.raises(GraphError, match="254 levels of routers: the highest TTL allows 253"):
         chain(254)

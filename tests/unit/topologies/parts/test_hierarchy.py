@@ -109,7 +109,7 @@ def group_sizes(graph: Graph) -> set[tuple[int, ...]]:
         ("x-y x-a1 a1-a2 a2-y x-b1 b1-b2 b2-y x-c1 c1-c2 c2-c3 c3-y", "", "x y"),
     ],
 )
-def test_the_core_of_a_file(links: str, weights: str, core: str) -> None:
+def test_the_core_is_inferred_from_the_links_of_a_file(links: str, weights: str, core: str) -> None:
     assert from_links(links, weights=weights).cores == {*core.split()}
 
 

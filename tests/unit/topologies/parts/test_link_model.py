@@ -152,7 +152,7 @@ def test_a_change_counts_for_the_packets_to_come() -> None:
     assert (before[0].release_ns, link.meet(0, 100)[0].release_ns) == (20_000_000, 5_000_000)
 
 
-def test_the_same_seed_gives_the_same_weather() -> None:
+def test_the_same_seed_gives_the_same_losses_and_delays() -> None:
     def draws(seed: int) -> list[Any]:
         link = medium(seed, loss_ratio=0.3, burst_packets=2, delay_ms=9, jitter_ms=3)
         return [link.meet(0, 100) for _ in range(100)]

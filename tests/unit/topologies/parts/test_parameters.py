@@ -64,7 +64,7 @@ def test_text_that_means_no_value_is_refused(name: str, text: str) -> None:
         KNOWN[name].parse(text)
 
 
-def test_the_domain_is_in_words() -> None:
+def test_each_domain_has_a_readable_description() -> None:
     assert KNOWN["hosts"].domain == "a whole number from 2 to 1048576"
     assert KNOWN["loss_ratio"].domain == "a number from 0 to 1"
     assert KNOWN["hosts_per_subnet"].domain == "whole numbers from 1"

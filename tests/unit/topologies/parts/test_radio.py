@@ -13,7 +13,7 @@ from topologies.parts import radio
 from topologies.parts.errors import GraphError
 
 
-def test_a_node_of_the_grid_has_those_around_it() -> None:
+def test_grid_neighbours_are_the_adjacent_nodes() -> None:
     """Rows of 4: 0 1 2 3 / 4 5 6 7 / 8 9."""
     near = radio.in_grid(10)
     assert [sorted(near[node]) for node in (0, 3, 5, 9)] == [[1, 4], [2, 7], [1, 4, 6, 9], [5, 8]]

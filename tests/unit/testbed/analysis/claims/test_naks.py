@@ -122,11 +122,11 @@ def test_requests_as_of_the_formula_support_that_they_grow_with_the_group() -> N
 
 
 @pytest.mark.parametrize("law", [few, everybody])
-def test_another_law_refutes_it(law: Times) -> None:
+def test_request_counts_that_follow_another_law_refute_c15(law: Times) -> None:
     assert judged("C15", run(law))["requests: each size"].verdict == REFUTED
 
 
-def test_one_size_is_no_growth() -> None:
+def test_a_single_size_leaves_the_growth_inconclusive() -> None:
     row = judged("C15", run(srm, sizes=(24,)))["requests: each size"]
     assert row.verdict == INCONCLUSIVE and "needs 3 or more" in row.reasons[0]
 
@@ -175,7 +175,7 @@ def test_repairs_that_come_too_late_refute_that_all_arrives(
     assert judged("C15", run_directory.load(path))["arrives"].verdict == verdict
 
 
-def test_losses_that_were_injected_are_none_of_chance() -> None:
+def test_runs_with_injected_losses_do_not_count_as_random_loss() -> None:
     row = judged("C15", lossy(provoked, faults="loss"))["control"]
     assert row.reasons[0].startswith("not run: ")
 
@@ -231,7 +231,7 @@ def test_a_switch_without_its_effect_refutes_the_part(part: str, tables: list[Ru
     assert judged("C16", *tables)[part].verdict == REFUTED
 
 
-def test_the_worked_number_of_backoff() -> None:
+def test_the_backoff_formula_matches_a_worked_example() -> None:
     assert relieved(16) == pytest.approx(0.047, abs=5e-4)
 
 

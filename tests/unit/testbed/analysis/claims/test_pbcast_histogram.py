@@ -91,7 +91,9 @@ def test_agents_that_answer_no_solicitation_fail() -> None:
 @pytest.mark.parametrize(
     "wrong", [{"loss_ratio": 0.15}, {"send_loss_ratio": 0.05}, {"fan_out": 2}], ids=str
 )
-def test_another_loss_or_fan_out_is_not_the_law(wrong: dict[str, Any]) -> None:
+def test_another_loss_or_fan_out_does_not_fit_the_predicted_distribution(
+    wrong: dict[str, Any],
+) -> None:
     row = judged(ran([law(1, **wrong), law(3, **wrong)]))[DISTRIBUTION]
     assert row.verdict == INCONCLUSIVE and row.p_refute < 0.01
 

@@ -102,7 +102,7 @@ def test_four_sizes_are_not_judged() -> None:
     assert "needs 5 or more" in found.reasons[0]
 
 
-def test_runs_that_stop_after_some_rounds_are_another_claim() -> None:
+def test_runs_with_limited_retention_are_not_judged_by_c1() -> None:
     tables = synthetic.latency(SIZES, 10, retention="rounds")
     assert claims.judge(["C1"], [tables])[0].reasons[0].startswith("not run")
 
@@ -127,7 +127,9 @@ def times(power: float, runs: int = 60, spread: float = 0.15) -> dict[int, Float
 @pytest.mark.parametrize(
     ("power", "supports", "refutes"), [(0.7, False, True), (0.45, False, False)]
 )
-def test_rule_on_a_power_law(power: float, supports: bool, refutes: bool) -> None:
+def test_the_log_growth_rule_decides_a_power_law_by_its_exponent(
+    power: float, supports: bool, refutes: bool
+) -> None:
     grown = rules.log_growth(arm_of(times(power)))
     assert (grown.p_support < 0.01) == supports
     assert (grown.p_refute < 0.01) == refutes

@@ -43,7 +43,7 @@ def test_the_fractions_of_the_equations_hold_in_free_timing() -> None:
     assert all(row.runs == 240 for row in rows.values())
 
 
-def test_spreaders_that_need_no_feedback_are_another_rule() -> None:
+def test_blind_spreaders_are_not_judged_and_refute_the_claim_if_mislabelled() -> None:
     """Blind spreaders are no runs of the claim, and under its name they refute it."""
     blind = runs("protocol.rumor.feedback=false")
     assert {row.verdict for row in judged(blind).values()} == {INCONCLUSIVE}
@@ -60,7 +60,7 @@ def test_messages_that_are_no_updates_would_refute_the_traffic() -> None:
 
 
 @pytest.mark.parametrize("patience", ["1", "1,2"])
-def test_each_patience_is_needed(patience: str) -> None:
+def test_the_claim_is_inconclusive_without_runs_for_each_k(patience: str) -> None:
     tables = runs()
     kept = tables.runs["options"].str.extract(r'"k_counter": (\d)')[0].isin(patience.split(","))
     rows = judged(dataclasses.replace(tables, runs=tables.runs[kept]))

@@ -126,7 +126,7 @@ def test_a_repair_that_comes_before_anything_is_sent_is_not_judged(tables: RunTa
     assert verdicts(found)[CUT_RUNS] == {SUPPORTED, INCONCLUSIVE}
 
 
-def test_shape_and_silence_are_metrics(tables: RunTables) -> None:
+def test_metrics_measure_the_depth_the_fan_out_and_the_longest_silence(tables: RunTables) -> None:
     runs = metrics.per_run(tables)
     assert runs.groupby("nodes")["most_hops"].agg(set).to_dict() == {8: {3}, 16: {4}, 32: {5}}
     assert set(runs["most_receivers"]) == {2}

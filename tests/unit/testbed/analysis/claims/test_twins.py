@@ -56,7 +56,7 @@ def test_twins_with_the_same_distribution_are_not_refuted() -> None:
 
 
 @pytest.mark.long
-def test_enough_runs_that_are_alike_are_shown_to_be() -> None:
+def test_enough_runs_of_one_distribution_support_equivalence() -> None:
     rows = judged(spread(8 * HOSTS, 3), spread(8 * HOSTS, 4))
     assert {row.verdict for row in rows} == {SUPPORTED}
 
@@ -121,7 +121,7 @@ def test_the_table_has_a_row_for_each_size_and_loss() -> None:
 
 
 @pytest.mark.parametrize("part", list(twins.CLAIM.parts))
-def test_a_part_is_a_check_within_a_tenth(part: str) -> None:
+def test_each_part_is_a_check_with_a_margin_of_at_most_ten_percent(part: str) -> None:
     registered = twins.CLAIM.parts[part]
     assert registered.check
     assert registered.margin.low >= 0.9 and registered.margin.high <= 1.1

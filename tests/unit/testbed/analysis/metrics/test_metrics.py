@@ -125,7 +125,7 @@ def test_per_run_keeps_the_rows_and_adds_the_metrics(tables: RunTables) -> None:
     ],
     ids=["dissemination", "saturated", "stream", "replicas"],
 )
-def test_a_metric_that_is_not_computed_would_be_missing(made: RunTables, computed: str) -> None:
+def test_a_skipped_metric_would_have_been_nan_anyway(made: RunTables, computed: str) -> None:
     """Its condition only saves time: without it, the column would be the same."""
     known = {name: metrics.load(name) for name in metrics.names()}
     assert known[computed].NEEDS(made)
@@ -146,7 +146,7 @@ def test_a_metric_is_not_computed_for_runs_that_it_does_not_apply_to(
     assert not called
 
 
-def test_a_run_of_which_nothing_is_recorded_has_no_traffic_rather_than_none(
+def test_traffic_is_nan_for_a_run_without_recorded_events(
     tables: RunTables,
 ) -> None:
     silent = synthetic.tables(runs=tables.runs, deliveries=tables.deliveries)

@@ -99,7 +99,7 @@ def test_control_may_be_counted_until_the_last_multicast_only() -> None:
     assert streams.per_message(tables, "send", data=False).to_list() == [(3 + 3 + 3 + 2) / 3]
 
 
-def test_one_multicast_alone_has_no_time_of_sending() -> None:
+def test_per_message_counts_while_sending_are_nan_for_a_single_multicast() -> None:
     alone = synthetic.stream(nodes=4, messages=1)
     assert streams.per_message(alone, "send", data=False, sending=True).isna().all()
 
@@ -112,7 +112,7 @@ def test_packets_at_the_core_are_those_between_the_samples_for_each_multicast(
     assert list(values) == pytest.approx([value, float("nan")], nan_ok=True)
 
 
-def test_a_batch_without_multicasts_has_no_packets_for_each(tables: RunTables) -> None:
+def test_packets_per_message_are_nan_for_an_idle_batch(tables: RunTables) -> None:
     idle = dataclasses.replace(tables, batches=tables.batches.assign(idle=True))
     assert metrics.per_batch(tables)["core_packets_per_message"].notna().any()
     assert metrics.per_batch(idle)["core_packets_per_message"].isna().all()
@@ -124,7 +124,7 @@ def test_packets_by_type_are_there_for_a_table(tables: RunTables) -> None:
     assert found["per_multicast"].to_dict() == {DATA: 8 / 4, ACK: 2 / 4}
 
 
-def test_metrics_of_one_multicast_and_of_streams_keep_apart(tables: RunTables) -> None:
+def test_single_multicasts_and_streams_have_separate_metrics(tables: RunTables) -> None:
     stream, single = cell_summary.rows(tables)
     of_streams = {"delivery_ratio", "atomicity", "control_per_message", "core_data_per_message"}
     of_one = {"residue", "reach", "rounds_to_half", "rounds_to_all", "core_packets_per_round"}

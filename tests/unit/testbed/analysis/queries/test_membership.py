@@ -28,7 +28,7 @@ def test_a_death_is_known_when_the_last_of_the_others_says_so() -> None:
     assert measured(*said) == [4.5, math.nan, 0]
 
 
-def test_a_death_that_one_node_never_notices_is_known_never() -> None:
+def test_time_to_conviction_is_infinite_if_one_node_never_notices() -> None:
     assert measured((3.0, 0, FAILED, 3), (3.0, 1, FAILED, 3))[0] == math.inf
 
 

@@ -27,7 +27,7 @@ def test_a_note_of_a_trace_is_found_by_its_name_with_host_and_value() -> None:
     assert found[["run", "host", "value"]].to_numpy().tolist() == [[1, 2, 4.0], [1, 2, 7.0]]
 
 
-def test_a_name_that_only_begins_alike_is_another() -> None:
+def test_a_note_name_with_the_same_prefix_does_not_match() -> None:
     assert notes.named(noted(("age_at_loss_too", 1.0)).events, AGE_AT_LOSS).empty
 
 
@@ -37,7 +37,7 @@ def test_metrics_of_buffers_are_means_over_their_notes(name: str, value: float) 
 
 
 @pytest.mark.parametrize("name", ["age_at_loss", "priority_inversions"])
-def test_a_protocol_without_a_buffer_has_none_of_them(name: str) -> None:
+def test_buffer_metrics_are_nan_for_a_protocol_without_a_buffer(name: str) -> None:
     assert isnan(metrics.load(name).compute(noted())[1])
 
 

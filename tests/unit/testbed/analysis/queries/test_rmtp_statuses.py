@@ -21,5 +21,5 @@ def test_one_multicast_alone_has_no_span_to_count_in() -> None:
     assert values.isna().all()
 
 
-def test_other_protocols_have_none() -> None:
+def test_status_per_message_is_nan_for_other_protocols() -> None:
     assert metrics.load("status_per_message").compute(synthetic.recovery()).isna().all()

@@ -100,7 +100,7 @@ def every_other_round(rng: Random, run: int, me: int, k: int) -> list[int]:
         ("rounds", every_other_round),
     ],
 )
-def test_wrong_contacts_do_not(table: str, wrong: Draw) -> None:
+def test_wrong_contacts_fail_the_fit_test(table: str, wrong: Draw) -> None:
     assert p_values(wrong)[table] < 1e-6
 
 

@@ -57,7 +57,7 @@ def test_the_portions_add_up(total: int) -> None:
     assert sum(parts) == max(total, 3) and min(parts) >= 1
 
 
-def test_worked_numbers() -> None:
+def test_alpha_spending_matches_worked_examples() -> None:
     assert spending([1 / 3, 2 / 3, 1], 0.05) == pytest.approx([0.0019, 0.0130, 0.0352], abs=6e-5)
     assert spending([1 / 2, 1], 0.05, EARLY) == pytest.approx([0.0397, 0.0103], abs=6e-5)
     assert portion(100, [0.25, 0.5, 1.0], 2) == 50

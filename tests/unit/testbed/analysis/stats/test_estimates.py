@@ -224,7 +224,7 @@ def test_g_test_finds_a_shifted_distribution() -> None:
     assert estimates.g_test([5, 10, 40, 45], [0.2, 0.3, 0.3, 0.2]) < 1e-4
 
 
-def test_pooling_keeps_the_totals_and_the_least() -> None:
+def test_pooling_keeps_the_totals_and_the_minimum_expected_count() -> None:
     seen, wanted = estimates.pool(
         np.array([1.0, 0, 7, 2, 1]), np.array([0.5, 1.5, 6.0, 2.0, 1.0]), least=5
     )

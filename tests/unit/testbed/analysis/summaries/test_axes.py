@@ -96,7 +96,7 @@ def test_a_network_is_a_condition_and_no_rival() -> None:
     }
 
 
-def test_a_time_is_compared_as_far_as_all_hosts_were_reached() -> None:
+def test_times_are_compared_only_where_all_hosts_were_reached() -> None:
     rows = [
         row("push", rounds_to_all=time, residue=0 if time else 0.5) | {"loss_ratio": loss}
         for loss, time in ((0, 3), (0.3, 6), (0.9, None))
@@ -205,7 +205,9 @@ def test_the_cell_with_the_most_deaths_is_named() -> None:
         ((3, 4.1, 4), "rose from 3 to 4 rounds (1.3 times)."),
     ],
 )
-def test_a_curve_is_not_told_by_its_ends_if_the_middle_differs(times: tuple, words: str) -> None:
+def test_the_headline_describes_a_middle_that_differs_from_the_ends(
+    times: tuple, words: str
+) -> None:
     rows = [row("push", 9, 0.2, rounds_to_all=x) | {"fan_out": b} for b, x in enumerate(times, 1)]
     assert headline.of(rows).endswith(words)
 

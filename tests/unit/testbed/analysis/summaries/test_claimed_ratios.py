@@ -95,7 +95,7 @@ def test_more_runs_are_advised_unless_the_ratio_is_at_the_limit():
         ("rounds_to_all <= push", [3, 4, np.inf], around(9), "open"),
     ],
 )
-def test_zeros_shares_and_runs_without_scatter(claim, own, baseline, word):
+def test_ratio_claims_handle_zeros_shares_and_runs_without_scatter(claim, own, baseline, word):
     assert wording.word(judge(claim, (own, baseline))) == word
 
 

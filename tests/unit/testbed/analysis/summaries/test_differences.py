@@ -58,7 +58,7 @@ def test_a_size_that_one_run_alone_has_is_left_out_and_counted() -> None:
     assert ([row.nodes for row in found.rows], found.alone) == ([8, 32], 1)
 
 
-def test_a_time_that_never_came_is_named_and_not_compared() -> None:
+def test_a_time_that_one_side_never_reaches_is_named_and_not_compared() -> None:
     short = {"push": synthetic.push_for_one_round}
     broken = Group("b", synthetic.latency((32,), 12, protocols=short))
     found = differences.compare(Group("a", drawn(1)), broken, (*TIME, "residue"))

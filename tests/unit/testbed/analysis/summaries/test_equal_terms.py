@@ -186,7 +186,9 @@ def test_a_run_that_missed_hosts_has_no_last_host(tmp_path: Path) -> None:
     ],
     ids=["flood", "flood without end", "subclass with rounds of its own"],
 )
-def test_whether_a_users_protocol_has_totals(code: str, is_total: bool, tmp_path: Path) -> None:
+def test_a_users_protocol_has_total_costs_only_if_it_stops_sending(
+    code: str, is_total: bool, tmp_path: Path
+) -> None:
     """A flood that never ends in a small group would be refused before the run."""
     (tmp_path / "own.py").write_text(code)
     (row,) = simulate(

@@ -183,7 +183,7 @@ def table(rows: list[dict]) -> dict[str, list[str]]:
     return {column.head: list(column.cells) for column in text_tables.of_cells(rows)}
 
 
-def test_a_protocol_is_no_choice_if_another_is_as_good_in_everything() -> None:
+def test_a_dominated_protocol_is_not_among_the_best() -> None:
     rows = [
         row("fast", rounds_to_all=1, traffic=9),
         row("cheap", rounds_to_all=3, traffic=2),
@@ -607,7 +607,9 @@ FAULT = '[[faults]]\nkind = "{}"\n{}'
         (FAULT.format("pause", "nodes = 4\nat_s = 0"), "paused", 4),
     ],
 )
-def test_all_means_all(tmp_path: Path, fault: str, state: str, count: int) -> None:
+def test_the_headline_says_all_that_were_up_if_some_hosts_are_down(
+    tmp_path: Path, fault: str, state: str, count: int
+) -> None:
     rows = simulated(tmp_path, SMALL.format("", fault))
     said = headline.of(rows)
     assert said.startswith(f"Push reached {16 - count} of 16 hosts (all that were up")

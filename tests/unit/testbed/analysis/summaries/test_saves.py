@@ -63,7 +63,7 @@ def test_the_only_label_gets_a_line(simulated: RunTables) -> None:
 
 
 @pytest.mark.parametrize("names", [("idle", "congested"), ("[a],b", "#123456"), (0, 2.5)])
-def test_a_label_is_a_side_an_arm_and_an_axis(simulated: RunTables, names) -> None:
+def test_a_label_works_in_comparisons_claims_and_plot_axes(simulated: RunTables, names) -> None:
     tables = as_script(simulated, *({"label": name} for name in names))
     one, other = (_groups.choose_group(tables, f"label={name}") for name in names)
     (row,) = differences.compare(one, other, ["rounds_to_all"]).rows

@@ -126,7 +126,7 @@ SITUATIONS: list[dict[str, Any]] = [
     [each for each in describe(RunSettings) if each.name not in cell_conditions.EFFORT],
     ids=lambda info: info.name,
 )
-def test_two_values_of_a_setting_are_two_arms_and_two_variants_where_it_counts(
+def test_two_values_of_a_relevant_setting_give_two_arms_and_two_variants(
     info: OptionInfo,
 ) -> None:
     other = next((each for each in info.choices if each != info.default), None)

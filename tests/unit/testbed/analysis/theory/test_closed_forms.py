@@ -106,7 +106,7 @@ def test_residue_formula_is_off_by_the_factor_that_its_docstring_states(
     assert low <= exact / asymptotics.push_residue(nodes, rounds, fan_out) <= high
 
 
-def test_everything_lost_takes_for_ever() -> None:
+def test_total_loss_gives_infinite_slopes_and_full_residue() -> None:
     assert asymptotics.push_slope(1, 1.0) == float("inf")
     assert asymptotics.pull_slope(1, 1.0) == float("inf")
     assert asymptotics.push_pull_slope(1.0) == float("inf")

@@ -29,7 +29,7 @@ def test_coupon_collector_by_the_distribution_of_sends(nodes: int, loss: float) 
 
 
 @pytest.mark.parametrize("loss", [1.0, -0.1, math.nan])
-def test_coupon_collector_refuses_a_loss_that_is_none(loss: float) -> None:
+def test_coupon_collector_refuses_an_invalid_loss_ratio(loss: float) -> None:
     with pytest.raises(ValueError, match="loss_ratio"):
         coupon_collector.mean_sends(4, loss)
 

@@ -49,7 +49,7 @@ def every_outcome(nodes: int, rounds: int, loss_ratio: float, shared: float) -> 
 
 @pytest.mark.parametrize(("nodes", "rounds"), [(2, 3), (3, 2), (4, 1)])
 @pytest.mark.parametrize(("loss_ratio", "shared"), [(0.3, 0.0), (0.2, 0.4), (0.1, 1.0)])
-def test_the_distribution_is_that_of_every_outcome(
+def test_the_distribution_matches_exhaustive_enumeration(
     nodes: int, rounds: int, loss_ratio: float, shared: float
 ) -> None:
     exact = delivered(nodes, rounds, loss_ratio=loss_ratio, shared_loss_ratio=shared)

@@ -24,7 +24,7 @@ def drawn(law, wrong=None):
     return fits(matrix.__getitem__, senders, targets, following)
 
 
-def test_the_worked_number():
+def test_nested_target_probabilities_match_a_worked_example():
     expected = [0, 1 / 4, 1 / 4, 1 / 4, *[1 / 16] * 4]
     assert chances("nested", 0, [range(4), range(8)]) == pytest.approx(expected)
 
@@ -42,7 +42,7 @@ def test_right_draws_fit(law):
         ("steps", lambda me, to, n: (me + 1 + n % (NODES - 1)) % NODES),
     ],
 )
-def test_wrong_draws_do_not(table, wrong):
+def test_wrong_draws_fail_the_fit_test(table, wrong):
     assert drawn("uniform", wrong)[table].p < 1e-6
 
 

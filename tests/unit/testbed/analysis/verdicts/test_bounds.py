@@ -105,7 +105,9 @@ def test_a_bound_does_not_hold_by_the_runs_that_finished(tmp_path) -> None:
 
 
 @pytest.mark.parametrize(("kept", "total"), [((58, 58), 59), ((0, 0), None), ((95, 100), None)])
-def test_the_runs_that_would_decide(kept: tuple[int, int], total: int | None) -> None:
+def test_runs_needed_gives_the_total_that_would_decide_a_bound(
+    kept: tuple[int, int], total: int | None
+) -> None:
     assert bounds.runs_needed(Proportion(*kept), 0.95) == total
 
 

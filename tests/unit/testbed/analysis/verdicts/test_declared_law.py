@@ -15,7 +15,7 @@ from testbed.runner import simulation
 
 
 @pytest.mark.parametrize("uniform", [True, False])
-def test_the_plain_part_checks_the_declared_law(tmp_path, monkeypatch, uniform):
+def test_the_target_check_verifies_the_declared_law_of_a_protocol(tmp_path, monkeypatch, uniform):
     parts = {**uniform_core_load.CLAIM.parts, target_check.CHECK: target_check.PART}
     monkeypatch.setattr(uniform_core_load, "CLAIM", replace(uniform_core_load.CLAIM, parts=parts))
     if not uniform:

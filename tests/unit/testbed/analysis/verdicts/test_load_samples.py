@@ -80,7 +80,7 @@ def test_the_users_own_short_runs_decide_a_bound(tmp_path: Path, most, verdict) 
     assert judge(simulate(tmp_path, OWN.format(most), rounds=10).tables)[0] == verdict
 
 
-def test_claims_have_the_doubts_of_bounds(tmp_path: Path) -> None:
+def test_claims_and_bounds_doubt_the_same_load_samples(tmp_path: Path) -> None:
     tables = simulate(tmp_path, OWN.format(9), rounds=15, repeats=100, nodes=8).tables
     experiment = tables.manifest["experiment"]
     cells = [cell | {"run": cell["run"] | {"rounds": 1500}} for cell in experiment["cells"]]

@@ -20,7 +20,7 @@ def test_an_arm_has_only_the_losses_shared_by_all_receivers() -> None:
     assert arm.conditions["topology"] == "two_subnets"
 
 
-def test_of_losses_by_chance_every_multicast_counts_and_every_copy_heard() -> None:
+def test_arms_of_random_loss_count_every_multicast_and_every_copy_heard() -> None:
     tables = synthetic.recovery([TWO, ()], loss_ratio=0.1)
     heard = {"run": 1, "origin": 0, "sequence": 3, "event": "receive"}
     copies = pd.DataFrame([{**heard, "host": 1, "type": kind} for kind in (0x32, 0x33, 0x33, 0x31)])
@@ -41,7 +41,7 @@ def test_of_losses_by_chance_every_multicast_counts_and_every_copy_heard() -> No
         ({}, {"core": "loss_ratio=0.2"}),
     ],
 )
-def test_losses_that_members_share_are_none_by_chance(
+def test_shared_losses_are_excluded_from_arms_of_random_loss(
     columns: dict[str, Any], parameters: dict[str, Any]
 ) -> None:
     tables = synthetic.recovery([TWO], **{"loss_ratio": 0.1, **columns})

@@ -158,7 +158,9 @@ CASES = {
 
 
 @pytest.mark.parametrize(("rows", "expected"), CASES.values(), ids=CASES)
-def test_standings_and_their_statuses(rows: list[Verdict], expected: tuple[str, int]) -> None:
+def test_verdicts_combine_into_the_expected_standing_and_status(
+    rows: list[Verdict], expected: tuple[str, int]
+) -> None:
     assert (standing(rows).word, standing(rows).status) == expected
 
 
@@ -255,7 +257,7 @@ def test_a_wide_interval_near_a_bound_is_not_taken_for_a_value_at_the_edge() -> 
     assert found.needs == {"rounds": 440}  # (2 * 0.658 / 0.2)^2 = 43.3 times the rounds
 
 
-def test_a_users_other_constant_is_a_second_statement() -> None:
+def test_a_users_differing_constant_is_reported_as_a_difference() -> None:
     other = {"verdict": REFUTED, "p_refute": 0.0, "reasons": ["6.4 at 256"], "refutation": "x"}
     rows = [row("C11", "form", **MINE), row("C11", "constant", **other, **MINE)]
     assert _claim_lines.details(standing(rows)) == ["unlike the lecture's protocol: 6.4 at 256"]

@@ -31,12 +31,12 @@ def one(**given: object) -> verdict.Verdict:
     return decide([finding(**given)], {"C1": 1})[0]
 
 
-def test_a_small_p_supports() -> None:
+def test_a_small_p_support_gives_supported() -> None:
     assert one().verdict == "supported"
     assert one().reasons == ()
 
 
-def test_a_large_p_is_inconclusive_with_the_remedy() -> None:
+def test_a_large_p_support_is_inconclusive_and_advises_more_repeats() -> None:
     found = one(p_support=0.3)
     assert found.verdict == "inconclusive"
     assert "more repeats" in found.reasons[0]
@@ -56,11 +56,11 @@ def test_an_open_claim_says_how_many_more_runs_would_decide_it() -> None:
     assert one(p_support=0.3, doubts=("needs 5 sizes",)).more_runs == 0
 
 
-def test_a_small_p_against_refutes() -> None:
+def test_a_small_p_refute_gives_refuted() -> None:
     assert one(p_support=1.0, p_refute=1e-6).verdict == "refuted"
 
 
-def test_a_block_forbids_both_verdicts() -> None:
+def test_a_block_prevents_both_support_and_refutation() -> None:
     assert one(blocks=("busy machine",)).verdict == "inconclusive"
     found = one(p_support=1.0, p_refute=1e-9, blocks=("busy machine",))
     assert (found.verdict, found.reasons) == ("inconclusive", ("busy machine",))
@@ -174,7 +174,7 @@ def test_families_share_the_error_rate_of_refutation_and_not_of_support() -> Non
         assert [row.verdict for row in rows] == words
 
 
-def test_further_runs_suffice_for_a_share_that_is_one() -> None:
+def test_the_advised_extra_runs_just_suffice_for_a_share_of_one() -> None:
     def after(runs: int) -> verdict.Verdict:
         share, margin = Proportion(runs, runs), Interval(0.85, math.inf)
         return one(measured=share, margin=margin, runs=runs, p_support=share.p_above(0.85))

@@ -67,7 +67,9 @@ def test_without_a_lab_the_kernel_is_not_tried(monkeypatch: pytest.MonkeyPatch) 
         ("true", "works"),
     ],
 )
-def test_a_command_that_is_missing_or_fails_is_worded(command, found, tmp_path, monkeypatch):
+def test_a_missing_or_failing_command_is_described_in_its_check(
+    command, found, tmp_path, monkeypatch
+):
     """Also if PATH has a folder that the user may not search, as after `su`."""
     (tmp_path / "closed").mkdir(0)
     monkeypatch.setenv("PATH", f"{tmp_path}/closed", prepend=":")

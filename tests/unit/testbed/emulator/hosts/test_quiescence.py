@@ -21,7 +21,7 @@ def waited(looks: Iterable[Look]) -> tuple[int, str]:
     raise AssertionError("the looks ended before the wait")
 
 
-def test_two_looks_that_see_the_same_are_rest() -> None:
+def test_two_equal_readings_mean_that_the_network_is_idle() -> None:
     assert waited([(0, 7), (0, 7)]) == (1, "")
     assert waited([(0, 7), (0, 8), (0, 8)]) == (2, "")
 
@@ -46,12 +46,12 @@ def test_datagrams_that_do_not_stop_are_named() -> None:
     assert complaint.startswith("datagrams were still sent 5 s after the end of a run")
 
 
-def test_packets_that_come_again_renew_no_patience() -> None:
+def test_an_oscillating_backlog_does_not_extend_the_wait() -> None:
     """Agents that send on: links hold 3, 2, 3, 2, ... packets."""
     assert waited((3 - second % 2, second) for second in range(99))[0] == 7
 
 
-def test_a_network_that_is_as_it_was_at_its_last_rest_is_not_awaited() -> None:
+def test_a_network_unchanged_since_it_was_last_idle_is_not_awaited() -> None:
     assert not QuiescenceWait(5.0, before=(7, 7)).should_wait(0.0, 0, (7, 7))
     assert QuiescenceWait(5.0, before=(7, 7)).should_wait(0.0, 0, (8, 7))
     assert QuiescenceWait(5.0, before=(7, 7)).should_wait(0.0, 1, (7, 7))

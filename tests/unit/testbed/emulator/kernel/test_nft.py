@@ -27,7 +27,7 @@ def test_a_missing_library_names_its_package(no_library: None) -> None:
     assert problem is not None and "install the Debian package libnftables1" in problem
 
 
-def test_there_is_no_problem_where_the_library_is() -> None:
+def test_no_problem_is_reported_if_the_library_is_installed() -> None:
     assert nft.problem() is None
 
 

@@ -44,7 +44,7 @@ def packet(size: int, place: int = 0, options: bytes = b"") -> bytes:
     return header + b"\x0a\0\0\1\x0a\0\0\2" + options + body
 
 
-def test_an_example() -> None:
+def test_a_3008_byte_packet_gives_three_fragments_with_the_right_offsets() -> None:
     parts = list(fragments(packet(3008), 1500))
     assert [len(part) for part in parts] == [1500, 1500, 68]
     assert [int.from_bytes(part[6:8], "big") for part in parts] == [0x2000, 0x20B9, 0x0172]

@@ -48,5 +48,7 @@ def test_a_tag_is_put_back_before_the_missing_checksum(status: int, tag: bytes, 
     ],
     ids=["arp", "ip", "solicitation", "ping", "datagram"],
 )
-def test_packets_that_find_neighbours_are_known(kind: bytes, packet: bytes, finds: bool) -> None:
+def test_neighbour_discovery_packets_are_recognized(
+    kind: bytes, packet: bytes, finds: bool
+) -> None:
     assert raw_sockets.finds_neighbours(bytes(10) + ADDRESSES + kind + packet) is finds

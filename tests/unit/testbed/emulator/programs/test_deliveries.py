@@ -67,13 +67,15 @@ def test_a_delivery_that_is_both_polled_and_printed_is_no_duplicate(told: Told) 
     assert told.events(Event.note) == [(1, 40), (1, 50)]
 
 
-def test_ids_hold_no_others() -> None:
+def test_no_multicast_id_is_a_substring_of_another() -> None:
     ids = [Multicast(run, 1, sequence, 0, 0).id for run in (1, 11) for sequence in (1, 11)]
     assert not any(one in other for one in ids for other in ids if one != other)
 
 
 @pytest.mark.parametrize(("delivered_ns", "sent_ns"), [(15, 15), (900, 20)])
-def test_a_source_cannot_hide_its_wait(told: Told, delivered_ns: int, sent_ns: int) -> None:
+def test_the_multicast_time_does_not_hide_a_wait_at_the_source(
+    told: Told, delivered_ns: int, sent_ns: int
+) -> None:
     told.runs.accept(told.multicast, 20)
     told.runs.deliver(0, told.multicast.id, delivered_ns)
     assert told.events(Event.multicast) == [(0, sent_ns)]

@@ -235,7 +235,7 @@ def test_a_node_that_is_gone_costs_only_its_messages(players) -> None:
     assert carried(third)
 
 
-def test_a_command_is_a_whole_description(tmp_path, monkeypatch) -> None:
+def test_a_maelstrom_command_alone_describes_a_program(tmp_path, monkeypatch) -> None:
     monkeypatch.chdir(tmp_path)
     (tmp_path / "my {node}.py").write_text("")
     program = catalog.find("maelstrom:python3 './my {node}.py' --fast")

@@ -46,7 +46,7 @@ def asked(address: str) -> str:
     return answer
 
 
-def test_an_answer_is_whole_and_an_error_is_none(port: int) -> None:
+def test_a_poll_returns_the_whole_body_or_nothing_on_an_error(port: int) -> None:
     assert asked(f"http://127.0.0.1:{port}/members?alive=1") == LONG
     assert asked(f"http://127.0.0.1:{port}/nothing") == ""
 

@@ -10,7 +10,7 @@ from testbed.emulator.programs import _usage
 HOG = "hog = b'x' * 50_000_000; print('full', flush=True); input()"
 
 
-def test_a_process_of_a_process_counts_and_the_first_does_not() -> None:
+def test_usage_counts_descendants_but_not_the_first_process() -> None:
     parent = f"import subprocess, sys; subprocess.run([sys.executable, '-c', {HOG!r}])"
     command = [sys.executable, "-c", parent]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as first:

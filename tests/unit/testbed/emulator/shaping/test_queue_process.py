@@ -88,7 +88,7 @@ def test_a_pause_between_two_clocks_does_not_change_a_delay(
     assert [release_ns for release_ns, *_ in queues.waiting] == [120 * MS]
 
 
-def test_lateness_is_that_of_the_packets_since_it_was_last_asked_for() -> None:
+def test_lateness_covers_only_the_packets_since_the_last_reading() -> None:
     """So the packets of one cell that are on time cannot hide those of the next that are late."""
     queues, backend = Queues(), Nfqueue()
     one = SimpleNamespace(ask=lambda order: queues.obey(order, []))

@@ -138,7 +138,7 @@ def test_a_simulation_that_ends_before_its_fault_runs_and_says_so(tmp_path: Path
     assert list(tmp_path.rglob("manifest.json"))
 
 
-def test_turns_go_no_further_than_the_horizon_however_long_they_are_to_last() -> None:
+def test_periodic_faults_have_no_steps_beyond_the_horizon() -> None:
     slow = {"kind": "slow", "nodes": [1], "at_s": 0, "share": 0.5, "period_s": 0.1}
     assert drawn({**slow, "for_s": 1e9}) == drawn(slow)
     churn = {"kind": "churn", "nodes": "all", "leave_ratio": 0.5, "away_rounds": 1}
@@ -227,7 +227,7 @@ def test_churn_alternates_at_each_node_and_ends_with_everyone_back() -> None:
     assert len(leaves) / (200 * 8) == pytest.approx(9 / (1 / math.log(2) + 1), rel=0.12)
 
 
-def test_correct_are_those_that_are_up_and_on_the_source_s_side() -> None:
+def test_correct_nodes_are_up_and_on_the_sources_side_of_a_partition() -> None:
     timeline = drawn({"kind": "partition", "at_s": 1, "for_s": 1, "sets": ["s2"], "source": "any"})
     state = State(8, timeline)
     state.apply(Step(0, "kill", (1,), 9))

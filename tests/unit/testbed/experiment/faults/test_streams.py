@@ -67,7 +67,7 @@ def test_a_run_does_not_wait_for_permanently_dead_nodes(tmp_path: Path) -> None:
     assert (runs["stop_ns"] < 12e9).all()
 
 
-def test_a_share_of_the_infected_says_nothing_of_a_stream(tmp_path: Path) -> None:
+def test_at_infected_is_refused_for_a_stream(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match="at_infected does not work with a stream of multicasts"):
         run(tmp_path, 'kind = "kill"\nnodes = 2\nat_infected = 0.5')
 

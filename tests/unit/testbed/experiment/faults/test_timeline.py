@@ -29,7 +29,7 @@ class Course:
         return self.state
 
 
-def test_a_partition_that_was_healed_early_takes_no_other_along_at_its_end() -> None:
+def test_the_end_of_an_already_healed_partition_does_not_heal_another() -> None:
     course = Course(
         {"kind": "partition", "at_s": 1, "for_s": 4, "sets": ["s1"]},
         {"kind": "heal", "at_s": 2},
@@ -73,7 +73,7 @@ def test_a_periodic_fault_does_not_lift_the_effect_of_another_fault(
     assert all(getattr(course.until(at / 10), effect) == {1} for at in range(31, 199))
 
 
-def test_of_two_that_hold_a_node_the_last_lets_go() -> None:
+def test_overlapping_kills_keep_a_node_dead_until_the_last_one_ends() -> None:
     course = Course(
         {"kind": "kill", "at_s": 1, "for_s": 3, "nodes": [1]},
         {"kind": "kill", "at_s": 2, "for_s": 4, "nodes": [1, 2]},

@@ -83,7 +83,7 @@ def test_a_trace_that_makes_no_sense_is_refused(tmp_path: Path, text: str, messa
         ),
     ],
 )
-def test_a_toml_that_goes_too_far_is_refused(tmp_path: Path, text: str, message: str) -> None:
+def test_an_invalid_toml_profile_is_refused(tmp_path: Path, text: str, message: str) -> None:
     with pytest.raises(UsageError, match=message):
         load("x", trace(tmp_path, text, "day.toml"))
 
@@ -190,7 +190,7 @@ def test_a_trace_that_is_too_long_is_refused(
         load("x", trace(tmp_path, CSV))
 
 
-def test_rows_behind_the_horizon_are_no_steps() -> None:
+def test_rows_beyond_the_horizon_give_no_steps() -> None:
     rows = tuple(Row(time, "core", (("delay_ms", 1.0),)) for time in range(100))
     fault = faults.Fault("weather", at_s=1, profile=rows)
     steps = FaultSampler([fault], GRAPH, 0.5, 20).draw(1).steps

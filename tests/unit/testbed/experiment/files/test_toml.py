@@ -16,7 +16,7 @@ def test_whole_numbers_of_64_bits_are_taken() -> None:
 
 @pytest.mark.parametrize("number", [str(2**63), str(-(2**63) - 1), "0x" + "f" * 5000, "9" * 5000])
 @pytest.mark.parametrize("text", ["a = {}", "[[b]]\na = [1, [{}]]", "a = {{ c = {} }}"])
-def test_longer_ones_are_refused(text: str, number: str) -> None:
+def test_integers_beyond_64_bits_are_refused(text: str, number: str) -> None:
     with pytest.raises(ValueError, match="beyond 64 bits"):
         toml.loads(text.format(number))
 

@@ -16,7 +16,7 @@ def read(tmp_path, text: str) -> description.Program:
     return description.read(path, "./mine.toml")
 
 
-def test_one_line_is_a_description(tmp_path) -> None:
+def test_a_start_line_alone_describes_a_program(tmp_path) -> None:
     program = read(tmp_path, START)
     assert (program.name, program.tell, program.ports) == ("mine", "{id}", (7000,))
 
@@ -34,7 +34,7 @@ def test_a_base_port_must_leave_a_port_for_each_node(tmp_path) -> None:
         program.check_group_size(5)
 
 
-def test_the_last_count_of_a_host_counts_and_more_is_added(tmp_path) -> None:
+def test_count_takes_the_last_match_of_a_host_and_more_sums_all_matches(tmp_path) -> None:
     counts = "[counts]\nlast = 'sent (?P<count>\\S+)'\nall = 'sent (?P<more>\\S+)'"
     logs = ["sent 1\nsent some\nsent 20", "sent 300", "silence"]
     assert read(tmp_path, START + counts).counted(logs) == {"last": 320, "all": 321}

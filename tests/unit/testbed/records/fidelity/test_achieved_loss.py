@@ -31,7 +31,7 @@ def test_a_loss_is_complained_of_where_chance_no_longer_reaches(ratio: float, of
             assert bool(said) is wrong, (dropped, said)
 
 
-def test_nothing_and_everything_are_held_exactly() -> None:
+def test_loss_ratios_of_0_and_1_must_be_achieved_exactly() -> None:
     assert complaints({0.0: (0, 10), 1.0: (10, 10)}) == []
     assert len(complaints({0.0: (1, 10**6), 1.0: (10**6 - 1, 10**6)})) == 2
 

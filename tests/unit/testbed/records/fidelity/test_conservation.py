@@ -91,13 +91,13 @@ def test_the_kernels_terms_are_compared_without_agents_too() -> None:
         (terms(r0=replace(R0, ports={})), AGENTS, [("r0 to r2", 10), ("network", 10)]),
     ],
 )
-def test_a_term_that_is_off_is_found_where_it_is_off(
+def test_a_wrong_count_is_located_at_its_place(
     got: KernelCounts, agents: dict[int, AgentCounts], expected: list[tuple[str, int]]
 ) -> None:
     assert found(got, agents) == expected
 
 
-def test_drops_of_devices_explain_as_many_as_there_were() -> None:
+def test_device_drops_explain_only_as_many_losses_as_were_counted() -> None:
     lossy = replace(H2, read=60)
     agents = {**AGENTS, 1: AgentCounts(0, 60)}
     assert found(terms(h2=replace(lossy, dropped_down=6)), agents) == []
@@ -235,7 +235,7 @@ def test_datagrams_from_nowhere_hint_at_another_program() -> None:
     ("came", "went", "at_most", "unexplained"),
     [(10, 10, 0, 0), (10, 9, 0, 1), (10, 9, 1, 0), (10, 9, 5, 0), (9, 10, 5, -1), (10, 4, 5, 1)],
 )
-def test_a_bound_explains_no_more_than_itself_and_nothing_backwards(
+def test_a_loss_bound_explains_at_most_its_size_and_no_surplus(
     came: int, went: int, at_most: int, unexplained: int
 ) -> None:
     balance = Balance("x", {"came": came}, {"went": went}, {"maybe": at_most})

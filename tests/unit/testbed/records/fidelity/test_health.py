@@ -187,7 +187,7 @@ LATE = "rounds 218 ms late at p99, limit 120 ms; receipts 265 ms late at p99, li
         (2, void_reasons.LATE, ["r1: 3 datagrams vanished"], False),
     ],
 )
-def test_only_lateness_alone_spoils_runs(
+def test_void_only_for_lateness_is_false_if_there_is_another_cause(
     voided: int, known: str, unexplained: list[str], spoilt: bool
 ) -> None:
     table = runs(*range(20)).assign(**ON_TIME)

@@ -279,7 +279,7 @@ def measuring(cell: PlotCell, metric: str, mean: float, half: float, **row: Any)
         ("traffic", 1, 2, (0, 3)),
     ],
 )
-def test_an_interval_is_possible_and_no_miss_is_no_certainty(
+def test_intervals_stay_in_range_and_allow_for_unseen_misses(
     cell: PlotCell, metric: str, mean: float, half: float, interval: tuple[float, float]
 ) -> None:
     row = points.make_table(

@@ -282,7 +282,7 @@ def test_every_protocol_of_a_comparison_has_a_look_of_its_own() -> None:
     assert len({look.marker for look in looks}) == len({look.colour for look in looks}) == 9
 
 
-def test_a_stranger_beside_all_known_protocols_differs_from_those_in_colour() -> None:
+def test_unknown_protocols_get_distinct_colours_beside_all_known_ones() -> None:
     arms = [(protocol, "") for protocol in (*_style.PROTOCOL_ORDER, "serf", "mine")]
     looks = _style.variant_styles(arms)
     bright = [looks[arm] for arm in _lines.coloured(arms)]

@@ -18,7 +18,7 @@ def test_texts_at_one_place_are_moved_apart_evenly_and_others_stay() -> None:
     assert _style.spread_labels([], 0.1) == []
 
 
-def test_a_plot_that_finds_no_room_leaves_the_one_before(tmp_path: Path) -> None:
+def test_a_full_disk_leaves_the_previous_plot_intact(tmp_path: Path) -> None:
     file = tmp_path / "core_load.svg"
     file.write_text("before")
 

@@ -56,7 +56,7 @@ def test_variants_of_a_protocol_are_lines_of_their_own(shown: RunTables) -> None
     assert looks["srm", "adaptive"].colour == looks["srm", "fixed"].colour
 
 
-def test_a_run_that_goes_on_for_longer_has_no_more_control_in_the_comparison(
+def test_control_traffic_after_the_last_multicast_does_not_change_the_comparison(
     shown: RunTables,
 ) -> None:
     last_ns = shown.events[shown.events["event"] == "multicast"]["time_ns"].max()

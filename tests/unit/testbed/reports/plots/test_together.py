@@ -98,7 +98,7 @@ def test_runs_on_hosts_are_never_pooled_with_simulated_ones(
     ("name", "settings"),
     [("sender_dies_midway", SENDER), ("interior_node_dies", INTERIOR), ("ack_implosion", ACKS)],
 )
-def test_two_directories_of_the_same_are_pooled(
+def test_two_directories_with_the_same_conditions_are_pooled(
     name: str, settings: tuple[str, ...], runs: Runs
 ) -> None:
     one = runs(name, *settings)
@@ -192,7 +192,7 @@ def test_runs_that_a_plot_cannot_show_are_left_out(
     assert not (tmp_path / f"{name}.svg").exists()
 
 
-def test_a_tree_of_which_nothing_arrives_is_all_cut_off(runs: Runs) -> None:
+def test_under_total_loss_all_hosts_of_a_tree_count_as_cut_off(runs: Runs) -> None:
     one = runs("interior_node_dies", *INTERIOR, "protocol=tree", "loss_ratio=1")
     assert set(table("interior_node_dies", one)["cut off"]) == {6}
     assert len(drawn("interior_node_dies", one).axes) == 2
@@ -207,7 +207,7 @@ def test_a_slow_node_without_a_period_of_its_own_is_drawn(runs: Runs) -> None:
     assert "once in every 0.1 s" in drawn("perturbed_member", usual).get_supxlabel()
 
 
-def test_nodes_that_sleep_together_are_none_of_the_others(runs: Runs) -> None:
+def test_several_sleepers_are_all_excluded_from_the_other_nodes(runs: Runs) -> None:
     settings = (*SLEEPER, "protocol=srm", "faults.0.nodes=2", "faults.0.share=0.1")
     numbers = table("perturbed_member", runs("perturbed_member", *settings)).set_index("asleep")
     assert numbers["sleeper"][0.9] < 0.5 * numbers["sleeper"][0.0]

@@ -38,7 +38,7 @@ def runs(*, first: int, round_s: float) -> list[Replicate]:
     return list(replicates(1, count(first), 0, LATENCY.cells[0], 2, round_s))
 
 
-def test_packets_that_left_their_links_late_void_the_runs_that_they_were_of_alone() -> None:
+def test_late_links_void_only_the_runs_of_their_batch() -> None:
     """Of two batches on one network the second is late, by more than a tenth of its round."""
     lateness = iter([4.0, 25.0])
     shaping = SimpleNamespace(late_ms=lambda: next(lateness))
@@ -63,7 +63,7 @@ def test_a_step_that_came_late_voids_every_run_of_its_batch(late: str) -> None:
     assert mine.pending.unplugged_nodes == {1: {3}, 2: {3}}
 
 
-def test_an_agent_that_stood_still_voids_the_runs_that_it_spoilt_and_no_other() -> None:
+def test_a_stopped_agent_voids_only_the_affected_runs() -> None:
     mine = emulation()
     mine.replicates = runs(first=1, round_s=0.4)
     mine._void_reported_runs(0, SessionReport([], {}, {2: "the agent of h3 was stopped"}))

@@ -38,7 +38,7 @@ def test_a_punctual_machine_gets_more_load_up_to_the_experiments_limit():
     assert asked == [START, START * 1.5, START * 2.25, 30000]
 
 
-def test_a_cell_that_was_late_is_asked_for_less_than_it_was():
+def test_the_load_stays_below_a_rate_that_made_a_cell_late():
     pace = LoadController()
     for _ in range(2):
         pace.learn(ON_TIME, SHORTEST_S)
@@ -49,7 +49,7 @@ def test_a_cell_that_was_late_is_asked_for_less_than_it_was():
     assert pace.set(cell()).run.datagrams_per_s < asked, "what was too much is remembered"
 
 
-def test_late_runs_make_it_slower_and_runs_that_are_just_in_time_keep_the_load():
+def test_late_runs_lower_the_load_and_barely_punctual_runs_keep_it():
     pace = LoadController()
     pace.learn(JUST, SHORTEST_S)
     assert pace.datagrams_per_s == START
@@ -101,7 +101,7 @@ def test_a_single_pause_slows_no_later_cell_but_a_second_one_does():
     assert pace.round_s > 1
 
 
-def test_datagrams_that_wait_while_timers_are_on_time_make_it_slower_and_rounds_no_longer():
+def test_late_datagrams_with_punctual_timers_lower_the_load_but_keep_the_round():
     pace = LoadController()
     pace.learn(3 * LATE, SHORTEST_S, timers=ON_TIME)
     assert pace.datagrams_per_s < START
@@ -164,7 +164,7 @@ def test_an_automatic_round_lets_packets_arrive_within_the_warm_up():
     assert LoadController().round_of(slow) * slow.run.warmup_rounds == pytest.approx(0.4)
 
 
-def test_too_much_for_disseminations_is_no_limit_for_saturated_cells():
+def test_a_load_limit_learnt_from_disseminations_does_not_bind_saturated_cells():
     pace = LoadController()
     pace.set(cell())
     pace.learn(LATE, SHORTEST_S)
@@ -186,7 +186,7 @@ def test_runs_that_were_nearly_late_make_rounds_longer_but_not_without_end():
 @pytest.mark.parametrize(
     ("used", "then"), [(0.0, 1.5 * START), (0.3, 1.5 * START), (1.0, FULL * START), (9.0, LIGHT)]
 )
-def test_runs_on_time_make_it_no_faster_than_the_processors_allow(used, then):
+def test_punctual_runs_raise_the_load_only_as_far_as_the_processors_allow(used, then):
     runs = pd.DataFrame({"start_ns": [0] * 100, "stop_ns": 5 * 10**9})
     for given in (cell(), saturated(16)):
         pace = LoadController()

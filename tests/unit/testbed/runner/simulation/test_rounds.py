@@ -47,7 +47,7 @@ def test_the_engines_agree_with_the_event_engine(protocol: str, tmp_path: Path) 
 
 
 @pytest.mark.long
-def test_rounds_of_retention_leave_as_many_out(tmp_path: Path) -> None:
+def test_both_engines_give_the_same_residue_under_infect_and_die(tmp_path: Path) -> None:
     settings = (*SYNC, "retention=infect_and_die", "fan_out=2", "linger_rounds=3")
     event, rounds = (runs(tmp_path, engine, "push", *settings) for engine in ("event", "rounds"))
     assert estimates.same_distribution(event["residue"], rounds["residue"]) > 1e-3

@@ -101,7 +101,7 @@ def test_a_wrong_axis_is_one_line(over: str, words: str) -> None:
     assert "\n" not in str(caught.value)
 
 
-def test_a_key_is_named_once_and_at_least_one_is() -> None:
+def test_a_repeated_key_or_no_key_at_all_is_refused() -> None:
     with pytest.raises(UsageError, match="named twice"):
         points("fan_out=1", "fan_out=2")
     with pytest.raises(UsageError, match="no setting to vary"):

@@ -115,7 +115,7 @@ def test_runs_of_other_code_or_format_are_not_mixed(tmp_path: Path) -> None:
     assert swept(tmp_path).resumed == 3
 
 
-def test_code_is_another_when_a_file_of_it_has_changed(tmp_path: Path) -> None:
+def test_the_code_hash_changes_with_a_users_file(tmp_path: Path) -> None:
     mine = tmp_path / "mine.py"
     mine.write_text("a = 1")
     codes = [provenance.code_hash(), provenance.code_hash([str(mine)])]
@@ -130,12 +130,14 @@ def test_code_is_another_when_a_file_of_it_has_changed(tmp_path: Path) -> None:
     [{"seed": 2}, {"repeats": 4}, {"settings": ("nodes=10", "protocol=push")}],
     ids=["seed", "repeats", "settings"],
 )
-def test_another_question_is_another_folder(tmp_path: Path, changes: dict[str, Any]) -> None:
+def test_different_arguments_use_a_different_folder(
+    tmp_path: Path, changes: dict[str, Any]
+) -> None:
     assert planned(**changes).folder(tmp_path) != planned().folder(tmp_path)
     assert planned().folder(tmp_path) == planned().folder(tmp_path)
 
 
-def test_two_commands_are_not_at_one_sweep(tmp_path: Path) -> None:
+def test_a_second_command_cannot_open_a_running_sweep(tmp_path: Path) -> None:
     with plans.opened(planned(), tmp_path), pytest.raises(UsageError, match="another command"):
         swept(tmp_path)
 
@@ -156,7 +158,7 @@ def test_a_trial_that_fails_ends_the_sweep_with_its_error(
         swept(tmp_path, workers=2)
 
 
-def test_a_trial_that_is_killed_is_said_to_be(
+def test_a_killed_trial_is_reported_with_its_signal(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(entry, "_simulate_trial", lambda *_: os.kill(os.getpid(), signal.SIGKILL))
@@ -225,7 +227,7 @@ def test_a_late_trial_of_a_sweep_that_has_ended_is_kept(
 
 
 @pytest.mark.parametrize("reason", ["h3 died", f"failed: KeyError; {LATE}"])
-def test_a_trial_that_its_protocol_voided_is_not_laid_to_the_others(
+def test_a_trial_voided_by_its_protocol_is_not_blamed_on_parallel_trials(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, reason: str
 ) -> None:
     assert swept(tmp_path, emulated_as(monkeypatch, reason), workers=2).notes == []
@@ -246,7 +248,7 @@ def test_a_simulated_trial_is_never_late(tmp_path: Path, monkeypatch: pytest.Mon
         ("_simulate_trial", "full, or elsewhere"),
     ],
 )
-def test_another_folder_is_no_remedy_for_a_sweep_that_has_whole_trials(
+def test_no_other_folder_is_advised_once_a_sweep_has_finished_trials(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, step: str, words: str
 ) -> None:
     def refused(*_: object) -> None:
@@ -279,7 +281,7 @@ def test_trials_on_hosts_are_not_mixed_with_those_of_another_machine(
 _RELEASE, _PYTHON = platform.release(), platform.python_version()
 
 
-def test_the_time_left_is_of_all_that_is_not_done(tmp_path: Path) -> None:
+def test_the_time_left_covers_all_remaining_trials(tmp_path: Path) -> None:
     notes: list[str] = []
 
     class Noted(Progress):
@@ -293,7 +295,7 @@ def test_the_time_left_is_of_all_that_is_not_done(tmp_path: Path) -> None:
     assert notes == ["3 trials to go, about 6 s"], "three of 4 s, two at once"
 
 
-def test_a_simulated_trial_takes_as_long_as_it_has_nodes(tmp_path: Path) -> None:
+def test_the_estimated_time_of_a_simulated_trial_grows_with_its_nodes(tmp_path: Path) -> None:
     plan = planned("nodes=8,1024", settings=("protocol=push",))
     running = sweep._TrialRunner(plan, tmp_path, Progress(), workers=1)
     small, large = sorted(map(running._estimate_trial_s, plan.trials))
@@ -315,7 +317,7 @@ def test_own_and_shipped_protocols_can_be_swept_together(tmp_path: Path, mine: P
     assert swept(tmp_path, plan).resumed == 2
 
 
-def test_a_changed_protocol_of_ones_own_is_other_code(tmp_path: Path, mine: Path) -> None:
+def test_editing_a_users_protocol_prevents_resuming_its_sweep(tmp_path: Path, mine: Path) -> None:
     old = planned(f"protocol=push,{mine}", settings=("nodes=8",))
     first = swept(tmp_path, old)
     mine.write_text(mine.read_text() + "# changed\n")
@@ -332,7 +334,7 @@ def test_a_changed_protocol_of_ones_own_is_other_code(tmp_path: Path, mine: Path
         swept(tmp_path, planned(f"protocol=push,{mine}", settings=("nodes=8",)))
 
 
-def test_a_changed_module_of_a_program_is_other_code(tmp_path: Path) -> None:
+def test_editing_a_programs_module_changes_the_code_hash(tmp_path: Path) -> None:
     (tmp_path / "node.py").write_text("import wire")
     node, codes = f"maelstrom:python3 {tmp_path}/node.py", []
     for text in "a = 1", "a = 1", "a = 2":

@@ -14,7 +14,7 @@ from tests import synthetic
 pytestmark = pytest.mark.long
 
 
-def test_a_verdict_stands_once_it_has_fallen() -> None:
+def test_later_looks_do_not_change_a_decided_verdict() -> None:
     plan = _plans.make(["C11"], "quick", (), {})
     first, second = plan.levels("scaling")
     family = Family("scaling", ["C11"])

@@ -65,7 +65,7 @@ def test_a_resumed_validation_skips_its_finished_experiments(
     assert not list(interrupted.glob("validation/unfinished*"))
 
 
-def test_a_resumed_validation_has_the_numbers_of_one_in_one_go(
+def test_a_resumed_validation_has_the_verdicts_of_an_uninterrupted_one(
     interrupted: Path, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
     resumed = judged(interrupted, resume=True)
@@ -90,7 +90,7 @@ def test_a_run_directory_that_is_gone_is_made_again(interrupted: Path, ran: list
         ("stand_ins", "--replace"),
     ],
 )
-def test_nothing_else_may_go_on(
+def test_resuming_with_a_different_request_is_refused(
     interrupted: Path, what: str, word: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     real = _resumption.request_of
@@ -101,7 +101,7 @@ def test_nothing_else_may_go_on(
         judged(interrupted, resume=True)
 
 
-def test_another_seed_is_another_validation(interrupted: Path) -> None:
+def test_resuming_with_a_different_seed_is_refused(interrupted: Path) -> None:
     with pytest.raises(UsageError, match="another seed 5"):
         judged(interrupted, seed=6, resume=True)
 
@@ -111,7 +111,7 @@ def test_with_nothing_unfinished_there_is_nothing_to_resume(tmp_path: Path) -> N
         judged(tmp_path, resume=True)
 
 
-def test_one_that_still_runs_is_left_alone(tmp_path: Path) -> None:
+def test_a_running_validation_cannot_be_resumed(tmp_path: Path) -> None:
     with _resumption.begin(tmp_path, {}, 1) as ledger:
         ledger.add("latency", whole(tmp_path))
         with pytest.raises(UsageError, match="nothing is unfinished"):
@@ -176,7 +176,7 @@ def test_a_damaged_line_is_named_and_stops_no_other_validation(
         assert found.seed == 2
 
 
-def test_a_full_disk_is_said_and_more_room_goes_on(
+def test_a_full_disk_is_reported_and_the_validation_can_be_resumed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def full(*_: Any) -> None:
@@ -262,7 +262,7 @@ def _lines(state: Path) -> list[str]:
     return [json.loads(line)["experiment"] for text in texts for line in text.split(b"\n")[1:-1]]
 
 
-def test_a_changed_file_is_other_code(tmp_path: Path) -> None:
+def test_editing_a_file_changes_the_code_hash(tmp_path: Path) -> None:
     mine = tmp_path / "mine.py"
     mine.write_text("one")
     before = provenance.code_hash([mine])

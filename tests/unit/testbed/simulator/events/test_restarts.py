@@ -126,7 +126,7 @@ def test_a_restarted_node_starts_with_its_stored_state() -> None:
     assert records(simulation, Event.start)[-1] == (1, 1.5)
 
 
-def test_a_second_life_draws_anew() -> None:
+def test_a_restarted_node_gets_new_random_numbers() -> None:
     simulation = make(silent, timing="free")
     first = simulation.nodes[1]
     simulation.crash(1)
@@ -135,7 +135,7 @@ def test_a_second_life_draws_anew() -> None:
     assert simulation.nodes[1].timing.due != first.timing.due
 
 
-def test_a_paused_node_makes_up_for_its_wake_ups_before_its_messages() -> None:
+def test_a_resumed_node_handles_overdue_rounds_and_timers_before_messages() -> None:
     answers: dict[tuple[NodeId, str], list[Action]] = {
         (0, "round"): [Send(1, Word(0, 1))],
         (1, "start"): [SetTimer("t", 2.5)],
@@ -201,7 +201,7 @@ def test_a_scheduled_callback_runs_before_other_events_of_its_instant() -> None:
         simulation.at(SECOND, lambda: None)
 
 
-def test_a_cut_is_met_by_datagrams_and_multicasts() -> None:
+def test_a_partition_blocks_unicasts_multicasts_and_broadcasts() -> None:
     said: list[Action] = [Send(1, Word(0, 1)), Send("all", Word(0, 2)), Broadcast(Word(0, 3))]
     simulation = make(chatter({(0, "round"): said}))
     simulation.reaches = lambda sender, to: to != 1

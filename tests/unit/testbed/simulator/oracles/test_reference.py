@@ -150,7 +150,7 @@ def test_the_dead_from_the_start_neither_send_nor_get_it() -> None:
         assert len(reached) == 8 and {sender for _, sender, _ in epidemic.sends} <= reached
 
 
-def test_half_dead_is_as_half_the_group_under_half_the_loss() -> None:
+def test_half_the_nodes_dead_takes_as_long_as_half_the_group_at_50_percent_loss() -> None:
     dead = sample(64, 2, runs=1500, seed=4, crashed=32).rounds_to_all.mean()
     lossy = sample(32, 2, runs=1500, seed=4, loss_ratio=0.5).rounds_to_all.mean()
     assert dead / lossy == pytest.approx(1.0, abs=0.05)

@@ -190,7 +190,7 @@ def test_the_same_seed_gives_the_same_runs_bit_for_bit() -> None:
         assert one.infected.shape != other.infected.shape or (one.infected != other.infected).any()
 
 
-def test_more_runs_repeat_the_fewer_of_the_counts_engine() -> None:
+def test_more_runs_of_the_counts_engine_begin_with_the_same_runs() -> None:
     mixing = EpidemicParameters(nodes=1000)
     few, more = counts.spread(mixing, 3, seed=1), counts.spread(mixing, 9, seed=1)
     assert (few.rounds_to_all == more.rounds_to_all[:3]).all()

@@ -43,12 +43,12 @@ RIGHT = [
 
 
 @pytest.mark.parametrize(("text", "told"), WRONG)
-def test_a_broken_promise_is_told(text: str, told: str) -> None:
+def test_a_broken_promise_is_reported(text: str, told: str) -> None:
     assert told in "\n".join(violations(history(SENT + text), fifo=True, reliable=True))
 
 
 @pytest.mark.parametrize("text", RIGHT)
-def test_a_kept_promise_is_not(text: str) -> None:
+def test_a_kept_promise_is_not_reported(text: str) -> None:
     assert violations(history(SENT + text), fifo=True, reliable=True) == []
 
 

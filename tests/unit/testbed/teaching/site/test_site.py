@@ -162,7 +162,7 @@ def test_a_solved_assignment_has_nothing_to_mend(name: str, tmp_path: Path) -> N
     assert all(f'<th scope="row">{each}</th>' in found["html"] for each in beside)
 
 
-def test_the_formula_that_is_read_is_the_one_that_is_drawn() -> None:
+def test_the_displayed_formula_matches_the_plotted_curve() -> None:
     _, _, right = chapters.INFECTED.partition("==")
     n, b, t = 63, 2, 1.5
     assert eval(right, {"n": n, "β": b / n, "t": t, "e": math.e}) == pytest.approx(
@@ -239,7 +239,7 @@ def test_a_missing_or_other_pyodide_is_named_with_the_remedy(
 
 
 @pytest.mark.long
-def test_a_page_in_one_file_carries_all_that_is_beside_the_other(
+def test_a_single_file_page_embeds_all_files_of_the_site(
     site: Path, pyodide: Path, tmp_path: Path
 ) -> None:
     text = write(tmp_path, pyodide, one_file=True).read_text("utf-8")
@@ -261,7 +261,7 @@ def test_a_page_in_one_file_carries_all_that_is_beside_the_other(
         ("implementations", {"loss": 0}, "No mail was lost", "miss the update"),
     ],
 )
-def test_the_result_chooses_the_sentence(chapter, values, said, unsaid) -> None:
+def test_a_chapters_sentence_depends_on_the_result(chapter, values, said, unsaid) -> None:
     text = run_button.show(chapters.load(chapter), {"nodes": 16, **values})["html"]
     assert said in text and unsaid not in text
 

@@ -116,7 +116,7 @@ def test_each_command_gets_its_reply_and_the_connection_stays_open(
     alone(tmp_path, test)
 
 
-def test_a_peer_and_a_reader(tmp_path: Path) -> None:
+def test_a_reader_can_fetch_an_article_that_a_peer_has_fed(tmp_path: Path) -> None:
     async def test(server: nntp.Server, port: int) -> None:
         peer, reader = await call(port), await call(port)
         assert await peer.ask("CHECK <a@test>") == "238 <a@test>"
