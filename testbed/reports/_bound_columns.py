@@ -20,12 +20,13 @@ _WORDS = {SUPPORTED: "kept", VERIFIED: "kept", REFUTED: "broken"}
 
 
 def name_verdict(bound: Mapping[str, Any]) -> str:
-    """Whether a cell's bound is "kept", "broken" or "open"."""
+    """Returns the word for a cell's verdict on a bound: "kept", "broken" or "open"."""
     return _WORDS.get(bound["verdict"], "open")
 
 
-def count_verdicts(cells: Sequence[Mapping[str, Any]]) -> str:
-    """Sums up one bound: "broken in 1 of 4 cells, kept in 3", or "broken by 6 of 14 runs"."""
+def summarize_verdicts(cells: Sequence[Mapping[str, Any]]) -> str:
+    """Sums up the verdicts on one bound: "broken in 1 of 4 cells, kept in 3", or for a single cell
+    "broken by 6 of 14 runs"."""
     if len(cells) == 1:
         return _format_verdict(cells[0])
     parts = [f"{word} in {n:,}" for word, n in sorted(Counter(map(name_verdict, cells)).items())]
@@ -34,7 +35,8 @@ def count_verdicts(cells: Sequence[Mapping[str, Any]]) -> str:
 
 
 def make_headings(rows: Sequence[Row], stated: Collection[str]) -> Iterator[Heading]:
-    """The columns of each bound. They include the means, unless their metric is `stated`."""
+    """Yields the table columns of each bound. They include the metric's means, unless the metric is
+    in `stated`, which means that the table has them already."""
     by_metric = {each.metric: each for each in _cheapest.bound_figures(rows)}
     bounds = [{each["bound"]: each for each in row.get("bounds", ())} for row in rows]
     stated = {*stated}
@@ -43,7 +45,7 @@ def make_headings(rows: Sequence[Row], stated: Collection[str]) -> Iterator[Head
         figure = by_metric.get(metric)
         texts = [_format_verdict(own[name]) if name in own else "" for own in bounds]
         texts = [f" {text}".ljust(1 + max(map(len, texts))) for text in texts]  # words, not figures
-        note = _state_share(bound) if bound.get("share") else ""
+        note = _describe_required_share(bound) if bound.get("share") else ""
         if not figure and all(own.get(name, {}).get("measured") is None for own in bounds):
             note = f"these runs have no {metric}"
         if figure and metric not in stated and "limits" in bound:
@@ -60,7 +62,7 @@ def make_headings(rows: Sequence[Row], stated: Collection[str]) -> Iterator[Head
 
 
 def describe_means(row: Row) -> Iterator[str]:
-    """The lines on the means that the bounds of a single cell are about."""
+    """Yields the lines that give a single cell's means of the metrics that have a bound."""
     means = []
     legend: dict[str, str] = {}
     for column in (text_tables.of_figure(each, [row]) for each in _cheapest.bound_figures([row])):
@@ -69,7 +71,7 @@ def describe_means(row: Row) -> Iterator[str]:
             yield f"{column.head} has no mean: only {entry.text} got that far"
         elif entry.text:
             means.append(f"{column.head} {column.cells[0]}")
-            legend.update([*_marks.explain([entry]), *column.marks])
+            legend.update([*_marks.explain_signs([entry]), *column.marks])
     if means:
         yield f"means: {', '.join(means)}"
     yield from (f"{sign} {meaning}" for sign, meaning in legend.items())
@@ -85,13 +87,13 @@ def _format_verdict(bound: Mapping[str, Any]) -> str:
     kept = round(measured * runs)
     count = runs - kept if bound["verdict"] == REFUTED else kept
     of_runs = f"of {runs:,} {'runs' if runs > 1 else 'run'}"
-    if _limits_events(bound):
+    if _limits_event_share(bound):
         return f"{word}, true of {runs - kept:,} {of_runs}"
     share = f"{count:,} {of_runs}"
     return f"open, {share} in bound" if is_open else f"{word} by {share}"
 
 
-def _limits_events(bound: Mapping[str, Any]) -> bool:
+def _limits_event_share(bound: Mapping[str, Any]) -> bool:
     """Whether a bound is an upper limit on a share of the runs, as `died_out <= 1%` is. The reader
     then looks for the runs with that event, and not for the others."""
     has_upper_limit = "claim" in bound and bound["claim"]["least"] is None
@@ -102,7 +104,7 @@ def _limits_events(bound: Mapping[str, Any]) -> bool:
     )
 
 
-def _state_share(bound: Mapping[str, Any]) -> str:
-    if _limits_events(bound):
+def _describe_required_share(bound: Mapping[str, Any]) -> str:
+    if _limits_event_share(bound):
         return f"it may be true of {100 * (1 - bound['share']):.10g}% of the runs"
     return f"{100 * bound['share']:.10g}% of the runs must keep the bound"

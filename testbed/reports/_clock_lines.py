@@ -13,24 +13,26 @@ from testbed.records.tables import RunTables
 
 
 def of_runs(tables: Sequence[RunTables]) -> list[str]:
-    """No lines for real time and for simulations."""
+    """Returns the lines that say that these runs skipped idle time. Runs in real time and
+    simulations get none."""
     cells = [cell for each in tables for cell in cell_conditions.of(each).values()]
     return of_cells([cell.skips_idle_time for cell in cells], (each.health for each in tables))
 
 
 def of_cells(skipping: Sequence[bool], health: Iterable[Mapping[str, Any]]) -> list[str]:
-    """The same from whether each cell skips, and the documents `health.json`."""
+    """Returns the lines that say that cells skipped idle time. `skipping` has a flag for each cell,
+    and `health` has the contents of the files `health.json`."""
     if not any(skipping):
         return []
     which = "" if all(skipping) else f" in {sum(skipping)} of {len(skipping)} cells"
     line = f"clock = skip{which}: routes, losses and counts are the kernel's; times are computed"
     health = [*health]
-    return [line, *limits_left_out(health), *fallbacks(health)]
+    return [line, *limits_left_out(health), *describe_fallbacks(health)]
 
 
 def limits_left_out(health: Iterable[Mapping[str, Any]]) -> list[str]:
-    """The line on rates and queues that hosts left out. Cells that came near a limit have no
-    entry, because their runs are void."""
+    """Returns a line on the rate and queue limits that were not emulated, if there are any. Cells
+    that came near a limit have no entry, because their runs are void."""
     health = [*health]
     cells = [cell for each in health for cell in each.get("limits_left_out", ())]
     if not cells:
@@ -55,7 +57,7 @@ def limits_left_out(health: Iterable[Mapping[str, Any]]) -> list[str]:
 
 
 def _round_up(bound: float) -> str:
-    """To two digits: 0.0121 is "0.013"."""
+    """Formats a number, rounded up to two significant digits: 0.0121 is "0.013"."""
     return f"{Context(2, ROUND_CEILING).create_decimal(f'{bound:.9g}'):f}"
 
 
@@ -63,9 +65,9 @@ def of_validation(manifest: Mapping[str, Any]) -> list[str]:
     return [*map(str, manifest.get("clock_notes") or ())]
 
 
-def fallbacks(health: Iterable[Mapping[str, Any]]) -> list[str]:
-    """A line for each reason why cells that were to skip ran in real time. Only earlier
-    versions did that."""
+def describe_fallbacks(health: Iterable[Mapping[str, Any]]) -> list[str]:
+    """Returns a line for each reason why cells ran in real time although they were to skip idle
+    time. Only earlier versions did that."""
     names: dict[str, list[str]] = {}
     for cell in (cell for each in health for cell in each.get("in_real_time", ())):
         names.setdefault(cell["reason"], []).append(cell["name"])

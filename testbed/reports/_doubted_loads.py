@@ -21,32 +21,32 @@ from testbed.reports import redraw
 
 
 def reopen_doubted(run_dir: Path, stored: list[Verdict]) -> list[Verdict]:
-    """Returns the `stored` verdicts of a run or a validation. One on a doubted load is replaced by
-    the present verdict, which has the remedy."""
+    """Returns the `stored` verdicts of a run or a validation. A verdict that rests on a load
+    measurement which this version doubts is replaced by a new verdict with a remedy."""
     if not (stored and run_directory.is_complete_run(run_dir)):
         return stored
     manifest = schema_checks.document(run_dir / run_directory.MANIFEST)
     if manifest.get("testbed_code") == provenance.code_hash():
         return stored
     if manifest.get("timelines") and any(row.claim == BOUND for row in stored):
-        stored = _count_draws_in_bounds(run_directory.load(run_dir), stored)
-    tables = [*_load_saturated(run_dir)]
+        stored = _rejudge_bounds_with_shared_faults(run_directory.load(run_dir), stored)
+    tables = [*_load_saturated_experiments(run_dir)]
     has_bounds = any(row.claim == BOUND for row in stored)  # each tests its own load
     if not any(has_bounds or _load_samples.has_doubted_load(each) for each in tables):
         return stored
     judged = _judge_again({row.claim for row in stored}, tables, manifest)
     doubted = [row for row in judged if _load_samples.REASONS & {*row.reasons}]
-    return [next((new for new in doubted if _replaces(new, row)), row) for row in stored]
+    return [next((new for new in doubted if _should_replace(new, row)), row) for row in stored]
 
 
-def _count_draws_in_bounds(tables: RunTables, stored: list[Verdict]) -> list[Verdict]:
+def _rejudge_bounds_with_shared_faults(tables: RunTables, stored: list[Verdict]) -> list[Verdict]:
     """Judges bounds again if runs shared their random faults, because older versions counted each
     of these runs."""
     judged = bounds.judge(tables) if _fault_draws.are_shared(tables) else []
     return [next((new for new in judged if _has_same_runs(new, row)), row) for row in stored]
 
 
-def _load_saturated(run_dir: Path) -> Iterator[RunTables]:
+def _load_saturated_experiments(run_dir: Path) -> Iterator[RunTables]:
     """Yields the tables of each judged experiment that has a saturated cell."""
     for path in redraw.judged(run_dir):
         try:
@@ -67,13 +67,16 @@ def _judge_again(
     return [*claims.decide_claims(findings), *bounds.judge(tables[0])]
 
 
-def _replaces(new: Verdict, old: Verdict) -> bool:
-    """Returns whether both judge the same runs, and the doubt applies to the old verdict."""
+def _should_replace(new: Verdict, old: Verdict) -> bool:
+    """Returns whether a new verdict replaces a stored one. Both must judge the same runs, and a
+    refutation is replaced only if the new verdict is blocked."""
     return _has_same_runs(new, old) and (new.blocked or old.verdict != REFUTED)
 
 
 def _has_same_runs(new: Verdict, old: Verdict) -> bool:
-    """Versions may name different conditions, and a validation may have judged further sizes."""
+    """Returns whether two verdicts judge the same part of a claim on the same runs. Only the
+    conditions that both name are compared, and not the sizes, because a validation may have judged
+    further sizes."""
     if (new.claim, new.part, new.evidence) != (old.claim, old.part, old.evidence):
         return False
     ours, theirs = new.row()["conditions"], old.row()["conditions"]

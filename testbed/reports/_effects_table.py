@@ -51,7 +51,7 @@ _ASCII = str.maketrans({"×": "x", "±": "+-", **_footnotes.MARKS})
 
 @dataclass(frozen=True)
 class Change:
-    """A row below a series."""
+    """A table row that gives the change from the first cell of a series to its last."""
 
     label: str
     line: CellComparison
@@ -66,11 +66,11 @@ def show(
     """Prints the table with the sentences above and below it. `details` adds the caveats on
     figures that are not shown."""
     signs = _ASCII if console.options.ascii_only else {}
-    opening = list_opening(answer)
+    opening = list_opening_lines(answer)
     for at, text in enumerate(opening):
         console.say(text.translate(signs), style="" if at else "bold", indent=INDENT if at else 0)
     for table in answer.tables:
-        lines, texts = _fit(table, max_cells, console.width, signs)
+        lines, texts = _fit_to_width(table, max_cells, console.width, signs)
         console.unbroken("\n".join(["", *lines, ""] if opening or table.kind else [*lines, ""]))
         notes = [*texts.notes, *texts.details] if details else texts.notes
         console.say("\n".join(notes).translate(signs), indent=INDENT)
@@ -80,8 +80,8 @@ def show(
         console.say(line, indent=INDENT)
 
 
-def list_opening(answer: Answer) -> list[str]:
-    """The lines above the table; without a table, the whole answer."""
+def list_opening_lines(answer: Answer) -> list[str]:
+    """Returns the lines above the table, or the whole answer if it has no table."""
     if answer.tables or answer.given_headline is not None:
         return [*filter(None, _caveat.select(answer.statements, Place.LINE))]
     lines = _caveat.select(answer.statements, Place.LINE, Place.DETAILS)
@@ -92,10 +92,11 @@ def list_opening(answer: Answer) -> list[str]:
     return lines
 
 
-def _fit(
+def _fit_to_width(
     table: Table, max_cells: int | None, width: int, signs: dict[int, str]
 ) -> tuple[list[str], Texts]:
-    """The lines of a table, and its texts. If the usual form is too wide, the shortest wins."""
+    """Lays out a table for a terminal of this width, and returns its lines and its texts. If the
+    usual form is too wide, the form with the fewest lines is chosen."""
 
     def lay_out(**form: bool) -> tuple[_table_layout.Layout, Texts]:
         texts = tabulate(table, max_cells, **form)
@@ -112,8 +113,9 @@ def _fit(
 
 
 def for_comparison(found: Comparison) -> tuple[Answer, list[Column], list[str]]:
-    """The answer of `compare` with its table, or else the columns of the metrics that were asked
-    for; and the notes."""
+    """Returns the answer, the columns and the notes that show a comparison. The columns replace the
+    answer's table if the user chose metrics or that table compares nothing; otherwise they are
+    empty."""
     answer = found._answer
     if found.has_chosen_metrics or not any(table.lines for table in answer.tables):
         columns = text_tables.of_differences(found)
@@ -122,18 +124,19 @@ def for_comparison(found: Comparison) -> tuple[Answer, list[Column], list[str]]:
     return answer, [], text_tables.not_compared(replace(found, rows=[], never=()))
 
 
-def for_template(answer: Answer) -> dict[str, Any]:
-    """The values that the macro `answer` of a page needs."""
+def make_template_values(answer: Answer) -> dict[str, Any]:
+    """Returns the values that the macro `answer` of a page needs."""
     return {
         "answer": answer,
         "laws": _law_verdicts.make_blocks(answer),
         "effects": [tabulate(table) for table in answer.tables],
-        "all_effects": [_list_comparisons(table) for table in answer.tables if table.lines],
+        "all_effects": [_make_comparison_columns(table) for table in answer.tables if table.lines],
     }
 
 
-def _list_comparisons(table: Table) -> list[Column]:
-    """All lines, also those along the outer settings. Each factor has its interval."""
+def _make_comparison_columns(table: Table) -> list[Column]:
+    """Returns the columns of a table that lists every comparison, including those along the outer
+    settings. Each factor has its interval."""
     lines = [line.between_ends for line in table.lines]
     return [Column("comparison", [f"{line.name} {line.heading}" for line in lines])] + [
         Column(measure.head, [line.factor(at, interval=True) for line in lines])
@@ -144,20 +147,21 @@ def _list_comparisons(table: Table) -> list[Column]:
 def tabulate(
     table: Table, max_cells: int | None = None, *, narrow: bool = False, unnamed: bool = False
 ) -> Texts:
-    """The texts of a table. In a `narrow` one, settings that are no numbers join the names, which
-    may stand above their rows. In an `unnamed` one, a name that all rows have is in the caption."""
-    cells = _select(table, max_cells or len(table.grid.cells))
-    keys, inner = _choose_keys(table, cells)
+    """Formats a table as texts: row labels, columns and notes. With `narrow`, non-numeric settings
+    become part of the row names. With `unnamed`, a name that all rows share moves into the
+    caption."""
+    cells = _select_cells(table, max_cells or len(table.grid.cells))
+    keys, inner = _choose_setting_columns(table, cells)
     if narrow:
         keys = [key for key in keys if key in (inner, *table.grid.numeric, *_settings.IN_COLUMNS)]
     names = dict(zip(cells, table.grid.names(cells, but=keys), strict=True))
-    rows = [*_arrange(table, names, keys, inner)]
+    rows = [*_arrange_rows(table, names, keys, inner)]
     baseline = dict(table.baseline)
     protocol, variant = baseline.pop("protocol", ""), _settings.phrases(baseline)
     base = _settings.label(protocol, variant) if protocol else variant or "first"
     versus = f"vs {base}" if len(base) <= _LONGEST_BASELINE else "factor"
     headings = [*_make_headings(table, rows, versus)]
-    labels = _name_rows(rows, names, keys)
+    labels = _make_label_columns(rows, names, keys)
     if narrow:  # lets a head wrap after an underscore
         labels = [replace(column, head=column.head.replace("_", "_ ")) for column in labels]
     name = ""
@@ -167,14 +171,16 @@ def tabulate(
     columns = [column for heading in headings for column in heading.columns]
     legend = [
         *_explain_parentheses(table, rows),
-        *_marks.explain([entry for column in columns for entry in column.entries]),
+        *_marks.explain_signs([entry for column in columns for entry in column.entries]),
         *(mark for column in columns for mark in column.marks),
     ]
     signs = {_caveat.PARENTHESES: "( )", _caveat.PARTIAL_COSTS: "*"}
     measures = [measure for _, measure in _order_measures(table, [cell.row for cell in cells])]
-    if {c for c in cells if any(_explain_gap(m, c.row) for m in measures)} == {*table.failed}:
+    if {c for c in cells if any(_explain_missing_mean(m, c.row) for m in measures)} == {
+        *table.failed
+    }:
         signs[_caveat.GAPS] = "-"
-    headings, footnotes, unplaced = _footnotes.annotate(headings, legend, table.caveats, signs)
+    headings, footnotes, unplaced = _footnotes.add_footnotes(headings, legend, table.caveats, signs)
     lines, details = (sentences(_caveat.select(unplaced, p)) for p in (Place.LINE, Place.DETAILS))
     changes = [at for at, row in enumerate(rows) if isinstance(row, Change)]
     return Texts(labels, headings, [caption, *footnotes, *lines], details, changes)
@@ -183,7 +189,8 @@ def tabulate(
 def _write_caption(
     table: Table, cells: Sequence[TableCell], headings: Sequence[Heading], name: str, base: str
 ) -> Iterator[str]:
-    """Says what was run. `name` is that of all rows, if no column has it; `base` the baseline's."""
+    """Yields the sentences of a table's caption, which say what was run. `name` is the name that
+    all rows share, if no column shows it. `base` is the name of the baseline."""
     rows, total = [cell.row for cell in cells], len(table.grid.cells)
     columns = [column for heading in headings for column in heading.columns]
     if len(cells) < total:
@@ -212,7 +219,8 @@ def _write_caption(
 
 
 def _explain_parentheses(table: Table, rows: Rows) -> list[tuple[str, str]]:
-    """Only a factor that was tested can be said to lie within chance."""
+    """Returns the legend entry for factors in parentheses, if there are any. It says "may be
+    chance" only if such a factor was tested."""
     lines = (row.line if isinstance(row, Change) else table.rivals.get(row) for row in rows)
     effects = [
         (line, effect)
@@ -238,9 +246,9 @@ def _explain_missing_test(line: CellComparison, effect: MeasureEffect) -> str:
     return "there are too few independent runs"
 
 
-def _select(table: Table, count: int) -> list[TableCell]:
-    """At most `count` cells. A larger grid is cut to its largest size, and the headline's cells
-    are kept first."""
+def _select_cells(table: Table, count: int) -> list[TableCell]:
+    """Returns at most `count` cells to show. A larger grid is cut to its largest size, and the
+    headline's cells are kept first."""
     cells = table.grid.cells
     if len(cells) <= count:
         return cells
@@ -251,9 +259,9 @@ def _select(table: Table, count: int) -> list[TableCell]:
     return [cell for cell in cells if cell in chosen]
 
 
-def _choose_keys(table: Table, cells: Sequence[TableCell]) -> tuple[list[str], str]:
-    """The settings that have a column, and the one along which the series run, if any. That is the
-    number with the most values. An option of only some protocols is in their names."""
+def _choose_setting_columns(table: Table, cells: Sequence[TableCell]) -> tuple[list[str], str]:
+    """Returns the settings that get a column, and the setting along which the series run ("" if
+    none does). For the series, the numeric setting with the most values is preferred."""
     grid, differing = table.grid, _settings.differing([cell.settings for cell in cells])
     keys = [n for n in differing if n != "protocol" and all(n in c.settings for c in cells)]
     has_rivals = "protocol" in table.baseline
@@ -269,10 +277,11 @@ def _choose_keys(table: Table, cells: Sequence[TableCell]) -> tuple[list[str], s
     return [*(key for key in keys if key not in inner), *inner], "".join(inner)
 
 
-def _arrange(
+def _arrange_rows(
     table: Table, names: Mapping[TableCell, str], keys: Sequence[str], inner: str
 ) -> Iterator[TableCell | Change]:
-    """The cells by name and outer settings. Each series is followed by its change."""
+    """Yields the table's rows: the cells, grouped by name and outer settings, with a row for the
+    change after each series."""
     grid, groups = table.grid, group(names, names.__getitem__)
     for key in (key for key in keys if key in grid.axes):
         if key in grid.numeric:
@@ -291,8 +300,11 @@ def _arrange(
             yield Change("change" if is_whole else span, line.between_ends)
 
 
-def _name_rows(rows: Rows, names: Mapping[TableCell, str], keys: Sequence[str]) -> list[Column]:
-    """The columns that tell the rows apart. A name or an outer value stands only once."""
+def _make_label_columns(
+    rows: Rows, names: Mapping[TableCell, str], keys: Sequence[str]
+) -> list[Column]:
+    """Returns the columns that identify the rows. A name or an outer value is left blank if it
+    repeats the row above."""
     labels: list[list[str]] = []
     above: list[str] = []
     for row in rows:
@@ -309,11 +321,12 @@ def _name_rows(rows: Rows, names: Mapping[TableCell, str], keys: Sequence[str]) 
 
 
 def _make_headings(table: Table, rows: Rows, versus: str) -> Iterator[Heading]:
-    """The columns of each measure that some cell has, and of each bound."""
+    """Yields the columns of each measure that some cell has, and of each bound."""
     summaries = [row.row for row in rows if isinstance(row, TableCell)]
 
-    def spread(column: Column, head: str, at: int | None = None) -> Column:
-        """From a text for each cell to one for each row, with the changes of a measure."""
+    def add_change_rows(column: Column, head: str, at: int | None = None) -> Column:
+        """Extends a column that has a text for each cell to the rows of change. These show the
+        factor of the measure with the index `at`, or else stay empty."""
         own = iter(column.cells)
         texts = [
             next(own) if isinstance(row, TableCell) else "" if at is None else row.line.factor(at)
@@ -322,39 +335,45 @@ def _make_headings(table: Table, rows: Rows, versus: str) -> Iterator[Heading]:
         return replace(column, head=head, cells=texts)
 
     if any(row["voided"] for row in summaries):
-        yield Heading("", [spread(Column("", [*map(text_tables.runs, summaries)]), "runs")])
+        yield Heading(
+            "", [add_change_rows(Column("", [*map(text_tables.runs, summaries)]), "runs")]
+        )
     measures = _order_measures(table, summaries)
     for at, measure in measures:
         means = _format_means(measure, summaries)
         lines = (table.rivals.get(row) if isinstance(row, TableCell) else None for row in rows)
         factors = Column(versus, [line.factor(at) if line else "" for line in lines])
         has_factors = any(factors.cells) and measure.kind != COVERAGE
-        columns = [spread(means, "mean", at), *([factors] if has_factors else [])]
+        columns = [add_change_rows(means, "mean", at), *([factors] if has_factors else [])]
         topic = measure.shown.topic
         is_coverage = topic and topic.best == 1 and topic.metric == measure.figure.metric
         subjects = measure.figure.metric, COVERAGE if is_coverage else measure.kind
         yield Heading(means.head, columns, has_factors, subjects)
     stated = {measure.figure.metric for _, measure in measures}
     for column in () if stated else text_tables.measured(summaries)[1:]:
-        yield Heading(column.head, [spread(column, "mean")])
+        yield Heading(column.head, [add_change_rows(column, "mean")])
     for heading in _bound_columns.make_headings(summaries, stated):
-        yield replace(heading, columns=[spread(each, each.head) for each in heading.columns])
+        yield replace(
+            heading, columns=[add_change_rows(each, each.head) for each in heading.columns]
+        )
 
 
 def _order_measures(table: Table, rows: Sequence[Row]) -> list[tuple[int, Measure]]:
-    """The measures that some row has, each with its index. The coverage comes first, because missed
-    hosts change the meaning of all others."""
+    """Returns the measures that some row has, each with its index. The coverage comes first,
+    because missed hosts change the meaning of all others."""
     indexed = sorted(enumerate(table.measures), key=lambda pair: pair[1].kind != COVERAGE)
-    return [(at, each) for at, each in indexed if not all(_explain_gap(each, r) for r in rows)]
+    return [
+        (at, each) for at, each in indexed if not all(_explain_missing_mean(each, r) for r in rows)
+    ]
 
 
-def _explain_gap(measure: Measure, row: Row) -> str:
-    """Why a row has no mean; "" if it has one."""
+def _explain_missing_mean(measure: Measure, row: Row) -> str:
+    """Returns why a row has no mean of a measure; "" if it has one."""
     return measure.obstacle(row) if figures.has_result(row) else "no result"
 
 
 def _format_means(measure: Measure, rows: Sequence[Row]) -> Column:
-    gaps = [_explain_gap(measure, row) for row in rows]
+    gaps = [_explain_missing_mean(measure, row) for row in rows]
     known = [row for row, gap in zip(rows, gaps, strict=True) if not gap]
     if measure.kind == COVERAGE:
         column = Column("", [measure.amounts([row]) for row in known])

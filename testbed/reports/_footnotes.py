@@ -28,14 +28,15 @@ class Annotated(NamedTuple):
     """The caveats that are about no column or sign of the table."""
 
 
-def annotate(
+def add_footnotes(
     headings: Sequence[Heading],
     legend: Iterable[tuple[str, str]],
     caveats: Iterable[str],
     signs: Mapping[str, str],
 ) -> Annotated:
-    """`legend` has the signs in the entries with their meanings. `signs` has the sign of each
-    subject of `caveats` that is no column."""
+    """Adds footnote marks to the headings, and returns them with the footnotes and the caveats that
+    got no mark. `legend` has the signs in the entries with their meanings. `signs` has the sign of
+    each subject of `caveats` that is no column."""
     by_mark: defaultdict[str, list[str]] = defaultdict(list)
     for sign, meaning in legend:
         by_mark[sign].append(meaning)

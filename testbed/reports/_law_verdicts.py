@@ -44,7 +44,8 @@ class Block(NamedTuple):
 
 
 def make_blocks(answer: Answer) -> list[Block]:
-    """Returns the blocks of the laws and comparisons, and then those of the bounds on numbers."""
+    """Returns a block of verdicts for each of the user's claims: first the growth laws and
+    comparisons, then the numeric bounds."""
     of_means = [
         Block(
             capitalize(describe_claim(alike[0])),
@@ -56,7 +57,7 @@ def make_blocks(answer: Answer) -> list[Block]:
     of_numbers = []
     for index, (words, cells, remedies) in enumerate(answer.bounds):
         later = {remedy for each in answer.bounds[index + 1 :] for remedy in each.remedies}
-        title = capitalize(f"{words}: {_bound_columns.count_verdicts(cells)}")
+        title = capitalize(f"{words}: {_bound_columns.summarize_verdicts(cells)}")
         of_numbers.append(Block(title, [], [each for each in remedies if each not in later]))
     return [*of_means, *of_numbers]
 
@@ -79,15 +80,16 @@ def show(console: Terminal, answer: Answer, run_dir: Path | None = None) -> None
             indent = len(start) if 2 * len(start) < console.width else 4
             console.say(start + line.text.translate(signs), style=line.style, indent=indent)
         for remedy in block.remedies:
-            console.unbroken(_abbreviate(remedy, run_dir) if run_dir else remedy)
+            console.unbroken(_abbreviate_run_path(remedy, run_dir) if run_dir else remedy)
         if block.lines or block is blocks[-1]:
             console.line()
 
 
-def _abbreviate(remedy: str, run_dir: Path) -> str:
-    """Calls the run `latest` while it is. A stored remedy must keep the path."""
+def _abbreviate_run_path(remedy: str, run_dir: Path) -> str:
+    """Replaces the run's path in a remedy by `latest`, if it is the latest run. A stored remedy
+    must keep the path."""
     with suppress(UsageError):
         if run_directory.find(run_directory.LATEST, run_dir.parent.parent) == run_dir.resolve():
-            path = shlex.quote(_law_commands.shorten(run_dir))
+            path = shlex.quote(_law_commands.shorten_path(run_dir))
             return remedy.replace(f"--extend {path}", "--extend latest")
     return remedy

@@ -39,7 +39,7 @@ class Map:
 
 
 def lay_out(graph: Graph, radii: Mapping[str, float]) -> Map:
-    """`radii` is the room that each router needs around its place."""
+    """Positions the routers on a map. `radii` has the space that each router needs around it."""
     ends = np.array(
         [[graph.numbers[each.upper], graph.numbers[each.lower]] for each in graph.links]
     )
@@ -47,18 +47,18 @@ def lay_out(graph: Graph, radii: Mapping[str, float]) -> Map:
     joined = np.zeros((len(graph.routers),) * 2)
     joined[ends[:, 0], ends[:, 1]] = joined[ends[:, 1], ends[:, 0]] = 1
     hops = scipy.sparse.csgraph.shortest_path(joined, "D", unweighted=True)
-    places = _by_coordinates(graph, joined)
+    places = _place_by_coordinates(graph, joined)
     ink = 0.17 if graph.cores or hops.max() <= 2 else 0.35  # few links of a backbone are thick
     if places is None:
-        places = _in_layers(graph, hops)
+        places = _place_in_layers(graph, hops)
     if places is None:
-        places = _by_hops(hops)
+        places = _place_by_hops(hops)
     room = np.array([radii[name] for name in graph.numbers])
     margin = max(MARGIN, room.max() + 22)
     size = np.array([WIDTH, min(HEIGHT, 340 + 10 * len(room))]) - 2 * margin
     places -= (places.min(axis=0) + places.max(axis=0)) / 2
     places *= (size / np.ptp(places, axis=0).clip(1e-9)).min()
-    _separate(places, room, size[0] / 2)
+    _separate_routers(places, room, size[0] / 2)
     places += WIDTH / 2, margin - places[:, 1].min()
     height = float(places[:, 1].max() + margin)
     length = np.linalg.norm(places[ends[:, 0]] - places[ends[:, 1]], axis=1).sum()
@@ -69,7 +69,9 @@ def lay_out(graph: Graph, radii: Mapping[str, float]) -> Map:
     )
 
 
-def _by_coordinates(graph: Graph, joined: Floats) -> Floats | None:
+def _place_by_coordinates(graph: Graph, joined: Floats) -> Floats | None:
+    """Returns the routers' positions from their geographic coordinates; None unless more than half
+    of the routers have distinct ones. `joined` is the adjacency matrix."""
     places = np.array([router.position or (np.nan, np.nan) for router in graph.routers], float)
     known = ~np.isnan(places[:, 0])
     if 2 * len(np.unique(places[known], axis=0)) <= len(places):
@@ -86,8 +88,9 @@ def _by_coordinates(graph: Graph, joined: Floats) -> Floats | None:
     return places
 
 
-def _in_layers(graph: Graph, hops: Floats) -> Floats | None:
-    """The core on top or, without one, the hosts below. None unless all links join two layers."""
+def _place_in_layers(graph: Graph, hops: Floats) -> Floats | None:
+    """Returns the routers' positions in layers, with the core on top or else the hosts below.
+    Returns None if a link lies within a layer, or if the graph's shape does not suit layers."""
     start = graph.cores or {subnet.router for subnet in graph.subnets}
     layer = hops[[graph.numbers[name] for name in start]].min(axis=0).astype(int)
     layer = layer if graph.cores else layer.max() - layer
@@ -106,7 +109,8 @@ def _in_layers(graph: Graph, hops: Floats) -> Floats | None:
     return np.column_stack([x, layer * HEIGHT / (len(sizes) + 1)])
 
 
-def _by_hops(hops: Floats) -> Floats:
+def _place_by_hops(hops: Floats) -> Floats:
+    """Returns positions whose distances approximate the hop counts between the routers."""
     count = len(hops)
     if hops.max() <= 1:
         angles = 2 * np.pi * np.arange(count) / count
@@ -114,7 +118,7 @@ def _by_hops(hops: Floats) -> Floats:
     squares = hops**2 - (hops**2).mean(axis=0)
     squares -= squares.mean(axis=1, keepdims=True)
     values, vectors = np.linalg.eigh(-squares / 2)
-    places: Floats = vectors[:, :-3:-1] * np.sqrt(values[:-3:-1].clip(0)) + _jitter(count)
+    places: Floats = vectors[:, :-3:-1] * np.sqrt(values[:-3:-1].clip(0)) + _make_jitter(count)
     weights = np.divide(1, hops**2, where=hops > 0, out=np.zeros_like(hops))
     inverse = np.linalg.inv(np.diag(weights.sum(axis=1)) - weights + 1 / count)
     for _ in range(STEPS):
@@ -127,14 +131,14 @@ def _by_hops(hops: Floats) -> Floats:
     return places
 
 
-def _jitter(count: int) -> Floats:
-    """Parts routers that are at the same place."""
+def _make_jitter(count: int) -> Floats:
+    """Returns small, reproducible offsets that separate routers at the same position."""
     return np.random.default_rng(0).uniform(-0.01, 0.01, (count, 2))
 
 
-def _separate(places: Floats, radii: Floats, half_width: float) -> None:
-    """Pushes routers apart until each has its room."""
-    places += _jitter(len(places))
+def _separate_routers(places: Floats, radii: Floats, half_width: float) -> None:
+    """Moves the routers in `places` apart until their radii do not overlap."""
+    places += _make_jitter(len(places))
     for _ in range(5 * STEPS):
         a, b = scipy.spatial.KDTree(places).query_pairs(2 * radii.max(), output_type="ndarray").T
         apart = places[a] - places[b]
@@ -148,11 +152,12 @@ def _separate(places: Floats, radii: Floats, half_width: float) -> None:
         places[:, 0] = places[:, 0].clip(-half_width, half_width)
 
 
-def labels(
+def place_labels(
     graph: Graph, drawn: Map, radii: Mapping[str, float], busy: list[tuple[str, str]], size: float
 ) -> list[tuple[str, Point]]:
-    """Routers' titles with their centres, for a font of this size. `busy` has the links, the
-    busiest first, whose routers choose first. A title without a free place is left out."""
+    """Returns the routers' titles with their centre points, for a font of this size. `busy` has the
+    links, the busiest first, whose routers are labelled first. A title without free space is left
+    out."""
     centres = np.array([*drawn.routers.values()])
     halves = np.array([[0.8 * radii[name]] * 2 for name in drawn.routers])
     # The busiest links count several times, and of very many links only the busy ones count.
@@ -166,7 +171,7 @@ def labels(
         most = FEW_NAMES if any(router.position for router in graph.routers) else 2
     placed: list[tuple[str, Point]] = []
     for name in dict.fromkeys(chain(*busy, drawn.routers)):
-        title = short(graph.router(name).title)
+        title = shorten_title(graph.router(name).title)
         half = np.array([0.32 * len(title) + 0.15, 0.55]) * size
         spots = drawn.routers[name] + around * (half + radii[name] + 1)
         spots[4:] -= around[4:] * 0.15 * radii[name]
@@ -188,5 +193,5 @@ def labels(
     return placed
 
 
-def short(title: str) -> str:
+def shorten_title(title: str) -> str:
     return title if len(title) <= 24 else f"{title[:16]}…{title[-7:]}"

@@ -29,7 +29,8 @@ class TableEntry(NamedTuple):
 
 
 def parse_entry(text: str) -> TableEntry:
-    """For a `Column` that a user's program has made of texts alone."""
+    """Makes a table entry from its text, for a `Column` in which a user's program gave only
+    texts."""
     counts = re.search(r" in (\d+)/(\d+)$", text)
     return TableEntry(
         text,
@@ -39,7 +40,7 @@ def parse_entry(text: str) -> TableEntry:
     )
 
 
-def explain(entries: Sequence[TableEntry]) -> list[tuple[str, str]]:
+def explain_signs(entries: Sequence[TableEntry]) -> list[tuple[str, str]]:
     """Returns each sign for an unfinished time in these entries, with its meaning."""
     used = {entry.sign for entry in entries}
     legend = [(sign, meaning) for sign, meaning in _MEANINGS.items() if sign in used]

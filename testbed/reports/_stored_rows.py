@@ -26,8 +26,8 @@ class StoredRows(NamedTuple):
 
 
 def load(folder: Path, chosen: Sequence[str] = ()) -> list[StoredRows]:
-    """A validation has one entry for each of its experiments. The `chosen` metrics replace the
-    stored choice, and a warning names missing ones."""
+    """Loads the summary rows of a stored result or sweep, with one entry for each experiment of a
+    validation. The `chosen` metrics replace the stored choice, and a warning names missing ones."""
     found = []
     if (folder / run_directory.SWEEP).is_file():
         trials = _trials.load(folder, chosen)

@@ -40,14 +40,15 @@ _Record = dict[str, Any]
 
 def store(folder: Path, rows: Sequence[Row], swept: Sequence[str] = ()) -> None:
     """Writes `table.csv` of a result, or of a sweep over the `swept` settings."""
-    atomic_files.write_atomically(folder / FILE, _format([*_list_records(rows, swept)]))
+    atomic_files.write_atomically(folder / FILE, _format_csv([*_list_records(rows, swept)]))
 
 
-def of_stored(folder: Path, chosen: Sequence[str] = ()) -> str:
-    """The table of a stored result or sweep, or the tables of a validation's experiments one below
-    the other. The `chosen` metrics replace the stored choice. A warning names missing ones."""
+def format_stored_csv(folder: Path, chosen: Sequence[str] = ()) -> str:
+    """Returns the table of a stored result or sweep as CSV. The tables of a validation's
+    experiments follow one another. The `chosen` metrics replace the stored choice. A warning names
+    missing ones."""
     stored = _stored_rows.load(folder, chosen)
-    return _format(
+    return _format_csv(
         [each.origin | r for each in stored for r in _list_records(each.rows, each.swept)]
     )
 
@@ -68,7 +69,7 @@ def _list_records(all_rows: Sequence[Row], swept: Sequence[str] = ()) -> Iterato
             for measure, mismatch in zip(measures, mismatches, strict=True):
                 record |= _describe_measure(measure, row, mismatch)
             if shown.topic and shown.topic.best is not None:
-                record |= _name_parts("coverage", _find_coverage(row, shown))
+                record |= _make_mean_columns("coverage", _find_coverage(row, shown))
             for bound in row.get("bounds", ()):
                 name, number = bound["metric"], 1
                 while f"{name}_bound" in record:  # `--expect` may add bounds on one metric
@@ -81,19 +82,20 @@ def _list_records(all_rows: Sequence[Row], swept: Sequence[str] = ()) -> Iterato
             records.append(record)
         phase = {"while": _kinds.CSV_VALUES[kind]} if kind else {}
         taken = {name for record in records for name in record}
-        heads = {name: _qualify(name, rows) if name in taken else name for name in names}
+        heads = {name: _qualify_setting(name, rows) if name in taken else name for name in names}
         for own, record in zip(settings, records, strict=True):
             yield phase | {head: own.get(name) for name, head in heads.items()} | record
 
 
-def _qualify(setting: str, rows: Sequence[Row]) -> str:
+def _qualify_setting(setting: str, rows: Sequence[Row]) -> str:
     """Returns the full key of a user's option or parameter, such as `protocol.runs`."""
     is_option = any(setting in (row.get("options") or ()) for row in rows)
     return f"protocol.{setting}" if is_option else f"topology.{setting}"
 
 
 def _choose_measures(rows: Sequence[Row], shown: Figures) -> list[Measure]:
-    """The measures of the terminal's table without the coverage, and those of the bounds."""
+    """Returns the measures that get CSV columns: those of the terminal's table except the coverage,
+    and those that have a bound."""
     if not rows:
         return []
     found = _chosen.measures(rows, shown, _measures.choose_measures(rows, shown, has_misses=False))
@@ -115,7 +117,9 @@ def _describe_mismatches(measure: Measure, rows: Sequence[Row]) -> str:
 def _describe_measure(measure: Measure, row: Row, mismatch: str) -> _Record:
     name, mean = measure.figure.metric, replace(measure.figure, factor=1).mean(row)
     if obstacle := measure.obstacle(row) if figures.has_result(row) else "no result":
-        return _name_parts(name, Mean(math.nan, math.nan, math.nan, 0)) | {f"{name}_note": obstacle}
+        return _make_mean_columns(name, Mean(math.nan, math.nan, math.nan, 0)) | {
+            f"{name}_note": obstacle
+        }
     until = measure.figure.counted([row]) or _equal_terms.counted_until(name, row)
     is_of_some_runs = metrics.load(name).OF == "run" and mean.runs < figures.healthy(row)
     wait = row.get("late_by_polling", {}).get(name)
@@ -127,11 +131,11 @@ def _describe_measure(measure: Measure, row: Row, mismatch: str) -> _Record:
         f"late by up to {wait:.2g}, because hosts are polled" if wait else "",
         mismatch,
     ]
-    return _name_parts(name, mean) | {f"{name}_note": "; ".join(filter(None, notes))}
+    return _make_mean_columns(name, mean) | {f"{name}_note": "; ".join(filter(None, notes))}
 
 
 def _find_coverage(row: Row, shown: Figures) -> Mean:
-    """The share that went right, 0..1."""
+    """Returns a cell's mean share of successes (0..1), such as the share of hosts reached."""
     assert shown.topic is not None
     mean = figures.figure(shown.topic.metric).mean(row)
     if shown.topic.best == 0:
@@ -139,12 +143,12 @@ def _find_coverage(row: Row, shown: Figures) -> Mean:
     return mean
 
 
-def _name_parts(name: str, mean: Mean) -> _Record:
+def _make_mean_columns(name: str, mean: Mean) -> _Record:
     return {f"{name}_mean": mean.value, f"{name}_low": mean.low, f"{name}_high": mean.high}
 
 
-def _format(records: Sequence[_Record]) -> str:
-    """A column of notes is left out if it is empty."""
+def _format_csv(records: Sequence[_Record]) -> str:
+    """Returns the records as CSV text, without the columns of notes that are empty."""
     names = dict.fromkeys(name for record in records for name in record)
     heads = [n for n in names if not n.endswith("_note") or any(r.get(n) for r in records)]
     text = io.StringIO()

@@ -33,37 +33,38 @@ _WIDTH = 80
 
 
 def format_stored(folder: Path, suffix: str, chosen: Sequence[str] = ()) -> str:
-    """Returns the text of a file that ends in .md, .tex or .txt. The `chosen` metrics replace the
-    stored choice."""
+    """Formats a stored result as Markdown, LaTeX or text, for the `suffix` .md, .tex or .txt. The
+    `chosen` metrics replace the stored choice."""
     texts = []
     for stored in _stored_rows.load(folder, chosen):
         verdicts = () if stored.swept or stored.origin else read_verdicts(folder)
         answer = _answer.make_answer(stored.rows, verdicts, stored.swept)
         warnings = [*answer.remarks, *_list_warnings(stored, verdicts)]
         if suffix in _MARKUPS:
-            parts = [part for part in _list_parts(answer, stored, warnings) if part]
+            parts = [part for part in _list_document_parts(answer, stored, warnings) if part]
             texts.append(_MARKUPS[suffix](parts))
         else:
-            texts.append(_print_screen(answer, stored, warnings))
+            texts.append(_render_screen(answer, stored, warnings))
     return "\n".join(texts)
 
 
-def _list_parts(
+def _list_document_parts(
     answer: Answer, stored: StoredRows, warnings: Sequence[str]
 ) -> Iterator[Texts | str]:
-    """A single cell is a table with one row here."""
+    """Yields the paragraphs and tables of a Markdown or LaTeX document. A single cell becomes a
+    table with one row."""
     yield ", ".join(stored.origin.values())
     for block in _law_verdicts.make_blocks(answer):
         yield block.title
         yield from (f"{line.name}: {line.word}, {line.text}" for line in block.lines)
     if answer.tables or not answer.single_cells:
-        yield from _effects_table.list_opening(answer)
+        yield from _effects_table.list_opening_lines(answer)
     yield from map(_effects_table.tabulate, [*answer.tables, *answer.single_cells])
     yield _settings.fixed_line(stored.rows, stored.swept)
     yield from (*warnings, *_list_conditions(stored))
 
 
-def _print_screen(answer: Answer, stored: StoredRows, warnings: Sequence[str]) -> str:
+def _render_screen(answer: Answer, stored: StoredRows, warnings: Sequence[str]) -> str:
     console = Terminal()
     console.file, console.size = io.StringIO(), (_WIDTH, console.height)
     console.is_jupyter = False  # or a notebook would show the text
@@ -87,7 +88,7 @@ def _list_warnings(stored: StoredRows, verdicts: Sequence[Verdict]) -> list[str]
     reasons = (f"not healthy: {reason}" for health in healths for reason in health["reasons"])
     remarks = (text for health in healths for text in text_tables.health_remarks(health))
     bounds = [each for each in verdicts if each.claim == BOUND and not is_law_or_comparison(each)]
-    on_bounds = _verdict_lines.warn_of_bounds(bounds, stored.rows)
+    on_bounds = _verdict_lines.list_bound_warnings(bounds, stored.rows)
     return [*dict.fromkeys([*reasons, *remarks, *on_bounds])]
 
 

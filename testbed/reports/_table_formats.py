@@ -30,7 +30,7 @@ _PAGE_WIDTH, _PAGE_ROWS = 82, 45
 
 
 def format_markdown(document: Document) -> str:
-    """Returns pipe tables, as GitHub and pandoc read them. They have one row of heads."""
+    """Formats a document as Markdown, with pipe tables as GitHub and pandoc read them."""
     paragraphs = []
     for part in document:
         if isinstance(part, Texts):
@@ -59,7 +59,8 @@ def _escape_markdown(text: str) -> str:
 
 
 def format_latex(document: Document) -> str:
-    """Returns a fragment for `\\input`. It is no float, so it also fits into the user's own."""
+    """Formats a document as a LaTeX fragment for `\\input`. It is no float, so users can put it
+    into a float of their own."""
     lines = [
         r"% Needs \usepackage{booktabs}. Include this file with \input.",
         r"\begin{flushleft}\footnotesize\setlength{\tabcolsep}{3pt}",
@@ -81,24 +82,25 @@ def _split_headings(table: Texts) -> list[list[Heading]]:
     blocks: list[list[Heading]] = [[]]
     room = _PAGE_WIDTH - sum(key.least + 1 for key in table.keys)
     for heading in table.headings:
-        if blocks[-1] and sum(_measure(each) + 1 for each in (*blocks[-1], heading)) > room:
+        if blocks[-1] and sum(_measure_width(each) + 1 for each in (*blocks[-1], heading)) > room:
             blocks.append([])
         blocks[-1].append(heading)
     return blocks
 
 
-def _measure(heading: Heading) -> int:
+def _measure_width(heading: Heading) -> int:
     """Returns the width of a heading in characters."""
     figures = sum(column.least + 1 for column in heading.columns) - 1
     return max([figures, *map(len, heading.title.split())])
 
 
 def _draw_tabular(table: Texts, headings: Sequence[Heading], start: int) -> list[str]:
-    """Returns one block, with a page of rows from the index `start`."""
+    """Returns the lines of a LaTeX `tabular` with these headings and one page of rows, beginning at
+    the index `start`."""
     keys, page = table.keys, slice(start, start + _PAGE_ROWS)
     columns, titles, rules = [*keys], [""] * len(keys), ""
     for heading in headings:
-        first, title = len(columns) + 1, _stack(heading.title, _measure(heading))
+        first, title = len(columns) + 1, _wrap_head(heading.title, _measure_width(heading))
         columns += heading.columns
         titles.append(rf"\multicolumn{{{len(heading.columns)}}}{{r}}{{{title}}}")
         if heading.title:
@@ -113,7 +115,7 @@ def _draw_tabular(table: Texts, headings: Sequence[Heading], start: int) -> list
         rf"\medskip\begin{{tabular}}{{l{'r' * (len(columns) - 1)}}}",
         r"\toprule",
         f"{_join_row(titles)} {rules}",
-        _join_row(_stack(column.head, max(column.least, len("vs push"))) for column in columns),
+        _join_row(_wrap_head(column.head, max(column.least, len("vs push"))) for column in columns),
         r"\midrule",
         *map(_join_row, body),
         r"\bottomrule",
@@ -125,8 +127,8 @@ def _join_row(texts: Iterable[str]) -> str:
     return " & ".join(texts) + r" \\"
 
 
-def _stack(text: str, width: int) -> str:
-    """Returns a head that is wrapped to this width."""
+def _wrap_head(text: str, width: int) -> str:
+    """Returns the LaTeX of a column head, wrapped to this width."""
     lines = [*map(_escape_latex, _table_layout.wrap(text, max(1, width)))]
     body = r"\\".join(lines)
     return rf"\begin{{tabular}}[b]{{@{{}}r@{{}}}}{body}\end{{tabular}}" if lines[1:] else body

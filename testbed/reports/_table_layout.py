@@ -52,37 +52,39 @@ class Layout:
 
 
 def lay_out(texts: Texts, width: int, signs: dict[int, str]) -> Layout:
-    """The first layout that fits the width. `signs` replace characters."""
+    """Lays out a table in lines, in the form that best fits the width. `signs` is a table for
+    `str.translate`."""
     names = [texts.keys[0].head, *texts.keys[0].cells]
-    keys, footnotes = _shorten(texts.keys[1:], width // 2)
+    keys, footnotes = _abbreviate_settings(texts.keys[1:], width // 2)
     layouts = []
     for breaks_names, gap, head_width in product((False, True), _GAPS, (width, *_HEAD_WIDTHS)):
         indent = _measure_names(names, gap)
         if breaks_names:  # without a column of settings, figures would stand below the names
             indent = 0 if keys else _measure_names(names[:1], gap)
-        left = [_align_key(key, head_width) for key in keys]
+        left = [_render_key_column(key, head_width) for key in keys]
         blocks, room = [[*left]], width - indent
         for heading in texts.headings:
-            strip = _align(heading, head_width, signs)
+            strip = _render_heading(heading, head_width, signs)
             is_full = len(gap.join(each[0] for each in (*blocks[-1], strip))) > room
             if is_full and len(blocks[-1]) > len(left):
                 blocks.append([*left])
             blocks[-1].append(strip)
         lines = []
         for block in filter(None, blocks):
-            joined, own = _join(block, gap), [*names]
+            joined, own = _join_side_by_side(block, gap), [*names]
             for from_end in (at + 1 - len(names) for at in texts.changes):
                 if not any(strip[from_end].strip() for strip in block[len(left) :]):
                     del joined[from_end], own[from_end]
-            lines += ["", *_add_names(joined, own, gap, width)]
+            lines += ["", *_add_row_names(joined, own, gap, width)]
         rank = max([width, *map(len, lines)]), len(blocks), len(lines) if breaks_names else 0
         layouts.append((rank, Layout(lines[1:], len(blocks) > 1, breaks_names)))
     _, best = min(layouts, key=lambda layout: layout[0])
     return replace(best, lines=best.lines + [line for n in footnotes for line in wrap(n, width)])
 
 
-def _shorten(keys: Sequence[Column], room: int) -> tuple[list[Column], list[str]]:
-    """Replaces the values of the widest settings by the numbers of footnotes, until they fit."""
+def _abbreviate_settings(keys: Sequence[Column], room: int) -> tuple[list[Column], list[str]]:
+    """Replaces long values in the widest columns of settings by footnote numbers, until the columns
+    fit into `room`. Returns the columns and the footnotes."""
     keys = [*keys]
     marks: dict[str, str] = {}
     for at in sorted(range(len(keys)), key=lambda at: -keys[at].least):
@@ -95,29 +97,30 @@ def _shorten(keys: Sequence[Column], room: int) -> tuple[list[Column], list[str]
     return keys, [f"{mark} {text}" for text, mark in marks.items()]
 
 
-def _pad(texts: Sequence[str]) -> list[str]:
+def _align_right(texts: Sequence[str]) -> list[str]:
     width = max(map(len, texts))
     return [text.rjust(width) for text in texts]
 
 
-def _align_key(key: Column, head_width: int) -> list[str]:
-    """The lines of a setting's column. A space after an underscore only allows a line break."""
+def _render_key_column(key: Column, head_width: int) -> list[str]:
+    """Returns the lines of a setting's column. A space after an underscore only allows a line
+    break."""
     head = wrap(key.head, max(key.least, head_width))
-    return _pad([*(line.replace("_ ", "_") for line in head), *key.cells])
+    return _align_right([*(line.replace("_ ", "_") for line in head), *key.cells])
 
 
-def _align(heading: Heading, head_width: int, signs: dict[int, str]) -> list[str]:
-    """The lines of a heading and its columns, all of one length."""
+def _render_heading(heading: Heading, head_width: int, signs: dict[int, str]) -> list[str]:
+    """Returns the lines of a heading and its columns, all of one length."""
     columns = [[text.translate(signs) for text in (c.head, *c.cells)] for c in heading.columns]
-    lines = [*map(" ".join, zip(*map(_pad, columns), strict=True))]
+    lines = [*map(" ".join, zip(*map(_align_right, columns), strict=True))]
     room = max([head_width, len(lines[0]), *map(len, heading.title.split())])
-    return _pad([*wrap(heading.title.translate(signs), room), *lines])
+    return _align_right([*wrap(heading.title.translate(signs), room), *lines])
 
 
-def _join(strips: Sequence[list[str]], gap: str) -> list[str]:
-    """Puts strips side by side, with their last lines level."""
+def _join_side_by_side(strips: Sequence[list[str]], gap: str) -> list[str]:
+    """Joins blocks of lines side by side, aligned at their last lines."""
     height = max(map(len, strips))
-    padded = (_pad([""] * (height - len(strip)) + strip) for strip in strips)
+    padded = (_align_right([""] * (height - len(strip)) + strip) for strip in strips)
     return [*map(gap.join, zip(*padded, strict=True))]
 
 
@@ -125,8 +128,11 @@ def _measure_names(names: Sequence[str], gap: str) -> int:
     return max(map(len, names)) + len(gap) if any(names) else 0
 
 
-def _add_names(lines: Sequence[str], names: Sequence[str], gap: str, width: int) -> Iterator[str]:
-    """Writes the names before the last lines, or above them if they have no room."""
+def _add_row_names(
+    lines: Sequence[str], names: Sequence[str], gap: str, width: int
+) -> Iterator[str]:
+    """Yields a table's lines with the name of each row at its left, or on a line above if it has no
+    room there."""
     indent = " " * min(_measure_names(names, gap), width - len(lines[0]))
     for at, text in enumerate(lines, len(names) - len(lines)):
         name, line = names[at] if at >= 0 else "", indent + text

@@ -18,12 +18,14 @@ class Trial(NamedTuple):
 
 
 def chosen_metrics(folder: Path) -> Sequence[str]:
-    """The choice of the sweep's latest command. Its finished trials may have an earlier one."""
+    """Returns the metrics that the sweep's latest command chose. Its finished trials may have
+    stored an earlier choice."""
     return [*schema_checks.document(folder / run_directory.SWEEP).get("metrics", ())]
 
 
 def load(folder: Path, metrics: Sequence[str] = ()) -> list[Trial]:
-    """The trials in the order of the grid. `metrics` replace the stored choice."""
+    """Loads a sweep's finished trials, in the order of the grid. `metrics` replace the stored
+    choice."""
     metrics = metrics or chosen_metrics(folder)
     return [
         Trial(point, path, _chosen.with_choice(_analysis_cache.load_tables(path), metrics))

@@ -50,16 +50,17 @@ _IN_PART = "Of these claims, the runs show only this much"
 _MODELLED = "Only a model of the protocol shows these: the figures are not from its code"
 
 
-def lines(
+def make_screen_lines(
     verdicts: Sequence[Verdict], *, explain_not_run: bool, beside: Sequence[str] = ()
 ) -> list[ScreenLine]:
-    """The lines between the headline and the notes, which are the texts `beside`. `explain_not_run`
-    adds the reason for each claim that was not run."""
-    room = HEIGHT - sum(_height(ScreenLine(text, indent=0)) for text in beside)
+    """Returns the lines of a validation's screen between the headline and the notes. `beside` has
+    the headline and the notes, which take up room too. `explain_not_run` adds the reason for each
+    claim that was not run."""
+    room = HEIGHT - sum(_count_wrapped_lines(ScreenLine(text, indent=0)) for text in beside)
     standings = _registry.standings(verdicts)
     failed = [each for each in standings if each.failed]
     passed = [each for each in standings if each.held and not each.failed]
-    modelled = [each for each in passed if _speaking(each)[0].from_model]
+    modelled = [each for each in passed if _select_shown_verdicts(each)[0].from_model]
     in_part = [each for each in passed if not each.holds]
     in_model = [each for each in modelled if each.holds]
     held = [each for each in passed if each.holds and each not in modelled]
@@ -70,37 +71,40 @@ def lines(
     not_run = [each for each in standings if each.word == _standing.WAS_NOT_RUN]
     is_short = len(standings) <= wording.NAMED
     last = [
-        *_unjudged_findings(standings),
-        *map(ScreenLine, outside_assumptions(verdicts)),
-        *_not_run(not_run, explain=explain_not_run or is_short),
+        *_describe_unjudged_findings(standings),
+        *map(ScreenLine, describe_unmet_assumptions(verdicts)),
+        *_describe_claims_not_run(not_run, explain=explain_not_run or is_short),
     ]
     for only_named in range(4):
         screen = [
-            *_heading(where, on_hosts, counted=not is_short),
-            *_held(on_hosts, named=only_named >= 2, details=is_short),
-            *_heading(_SIMULATED, simulated, counted=not is_short),
-            *_held(simulated, named=only_named >= 1, details=is_short),
-            *_heading(_IN_MODEL, in_model, counted=not is_short),
-            *_held(in_model, named=only_named >= 1, details=False),
-            *_in_part(in_part, modelled, named=only_named >= 1, counted=not is_short),
-            *_failed(failed, named=only_named >= 3),
+            *_make_group_heading(where, on_hosts, counted=not is_short),
+            *_describe_held_claims(on_hosts, named=only_named >= 2, details=is_short),
+            *_make_group_heading(_SIMULATED, simulated, counted=not is_short),
+            *_describe_held_claims(simulated, named=only_named >= 1, details=is_short),
+            *_make_group_heading(_IN_MODEL, in_model, counted=not is_short),
+            *_describe_held_claims(in_model, named=only_named >= 1, details=False),
+            *_describe_partly_judged_claims(
+                in_part, modelled, named=only_named >= 1, counted=not is_short
+            ),
+            *_describe_failed_claims(failed, named=only_named >= 3),
             *([BLANK, *last] if last else []),
         ]
-        screen = _close_gaps(screen, room if on_hosts else room - NOTICE_HEIGHT)
-        if not failed or sum(map(_height, screen)) <= room:
+        screen = _drop_blank_lines(screen, room if on_hosts else room - NOTICE_HEIGHT)
+        if not failed or sum(map(_count_wrapped_lines, screen)) <= room:
             break
     return screen
 
 
-def _close_gaps(screen: list[ScreenLine], room: int) -> list[ScreenLine]:
+def _drop_blank_lines(screen: list[ScreenLine], room: int) -> list[ScreenLine]:
     """Removes blank lines, the last one first, until the screen has at most `room` lines."""
-    excess = max(0, sum(map(_height, screen)) - room)
+    excess = max(0, sum(map(_count_wrapped_lines, screen)) - room)
     gaps = [index for index, line in enumerate(screen) if line == BLANK][::-1][:excess]
     return [line for index, line in enumerate(screen) if index not in gaps]
 
 
-def claim_lines(verdicts: Sequence[Verdict]) -> Iterator[ScreenLine]:
-    """For an experiment: a line for each claim that its runs have judged, and the reasons."""
+def describe_judged_claims(verdicts: Sequence[Verdict]) -> Iterator[ScreenLine]:
+    """Yields a line for each claim that an experiment's runs have judged, followed by its
+    reasons."""
     for standing in _registry.standings(verdicts):
         shows_growth = not standing.one_size and any(row.shown for row in standing.rows)
         if (
@@ -110,7 +114,7 @@ def claim_lines(verdicts: Sequence[Verdict]) -> Iterator[ScreenLine]:
             or _claim_lines.other_constants(standing)
         ):
             yield ScreenLine(
-                _claim_lines.sentence(standing, brief=True), _style(standing), indent=4
+                _claim_lines.sentence(standing, brief=True), _choose_colour(standing), indent=4
             )
             details = _claim_lines.details(standing)
             remedy = _claim_lines.remedy(standing, of_validation=False)
@@ -119,9 +123,9 @@ def claim_lines(verdicts: Sequence[Verdict]) -> Iterator[ScreenLine]:
             yield from (ScreenLine(f"  {text}", indent=4) for text in details)
 
 
-def outside_assumptions(verdicts: Sequence[Verdict]) -> Iterator[str]:
-    """A line for each assumption that runs do not meet, with the claims that need it. The line of a
-    claim says already if its runs had only one size."""
+def describe_unmet_assumptions(verdicts: Sequence[Verdict]) -> Iterator[str]:
+    """Yields a line for each assumption that the runs do not meet, with the claims that need it. A
+    lack of sizes is left out if the claim's own line mentions it."""
     unmet: dict[str, list[Verdict]] = {}
     judged = set()
     for standing in _registry.standings(verdicts):
@@ -143,9 +147,10 @@ def outside_assumptions(verdicts: Sequence[Verdict]) -> Iterator[str]:
         yield f"No verdict on {', '.join(names)}: {verb} {why}{remedy}."
 
 
-def _speaking(standing: Standing) -> list[Verdict]:
-    """The verdicts that the line of a claim may speak of. They have one kind of evidence, which the
-    heading names: the strongest that has a summary, or else the strongest."""
+def _select_shown_verdicts(standing: Standing) -> list[Verdict]:
+    """Returns the holding verdicts that a claim's line reports. They all have one kind of evidence:
+    hosts, or else simulated code, or else a model. If the claim holds only in part and is not
+    limited to one size, a model with a summary comes before code without one."""
     if on_hosts := wording.on_hosts(standing.held):
         return on_hosts
     of_code = [row for row in standing.held if not row.from_model]
@@ -153,12 +158,14 @@ def _speaking(standing: Standing) -> list[Verdict]:
     if standing.holds or standing.one_size:
         return of_code or of_model
     return next(
-        (rows for rows in (of_code, of_model) if _summaries(standing, rows)), of_code or of_model
+        (rows for rows in (of_code, of_model) if _summarize_parts(standing, rows)),
+        of_code or of_model,
     )
 
 
-def _summaries(standing: Standing, rows: Sequence[Verdict]) -> dict[str, Verdict]:
-    """The line of each part that has one, from its first verdict."""
+def _summarize_parts(standing: Standing, rows: Sequence[Verdict]) -> dict[str, Verdict]:
+    """Maps the summary line of each part of a claim to the part's first verdict. Parts without a
+    summary are left out."""
     parts = standing.claim.parts if standing.claim else {}
     first: dict[str, Verdict] = {}
     for row in rows:
@@ -167,66 +174,73 @@ def _summaries(standing: Standing, rows: Sequence[Verdict]) -> dict[str, Verdict
     return {wording.summary(row, parts[row.part]): row for row in first.values()}
 
 
-def _label(standing: Standing, text: str) -> str:
+def _prefix_claim_id(standing: Standing, text: str) -> str:
     return f"  {standing.id} ".ljust(MARGIN) + text
 
 
-def _indented(texts: Sequence[str]) -> Iterator[ScreenLine]:
+def _indent_lines(texts: Sequence[str]) -> Iterator[ScreenLine]:
     return (ScreenLine(" " * MARGIN + text) for text in texts)
 
 
-def _height(line: ScreenLine) -> int:
+def _count_wrapped_lines(line: ScreenLine) -> int:
     return len(textwrap.wrap(line.text, 80, subsequent_indent=" " * line.indent)) or 1
 
 
-def _names(standings: Sequence[Standing]) -> str:
+def _join_claim_ids(standings: Sequence[Standing]) -> str:
     return "  " + ", ".join(dict.fromkeys(each.id for each in standings))
 
 
-def _style(standing: Standing) -> str:
+def _choose_colour(standing: Standing) -> str:
     if not standing.failed:
         return ""
     return "red" if standing.failed[0].verdict == REFUTED else "yellow"
 
 
-def _heading(where: str, held: Sequence[Standing], *, counted: bool) -> Iterator[ScreenLine]:
+def _make_group_heading(
+    where: str, held: Sequence[Standing], *, counted: bool
+) -> Iterator[ScreenLine]:
     if held:
         count = f"{len(held)} {'hold' if len(held) > 1 else 'holds'}"
         yield BLANK
         yield ScreenLine(f"{count if counted else 'These hold'} {where}", "bold green")
 
 
-def _held(held: Sequence[Standing], *, named: bool, details: bool) -> Iterator[ScreenLine]:
-    """Tables of the claims with a figure for each size, then a line for each other claim.
-    If the claims are only `named`, they share a line. `details` adds what each finding showed."""
+def _describe_held_claims(
+    held: Sequence[Standing], *, named: bool, details: bool
+) -> Iterator[ScreenLine]:
+    """Yields the lines on claims that hold: tables of those with a figure for each size, then a
+    line for each other claim. With `named`, one line only lists their ids. If the claims are only
+    `named`, they share a line. `details` adds what each finding showed."""
     if not held:
         return
     if named:
-        yield ScreenLine(_names(held), indent=2)
+        yield ScreenLine(_join_claim_ids(held), indent=2)
         return
     tables: dict[tuple[str, ...], list[str]] = {}
     others, findings = [], []
     for each in held:
-        summaries = _summaries(each, _speaking(each))
+        summaries = _summarize_parts(each, _select_shown_verdicts(each))
         if each.own:  # a summary names the lecture's protocol
-            others.append(_label(each, _claim_lines.sentence(each)))
+            others.append(_prefix_claim_id(each, _claim_lines.sentence(each)))
             others += [" " * MARGIN + text for text in _claim_lines.details(each)]
         elif not summaries:
             whole = [_claim_lines.title(each)] if each.holds else _claim_lines.shown_in_part(each)
-            others.append(_label(each, "; ".join(whole)))
+            others.append(_prefix_claim_id(each, "; ".join(whole)))
         if details and not each.own:
             texts = filter(None, [*_claim_lines.details(each), _claim_lines.reach_limit(each)])
-            findings += [_label(each, text) for text in texts]
+            findings += [_prefix_claim_id(each, text) for text in texts]
         for text, row in summaries.items():
             quantity = each.claim.parts[row.part].by_size if each.claim else ""
             if quantity and (means := wording.by_size(row)):
-                line = _columns(_label(each, each.own or text), [*means.values()])
+                line = _format_table_row(
+                    _prefix_claim_id(each, each.own or text), [*means.values()]
+                )
                 tables.setdefault((quantity, *means), []).append(line)
             elif not each.own:
-                others.append(_label(each, text))
+                others.append(_prefix_claim_id(each, text))
     for (quantity, fewest, *sizes), rows in tables.items():
         head = f"  {quantity.capitalize()}"
-        yield ScreenLine(_columns(head, [f"N = {fewest}", *sizes]), "bold")
+        yield ScreenLine(_format_table_row(head, [f"N = {fewest}", *sizes]), "bold")
         yield from map(ScreenLine, dict.fromkeys(rows))
     if tables and others and not all(each.own for each in held):
         yield ScreenLine("  Other claims", "bold")
@@ -236,16 +250,16 @@ def _held(held: Sequence[Standing], *, named: bool, details: bool) -> Iterator[S
         yield from map(ScreenLine, findings)
 
 
-def _columns(label: str, figures: Sequence[str]) -> str:
+def _format_table_row(label: str, figures: Sequence[str]) -> str:
     first, *others = figures
     return f"{label:<{LABEL}}{first:>10}{''.join(f'{each:>7}' for each in others)}"
 
 
-def _in_part(
+def _describe_partly_judged_claims(
     standings: Sequence[Standing], modelled: Sequence[Standing], *, named: bool, counted: bool
 ) -> Iterator[ScreenLine]:
-    """The claims whose title was not judged as a whole, each with what was shown. The `modelled`
-    ones come last."""
+    """Yields the lines on claims of which only some parts were judged, with what the runs showed.
+    The `modelled` ones come last."""
     if not standings:
         return
     of_code = [each for each in standings if each not in modelled]
@@ -257,52 +271,53 @@ def _in_part(
     elif of_code:
         yield ScreenLine(_IN_PART, "bold")
     if named and of_code:
-        yield ScreenLine(_names(of_code), indent=2)
+        yield ScreenLine(_join_claim_ids(of_code), indent=2)
     for each in () if named else of_code:
         texts = [*_claim_lines.shown_in_part(each)]
         if each.one_size:
             texts.append(_claim_lines.ONE_SIZE)
         yield ScreenLine(
-            _label(each, (f"your {each.own}: " if each.own else "") + "; ".join(texts))
+            _prefix_claim_id(each, (f"your {each.own}: " if each.own else "") + "; ".join(texts))
         )
-        yield from _indented(_claim_lines.other_constants(each))
+        yield from _indent_lines(_claim_lines.other_constants(each))
     if of_model:
         yield ScreenLine(f"  {_MODELLED}" if counted or of_code else _MODELLED, "bold")
-        yield from _held(of_model, named=named, details=False)
+        yield from _describe_held_claims(of_model, named=named, details=False)
 
 
-def _unjudged_findings(standings: Sequence[Standing]) -> Iterator[ScreenLine]:
-    """What runs showed although no part of their claim could be judged."""
+def _describe_unjudged_findings(standings: Sequence[Standing]) -> Iterator[ScreenLine]:
+    """Yields what the runs showed about claims of which no part could be judged."""
     for each in standings:
         if not (each.held or each.failed):
             for text in (*_claim_lines.shown_in_part(each), *_claim_lines.other_constants(each)):
                 yield ScreenLine(f"{each.id}: {text}")
 
 
-def _failed(failed: Sequence[Standing], *, named: bool) -> Iterator[ScreenLine]:
-    """The claims that are refuted or open. Claims with the same reasons share them, as when the
-    machine was too busy for all. If they are only `named`, only the first one has its reasons."""
+def _describe_failed_claims(failed: Sequence[Standing], *, named: bool) -> Iterator[ScreenLine]:
+    """Yields the lines on claims that are refuted or open, with their reasons and remedies. Claims
+    with the same reasons share them. With `named`, only the first claim gets its reasons."""
     if not failed:
         return
     alike: dict[tuple[str, ...], list[Standing]] = {}
     for each in failed:
-        alike.setdefault(_reasons(each), []).append(each)
+        alike.setdefault(_list_reasons(each), []).append(each)
     yield BLANK
     yield ScreenLine("These are refuted or open", "bold")
     if named:
-        for status in dict.fromkeys(map(_status, failed)):
-            group = [each for each in failed if _status(each) == status]
-            yield ScreenLine(f"{_names(group)}: {status}", "yellow", indent=2)
+        for status in dict.fromkeys(map(_describe_status, failed)):
+            group = [each for each in failed if _describe_status(each) == status]
+            yield ScreenLine(f"{_join_claim_ids(group)}: {status}", "yellow", indent=2)
         first, *others = alike.items()
-        yield ScreenLine(f"{_names(first[1][:1])}: {'; '.join(first[0])}")
+        yield ScreenLine(f"{_join_claim_ids(first[1][:1])}: {'; '.join(first[0])}")
         if others:
             yield ScreenLine("  The page and --details have the reasons for the others.")
     for reasons, group in () if named else alike.items():
         for each in group:
             yield ScreenLine(
-                _label(each, f"{_status(each)}: {_claim_lines.title(each)}"), _style(each)
+                _prefix_claim_id(each, f"{_describe_status(each)}: {_claim_lines.title(each)}"),
+                _choose_colour(each),
             )
-        yield from _indented(reasons)
+        yield from _indent_lines(reasons)
     remedies: dict[str, dict[str, None]] = {}
     for each in failed:
         if remedy := _claim_lines.remedy(each):
@@ -311,12 +326,12 @@ def _failed(failed: Sequence[Standing], *, named: bool) -> Iterator[ScreenLine]:
         yield ScreenLine(f"  {', '.join(names)}: {remedy}", indent=2)
 
 
-def _status(standing: Standing) -> str:
+def _describe_status(standing: Standing) -> str:
     return _standing.subject(standing) if standing.own else standing.word
 
 
-def _reasons(standing: Standing) -> tuple[str, ...]:
-    """What the runs showed, and then why that does not support the claim."""
+def _list_reasons(standing: Standing) -> tuple[str, ...]:
+    """Returns what the runs showed about a claim, and then why that does not support it."""
     reasons = _claim_lines.reasons(standing)
     more = len(reasons) - REASONS
     return (
@@ -328,7 +343,9 @@ def _reasons(standing: Standing) -> tuple[str, ...]:
     )
 
 
-def _not_run(standings: Sequence[Standing], *, explain: bool) -> Iterator[ScreenLine]:
+def _describe_claims_not_run(
+    standings: Sequence[Standing], *, explain: bool
+) -> Iterator[ScreenLine]:
     names = {
         each.id: f"{each.id} ({claims.files([each.id])[0].replace('_', ' ')})" for each in standings
     }

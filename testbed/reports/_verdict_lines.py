@@ -29,9 +29,9 @@ _UNJUDGED = (_standing.NOT_JUDGED, _standing.WAS_NOT_RUN)
 """Only `--details` names claims with these standings."""
 
 
-def of_bounds(bounds: Sequence[Verdict]) -> Iterator[ScreenLine]:
-    """A line on the open bounds that have a figure, but no command. It has their reason, if they
-    share it."""
+def describe_open_bounds(bounds: Sequence[Verdict]) -> Iterator[ScreenLine]:
+    """Yields a line that counts the open bounds which have a measured value but no remedy. It gives
+    their reason if they all share one."""
     undecided = [row for row in bounds if row.verdict == INCONCLUSIVE and not row.blocked]
     undecided = [row for row in undecided if not row.remedy]
     if undecided:
@@ -43,8 +43,9 @@ def of_bounds(bounds: Sequence[Verdict]) -> Iterator[ScreenLine]:
         yield ScreenLine(f"bounds:  {count} open; {why}", indent=INDENT)
 
 
-def of_claims(verdicts: Sequence[Verdict]) -> Iterator[ScreenLine]:
-    """A line for each claim that holds or is refuted, and one for all others that were judged."""
+def describe_claims(verdicts: Sequence[Verdict]) -> Iterator[ScreenLine]:
+    """Yields a line for each claim that holds or is refuted, and one for all others that were
+    judged."""
     standings = _registry.standings([row for row in verdicts if row.claim != BOUND])
     standings = [each for each in standings if each.word not in _UNJUDGED]
     lines = [
@@ -53,16 +54,16 @@ def of_claims(verdicts: Sequence[Verdict]) -> Iterator[ScreenLine]:
         if each.word in _DECIDED
     ]
     if others := [each for each in standings if each.word not in _DECIDED]:
-        lines.append((_sum_up(others), ""))
+        lines.append((_summarize_standings(others), ""))
     for at, (text, style) in enumerate(lines, 1):
         if at == len(lines) and not all(each.holds for each in standings):
             text += f"; {_point_to_details()}"
         yield ScreenLine(("claims:" if at == 1 else "").ljust(INDENT) + text, style, INDENT)
 
 
-def warn_of_bounds(bounds: Sequence[Verdict], rows: Sequence[Row]) -> Iterator[str]:
-    """Yields why bounds have no figure, and what their figures leave out. It skips the timer that
-    the remarks on the `rows` have named."""
+def list_bound_warnings(bounds: Sequence[Verdict], rows: Sequence[Row]) -> Iterator[str]:
+    """Yields warnings on bounds: why one has no measured value, or what its value leaves out. A
+    warning on a timer is skipped if the remarks on `rows` have it."""
     timer = _remarks.find_slowest_timer(rows)
     said = "; ".join(_timers.describe_bias(timer)) if timer else ""
     return group_reasons(bounds, bounds, lambda row: [w for w in _list_warnings(row) if w != said])
@@ -98,9 +99,10 @@ def _list_verdict_names(claim_by_name: Mapping[str, str]) -> list[str]:
     return [f"{counts[claim]} of the bounds" if claim == BOUND else claim for claim in counts]
 
 
-def _sum_up(standings: Sequence[Standing]) -> str:
-    """For example `C1 ("push reaches ...") is open; C2 was judged in part`. A number
-    means nothing to a new user, so each claim has its title once."""
+def _summarize_standings(standings: Sequence[Standing]) -> str:
+    """Joins the standings of claims into one sentence, such as `C1 ("push reaches ...") is open; C2
+    was judged in part`. Each claim has its title once, because its id means nothing to a new
+    user."""
     titles = {each.id: f' ("{each.claim.title}")' for each in standings if each.claim}
     clauses = []
     for one, several in wording.STANDINGS.items():

@@ -25,8 +25,8 @@ from testbed.reports.plots._view import OVERVIEW, View
 
 
 def names(tables: Sequence[RunTables], verdicts: Sequence[Verdict]) -> list[str]:
-    """The figures that the runs have data for, the main one first."""
-    return ranked(_figures(tables, ()), tables, verdicts)
+    """Returns the names of the figures for which the runs have data, the main one first."""
+    return ranked(_draw_figures(tables, ()), tables, verdicts)
 
 
 def ranked(
@@ -59,8 +59,8 @@ def first(
     view: View,
     size: str,
 ) -> Figure:
-    """`draw` for the first of some plots that fits the axes. Raises the `UsageError` of the first
-    plot if none does."""
+    """Draws the first of the `candidates` that fits the runs and the axes. Raises the `UsageError`
+    of the first plot if none does."""
     errors = []
     for name in candidates:
         try:
@@ -78,8 +78,8 @@ def draw(
     view: View | None = None,
     size: str = "",
 ) -> Figure:
-    """One figure, or the figure of the axes `ax` with the plot in them. `fitting` gives the names
-    for a message. Raises `UsageError`."""
+    """Draws the named plot, into the axes `ax` if given, and returns its figure. `fitting` returns
+    the names that an error message suggests. Raises `UsageError`."""
     # A plot of several figures adds an ending to its name.
     plot = max((each for each in plots.names() if name.startswith(each)), key=len, default=None)
     given = [] if ax is None else [*getattr(ax, "flat", ax)] if isinstance(ax, Iterable) else [ax]
@@ -87,7 +87,7 @@ def draw(
         raise UsageError(f"ax={ax!r:.60}: give axes, as plt.subplots() returns them")
     view = replace(view or View(), panels=len(given))
     with _style.canvases() as made, _style.sized(size):
-        figures = _figures(tables, [plot], view) if plot else {}
+        figures = _draw_figures(tables, [plot], view) if plot else {}
     if name not in figures:
         raise UsageError(f"no plot {name!r} for these runs; {suggest_names(name, fitting())}")
     figure = figures[name]
@@ -103,14 +103,14 @@ def draw(
             f"ax: plot {name} has {panels} panel{'s' if panels > 1 else ''}, "
             f"not {len(given)}; give the axes of plt.subplots(1, {panels}), or leave ax out"
         )
-    of_user = _with_dollars(given)
+    of_user = _find_texts_with_dollars(given)
     with _style.canvases({[*made].index(figure): given}), _style.sized(_style.LENT):
-        beside = _figures(tables, [str(plot)], view)[name]
+        beside = _draw_figures(tables, [str(plot)], view)[name]
     for legend in beside.legends:
         labels = [text.get_text() for text in legend.get_texts()]
-        _frame.legend_above_axes(given[0], [*zip(legend.legend_handles, labels, strict=True)])
+        _frame.add_legend_above_axes(given[0], [*zip(legend.legend_handles, labels, strict=True)])
     _style.plain_powers(given)
-    for text, _ in _with_dollars(given) - of_user:
+    for text, _ in _find_texts_with_dollars(given) - of_user:
         text.set_parse_math(False)
     root = given[0].figure
     while not isinstance(root, Figure):  # a subfigure
@@ -118,9 +118,10 @@ def draw(
     return root
 
 
-def _with_dollars(given: Sequence[Axes]) -> set[tuple[Text, str]]:
-    """The texts that matplotlib may read as formulas, except its own numbers. A user's axes make
-    their titles and ticks outside our style, and so do the axes that share their ticks."""
+def _find_texts_with_dollars(given: Sequence[Axes]) -> set[tuple[Text, str]]:
+    """Returns the texts with a `$`, which matplotlib may read as formulas, except its own tick
+    numbers. A user's axes make their titles and ticks outside our style, and so do the axes that
+    share their ticks."""
     texts: list[Text] = []
     for axes in given:
         for sibling in axes.get_shared_x_axes().get_siblings(axes):
@@ -132,7 +133,7 @@ def _with_dollars(given: Sequence[Axes]) -> set[tuple[Text, str]]:
     return {(text, words) for text, words in pairs if "$" in words and "\\mathdefault" not in words}
 
 
-def _figures(
+def _draw_figures(
     tables: Sequence[RunTables], chosen: Sequence[str], view: View | None = None
 ) -> dict[str, Figure]:
     # A validation has many experiments. Each plot shows only those of its own claims.

@@ -23,13 +23,13 @@ _OF_VERDICT = (
 
 
 def cells(rows: Sequence[Mapping[str, Any]]) -> pd.DataFrame:
-    """The rows of a summary. Each option of a protocol has a column, and so has each parameter of a
-    topology in which cells differ."""
+    """Returns the rows of a summary as a DataFrame. Each option of a protocol has a column, and so
+    has each parameter of a topology in which cells differ."""
     levels = _optional_parameters.find_levels([row["parameters"] for row in rows])
     parameters = [{name: repr(value) for name, value in row["parameters"].items()} for row in rows]
     varied = {*_settings.differing(parameters)}
     options = {name for row in rows for name in row["options"]}
-    cells = [_cell(row, varied, options) for row in rows]
+    cells = [_flatten_row(row, varied, options) for row in rows]
     columns = {column for cell in cells for column in cell}
     for owner, table in ("protocol", "options"), ("topology", "parameters"):
         for row, cell in zip(rows, cells, strict=True):  # such as `protocol.runs` = 3 with 3 runs
@@ -44,15 +44,15 @@ def cells(rows: Sequence[Mapping[str, Any]]) -> pd.DataFrame:
     return pd.DataFrame(cells)
 
 
-def _cell(row: Mapping[str, Any], varied: set[str], options: set[str]) -> dict[str, Any]:
+def _flatten_row(row: Mapping[str, Any], varied: set[str], options: set[str]) -> dict[str, Any]:
     row = _row.flatten(row, (options | varied) - {"label"})  # only a script's own label is a field
     flat: dict[str, Any] = {}
     for name, value in row.items():
         if name == "options":
-            flat |= {_column("protocol", key, each, row): each for key, each in value.items()}
+            flat |= {_name_column("protocol", key, each, row): each for key, each in value.items()}
         elif name == "parameters":
             for key in (key for key in value if key in varied):
-                own = _column("topology", key, value[key], row)
+                own = _name_column("topology", key, value[key], row)
                 flat[f"topology.{key}" if key in options else own] = value[key]
         elif name == "path_loss":
             flat["path_loss_low"], flat["path_loss_high"] = value
@@ -69,23 +69,25 @@ def _cell(row: Mapping[str, Any], varied: set[str], options: set[str]) -> dict[s
             flat[name] = json.dumps(value)
         elif isinstance(value, dict) and value.keys() >= _OF_METRIC:
             parts = (part for part in value if part not in _intervals.EXTRA_KEYS)
-            flat |= {f"{name}_{part}": _number(value[part]) for part in parts}
+            flat |= {f"{name}_{part}": _none_to_nan(value[part]) for part in parts}
         elif name != "settings":
             flat[name] = value
     return flat
 
 
-def _column(owner: str, key: str, value: Any, row: Mapping[str, Any]) -> str:
-    """The column of an option or parameter. It never hides another value of the row."""
+def _name_column(owner: str, key: str, value: Any, row: Mapping[str, Any]) -> str:
+    """Returns the column name of an option or parameter. It gets `owner` as a prefix if the row has
+    a different value of the same name."""
     return key if row.get(key, value) == value else f"{owner}.{key}"
 
 
-def _number(value: float | None) -> float:
+def _none_to_nan(value: float | None) -> float:
     return math.nan if value is None else value
 
 
 def verdicts(rows: Sequence[Verdict]) -> pd.DataFrame:
-    """The verdicts. Their conditions, such as `protocol`, are the last columns."""
+    """Returns the verdicts as a DataFrame. Their conditions, such as `protocol`, are the last
+    columns."""
     flat = []
     for row in rows:
         own = {name: getattr(row, name, None) for name in _OF_VERDICT}
@@ -94,10 +96,10 @@ def verdicts(rows: Sequence[Verdict]) -> pd.DataFrame:
         own["margin_low"], own["margin_high"] = row.margin or (math.nan, math.nan)
         own["reasons"] = "; ".join(row.reasons)
         conditions = row.row()["conditions"].items()
-        flat.append(own | {key: _scalar(each) for key, each in conditions if key not in own})
+        flat.append(own | {key: _to_scalar(each) for key, each in conditions if key not in own})
     return pd.DataFrame(flat) if flat else pd.DataFrame(columns=list(_OF_VERDICT))
 
 
-def _scalar(value: Any) -> Any:
-    """Lists and dicts as JSON, so that pandas can group by them."""
+def _to_scalar(value: Any) -> Any:
+    """Converts a list or dict to JSON, so that pandas can group by it. Other values stay."""
     return json.dumps(value, sort_keys=True) if isinstance(value, dict | list) else value

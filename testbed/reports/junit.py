@@ -41,7 +41,7 @@ def begin(path: Path) -> None:
     Otherwise CI would show the report of an earlier command."""
     _begun_s[path] = time.monotonic()
     why = "the command ended before it had verdicts; its output says why"
-    _write(path, "testbed", [_Case("the command", "error", why)])
+    _write_suite(path, "testbed", [_Case("the command", "error", why)])
 
 
 def write(
@@ -95,10 +95,10 @@ def write(
             cases.append(_Case(name, element, _claim_lines.sentence(standing)))
     if error:
         cases.append(_Case("the runs", "error", error))
-    _write(path, outcome.experiment, cases)
+    _write_suite(path, outcome.experiment, cases)
 
 
-def _write(path: Path, name: str, cases: Sequence[_Case]) -> None:
+def _write_suite(path: Path, name: str, cases: Sequence[_Case]) -> None:
     elements = [case.element for case in cases]
     suite = ElementTree.Element(
         "testsuite",
@@ -129,9 +129,9 @@ def _write(path: Path, name: str, cases: Sequence[_Case]) -> None:
     text = ElementTree.tostring(suite, encoding="unicode", xml_declaration=True)
     with atomic_files.catch_write_errors(path):
         atomic_files.make(path.parent)
-    atomic_files.write_atomically(path, _printable(text) + "\n")
+    atomic_files.write_atomically(path, _strip_control_characters(text) + "\n")
 
 
-def _printable(text: str) -> str:
-    """Without control characters, which XML forbids. The output of a program may have some."""
+def _strip_control_characters(text: str) -> str:
+    """Removes control characters, which XML forbids. The output of a program may have some."""
     return "".join(each for each in text if each in "\t\n" or each.isprintable())

@@ -53,6 +53,7 @@ class LiveProgress(BarProgress):
         self._runs, self._voided = 0, 0
 
     def reached(self, run: int, hosts: int, of: int, rounds: float) -> None:
+        """Records that `hosts` out of `of` hosts have a run's multicast after `rounds`."""
         now_s = self._clock()
         self._curves.setdefault(run, []).append((rounds, hosts))
         if run != self._run:
@@ -66,16 +67,19 @@ class LiveProgress(BarProgress):
         self._hosts, self._of, self._rounds = hosts, of, rounds
 
     def judged(self, runs: int, voided: int) -> None:
+        """Counts further judged runs, of which `voided` are void."""
         self._runs += runs
         self._voided += voided
 
     def wants_core(self) -> bool:
+        """Returns whether it is time to read the core router's counter again."""
         if self._clock() < self._asked_s + (FIRST_S if math.isnan(self._load) else PERIOD_S):
             return False
         self._asked_s = self._clock()
         return True
 
     def crossed(self, packets: int) -> None:
+        """Updates the core's load from a new reading of its packet counter."""
         now_s = self._clock()
         if (
             self._core is not None and packets >= self._core[1]
@@ -84,14 +88,15 @@ class LiveProgress(BarProgress):
         self._core = (now_s, packets)
 
     def picture(self, blocks: str = BLOCKS) -> Text:
-        """The curve with its axes, the load and the health."""
+        """Returns the text picture of the curve, with the core's load and the number of judged
+        runs."""
         lines = [f"{self._hosts:,} of {self._of:,} hosts after {self._rounds:.1f} rounds"]
         if not self._of:
             lines = ["waiting for the first multicast"]
         room = ROUNDS
         while room < self._rounds:
             room *= 2
-        lines += [f"│{row}" for row in _rows(self._columns(room), blocks)]
+        lines += [f"│{row}" for row in _render_rows(self._compute_column_shares(room), blocks)]
         lines.append(f"└{'─' * WIDTH} {room:g} rounds")
         load = "" if math.isnan(self._load) else f"{self._load:,.0f} packets a second"
         lines.append(f"core router: {load or 'not counted yet'}")
@@ -100,8 +105,9 @@ class LiveProgress(BarProgress):
         text = "\n".join(lines)
         return Text(text if blocks == BLOCKS else text.translate({9474: "|", 9492: "+", 9472: "-"}))
 
-    def _columns(self, room: float) -> list[float]:
-        """The share of the hosts that had the multicast at the end of each column's time."""
+    def _compute_column_shares(self, room: float) -> list[float]:
+        """Returns the share of the hosts that had the multicast at the end of each column's
+        time."""
         reached = int(WIDTH * self._rounds / room)
         shares = [0.0] * WIDTH
         # One thread adds to the curves, and another one draws the picture.
@@ -113,8 +119,8 @@ class LiveProgress(BarProgress):
         return shares
 
 
-def _rows(shares: list[float], blocks: str) -> list[str]:
-    """The columns as rows of characters, the top one first."""
+def _render_rows(shares: list[float], blocks: str) -> list[str]:
+    """Draws a bar for each share (0..1), and returns the rows of characters, the top one first."""
     eighths = [math.ceil(8 * HEIGHT * share) for share in shares]
     return [
         "".join(blocks[min(max(height - 8 * row, 0), 8)] for height in eighths)
@@ -133,8 +139,8 @@ def shown() -> Iterator[Progress]:
     bar = progress.bar(console)
     watching = LiveProgress(bar)
 
-    def drawn() -> Group:
+    def render_display() -> Group:
         return Group(bar, watching.picture(blocks))
 
-    with Live(get_renderable=drawn, console=console, refresh_per_second=8, transient=True):
+    with Live(get_renderable=render_display, console=console, refresh_per_second=8, transient=True):
         yield watching

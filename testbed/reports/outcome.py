@@ -146,7 +146,7 @@ class Outcome:
         is_compact = not self.details
         if is_compact:
             beside = [self.headline, *self.notes]
-            for line in _validation_screen.lines(
+            for line in _validation_screen.make_screen_lines(
                 self.verdicts, explain_not_run=not self.notes, beside=beside
             ):
                 console.say(line.text, style=line.style, indent=line.indent)
@@ -183,13 +183,13 @@ class Outcome:
         for reason in self._describe_health():
             console.say(f"not healthy: {reason}", style="yellow", indent=2)
         bounds = [row for row in self.bounds if not is_law_or_comparison(row)]
-        warnings = _verdict_lines.warn_of_bounds(bounds, self.summary)
+        warnings = _verdict_lines.list_bound_warnings(bounds, self.summary)
         for text in (*text_tables.health_remarks(self.health), *warnings):
             console.say(text, indent=_effects_table.INDENT)
         console.line()
         # Beside the user's own claims, the lecture's would read as a second answer.
-        claim_lines = _verdict_lines.of_claims(() if self.bounds else self._shown_verdicts)
-        for line in (*_verdict_lines.of_bounds(bounds), *claim_lines):
+        claim_lines = _verdict_lines.describe_claims(() if self.bounds else self._shown_verdicts)
+        for line in (*_verdict_lines.describe_open_bounds(bounds), *claim_lines):
             console.say(line.text, style=line.style, indent=line.indent)
         for note in _long_note.shorten(self.notes):
             console.say(note, indent=_verdict_lines.INDENT)
@@ -216,7 +216,7 @@ class Outcome:
         ]
         judged_rows = _drop_repeated_checks([row for row in decided_rows if row.verdict != NOT_RUN])
         if not self.brief:
-            judged_rows = [_with_plain_part(row) for row in judged_rows if _is_informative(row)]
+            judged_rows = [_reword_part_name(row) for row in judged_rows if _is_informative(row)]
         rows_by_title: dict[str, list[Verdict]] = {BOUNDS: [], HOSTS: [], MODEL: []}
         for row in judged_rows:
             of_claim = HOSTS if row.evidence == "emulated" else MODEL
@@ -230,9 +230,9 @@ class Outcome:
         explained_rows = [row for row in shown_rows if self.brief or row.claim == BOUND]
         for text in _verdict_lines.group_reasons(explained_rows, shown_rows, _list_reasons):
             console.say(text)
-        for line in () if self.brief else _validation_screen.claim_lines(shown_rows):
+        for line in () if self.brief else _validation_screen.describe_judged_claims(shown_rows):
             console.say(line.text, style=line.style, indent=line.indent)
-        for text in _validation_screen.outside_assumptions(shown_rows):
+        for text in _validation_screen.describe_unmet_assumptions(shown_rows):
             console.say(text)
 
 
@@ -249,7 +249,7 @@ def _is_informative(row: Verdict) -> bool:
     return row.claim == BOUND or not (has_passed or math.isnan(row.measured))
 
 
-def _with_plain_part(row: Verdict) -> Verdict:
+def _reword_part_name(row: Verdict) -> Verdict:
     """Replaces "form" in the name of a part by what it judges: how a figure grows with the number
     of hosts, or else whether it follows the claim's formula."""
     words = "growth with N" if len(row.conditions.get("sizes", ())) > 1 else "formula"

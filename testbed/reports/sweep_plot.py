@@ -20,10 +20,11 @@ class SweepPlot:
         self._cells: list[cells.PlotCell] = []
 
     def add(self, trial: RunTables, rows: Sequence[Row]) -> None:
-        self._cells += cells.from_rows(trial, rows)
+        self._cells += cells.make_cells(trial, rows)
 
     def write(self, sweep_dir: Path) -> dict[str, Path]:
-        """Returns the PNG file by the plot's name, unless nothing varies. Raises `ResultsError`."""
+        """Draws and saves the overview plot, and returns its PNG file by name; empty if nothing
+        varies. Raises `ResultsError`."""
         view = View(random=redraw.random_settings([sweep_dir]))
         try:
             figure = overview.of_cells(cells.add_verdicts(self._cells), view)

@@ -16,7 +16,8 @@ class Terminal(Console):
         super().__init__(stderr=stderr, markup=False, emoji=False, highlight=False)
 
     def on_broken_pipe(self) -> None:
-        """A reader such as `head` has left. The command goes on, and keeps its exit status."""
+        """Discards further output when a reader such as `head` has closed the pipe. The command
+        goes on, and keeps its exit status."""
         with open(os.devnull, "wb") as nowhere:
             os.dup2(nowhere.fileno(), self.file.fileno())
 

@@ -183,7 +183,7 @@ def compared(one: Group, other: Group, metrics: Sequence[str] = ()) -> Compariso
             shown = [name for name in shown if name != figures.LOAD]
         metrics = [*dict.fromkeys([*_chosen.available(rows), *shown, *loads])]
     comparison = differences.compare(one, other, metrics)
-    lacks = _describe_lacks((one, other), metrics) if has_chosen_metrics else {}
+    lacks = _describe_missing_metrics((one, other), metrics) if has_chosen_metrics else {}
     if not comparison.rows and lacks.keys() >= {*metrics}:
         listing = _spelling.either("`testbed list metrics`", "the manual's page on metrics")
         raise UsageError(f"{'; '.join(lacks.values())}; {listing} says what each one measures")
@@ -196,7 +196,7 @@ def compared(one: Group, other: Group, metrics: Sequence[str] = ()) -> Compariso
     return replace(comparison, has_chosen_metrics=has_chosen_metrics, _unmeasurable=left_out)
 
 
-def _describe_lacks(groups: Sequence[Group], metrics: Sequence[str]) -> dict[str, str]:
+def _describe_missing_metrics(groups: Sequence[Group], metrics: Sequence[str]) -> dict[str, str]:
     """Returns a sentence for each metric that no valid run of a group has."""
     valid = [
         [r for r in cell_summary.rows(group.tables) if group.has(r["cell"]) and figures.healthy(r)]
@@ -593,7 +593,7 @@ def _format_with_ends(value: float, low: float, high: float) -> str:
 def explained(columns: Sequence[Column]) -> str:
     """Returns a legend for the symbols in these columns, with their notes; "" if there are none."""
     entries = (each.entries or [*map(_marks.parse_entry, each.cells)] for each in columns)
-    marks = _marks.explain([entry for own in entries for entry in own])
+    marks = _marks.explain_signs([entry for own in entries for entry in own])
     legend = (f"{sign} {meaning}" for sign, meaning in marks)
     notes = [*legend, *(each.note for each in columns), *(each.terms for each in columns)]
     return "; ".join(dict.fromkeys(filter(None, notes)))
@@ -609,7 +609,7 @@ def common(columns: Sequence[Column], width: float = math.inf) -> tuple[list[Col
     remaining, removed = list(columns), []
 
     def is_too_wide() -> bool:
-        return not _fits(remaining, width) and len(columns[0].cells) > 1
+        return not _fits_width(remaining, width) and len(columns[0].cells) > 1
 
     for column in columns[1:]:
         if len(column.cells) > 1 and len(set(column.cells)) == 1:
@@ -638,7 +638,7 @@ def table(
     return Stacked(first, *more) if more else first
 
 
-def _fits(columns: Sequence[Column], width: float) -> bool:
+def _fits_width(columns: Sequence[Column], width: float) -> bool:
     return sum(each._min_width for each in columns) + len(columns) + 1 <= width
 
 
@@ -654,7 +654,7 @@ def _split_columns(columns: Sequence[Column], width: int) -> list[list[Column]]:
     for count in range(1, len(rest) + 1):
         boundaries = [math.ceil(part * len(rest) / count) for part in range(count + 1)]
         parts = [rest[start:end] for start, end in pairwise(boundaries)]
-        if count == len(rest) or all(_fits([*short_keys, *part], width) for part in parts):
+        if count == len(rest) or all(_fits_width([*short_keys, *part], width) for part in parts):
             return [[*keys, *part] for part in parts] if count > 1 else [list(columns)]
     return [list(columns)]
 
@@ -709,13 +709,13 @@ def fitted(columns: Sequence[Column], room: int) -> list[int]:
         widest = max(candidates or range(len(widths)), key=widths.__getitem__)
         widths[widest] -= 1
     for lines in range(1, 5):
-        wider = [_head_width(c.head, n, lines) for c, n in zip(columns, widths, strict=True)]
+        wider = [_find_head_width(c.head, n, lines) for c, n in zip(columns, widths, strict=True)]
         if sum(wider) <= room:
             return wider
     return widths
 
 
-def _head_width(head: str, min_width: int, max_lines: int) -> int:
+def _find_head_width(head: str, min_width: int, max_lines: int) -> int:
     """Returns the smallest width, from `min_width` up, at which a heading takes at most `max_lines`
     lines."""
     widths = range(max(min_width, 1), len(head))

@@ -124,7 +124,7 @@ def in_comparison(run_dir: Path, cells: Sequence[Cell]) -> Iterator[Printed]:
 
 def in_overview(run_dir: Path, cells: Sequence[Cell]) -> Iterator[Printed]:
     drawn = _general.cells_of([run_directory.load(run_dir)])
-    for metric in layout.default_metrics(drawn)[0]:
+    for metric in layout.choose_default_metrics(drawn)[0]:
         if is_load(name := " ".join(labels.describe_metric(metric, drawn)), ""):
             for point, cell in zip(drawn, cells, strict=True):
                 if metric in point.row:

@@ -18,16 +18,16 @@ from topologies.graph import Impairment
 
 
 def pages() -> dict[str, str]:
-    """The text of each page, by the name of its file."""
+    """Returns the text of each page, by the name of its file."""
     return {
-        "experiment-file.md": _experiment_file(),
-        "experiments.md": _experiments(),
-        "topologies.md": _topologies(),
-        "metrics.md": _metrics(),
+        "experiment-file.md": _make_experiment_file_page(),
+        "experiments.md": _make_experiments_page(),
+        "topologies.md": _make_topologies_page(),
+        "metrics.md": _make_metrics_page(),
     }
 
 
-def _experiment_file() -> str:
+def _make_experiment_file_page() -> str:
     heading = table(("Key", "Meaning"), ((f"`{k}`", v) for k, v in experiment_file.ABOUT.items()))
     bound = [(f"`{name}`", about) for name, _, _, about in interfaces.fields(expectations.Bound)]
     return f"""{head("The experiment file", "testbed/experiment/settings.py and its neighbours")}
@@ -45,7 +45,7 @@ A ratio of the grid, a network or a fault may be a percentage: `loss_ratio=20%`.
 {heading}
 ## `[grid]`
 
-{_settings(Grid)}
+{_tabulate_settings(Grid)}
 {inspect.getdoc(timing)}
 
 ## `[protocol.NAME]` and `[topology.NAME]`
@@ -66,10 +66,10 @@ limit. Dead hosts alone let it double until it is 40 / (share of living hosts)²
 are dead. The horizon does not grow under faults that continue past it, such as churn. A run that is
 stopped at its horizon is `censored`.
 
-{_settings(RunSettings)}
+{_tabulate_settings(RunSettings)}
 Some settings are not for every engine. If you change one, the others refuse it or warn.
 
-{_unhonoured()}
+{_tabulate_unsupported_settings()}
 | `kind` | A run is |
 | --- | --- |
 | `dissemination` | one multicast, until it has reached every host |
@@ -94,7 +94,7 @@ without it, and `[full]` with `--full`, after `[default]`.
 """
 
 
-def _experiments() -> str:
+def _make_experiments_page() -> str:
     experiments = (
         (f"`{each['name']}`", each["about"], ", ".join(each["claims"]))
         for each in plugin_index.entries("experiments")
@@ -112,11 +112,12 @@ change one, use `--set`, or copy its file from `testbed/experiment/shipped/`.
 {table(("Name", "Program (package)"), programs)}"""
 
 
-def _topologies() -> str:
+def _make_topologies_page() -> str:
     listed = plugin_index.entries("topologies")
     common = [o for o in listed[0]["options"] if all(o in each["options"] for each in listed)]
     sections = "".join(
-        f"## {each['name']}\n\n{each['about']}.\n\n" + (f"{_options(own)}\n" if own else "")
+        f"## {each['name']}\n\n{each['about']}.\n\n"
+        + (f"{_tabulate_options(own)}\n" if own else "")
         for each in listed
         for own in [[option for option in each["options"] if option not in common]]
     )
@@ -139,12 +140,12 @@ As a script, `sudo python3 topologies/NAME.py --help` lists the same parameters 
 A [CSV, GML or GraphML file](#formats-of-network-files), or a networkx graph. With
 delays between regions, `routing` is `direct` by default.
 
-{_options(of_files)}
+{_tabulate_options(of_files)}
 ## Parameters of all topologies
 
 An experiment sets `hosts` and `loss_ratio` from `nodes` and `loss_ratio` of its grid.
 
-{_options(common)}
+{_tabulate_options(common)}
 ## Impairments
 
 Texts such as `core = "delay_ms=20,jitter_ms=2"` have these fields. Ratios are 0..1.
@@ -152,7 +153,7 @@ Texts such as `core = "delay_ms=20,jitter_ms=2"` have these fields. Ratios are 0
 {table(("Field", "Default", "Meaning"), impairments)}"""
 
 
-def _metrics() -> str:
+def _make_metrics_page() -> str:
     metrics = (
         (f"`{each['name']}`", each["unit"], each["about"])
         for each in plugin_index.entries("metrics")
@@ -171,11 +172,11 @@ A command draws the plots that fit its runs. `testbed plot` draws them again fro
 {table(("Plot", "Shows"), plots)}"""
 
 
-def _settings(kind: type) -> str:
-    return _options({**asdict(info), "domain": info.domain} for info in describe(kind))
+def _tabulate_settings(kind: type) -> str:
+    return _tabulate_options({**asdict(info), "domain": info.domain} for info in describe(kind))
 
 
-def _unhonoured() -> str:
+def _tabulate_unsupported_settings() -> str:
     infos = describe(RunSettings)
     rows = (
         (words, ", ".join(f"`{info.name}`" for info in infos if engine not in info.honoured_by))
@@ -184,7 +185,7 @@ def _unhonoured() -> str:
     return table(("Engine", "Settings that it lacks"), rows)
 
 
-def _options(options: Iterable[Mapping[str, Any]]) -> str:
+def _tabulate_options(options: Iterable[Mapping[str, Any]]) -> str:
     rows = (
         (
             f"`{each['name']}`",

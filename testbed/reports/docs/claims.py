@@ -72,15 +72,17 @@ WIDTH = 110
 
 
 def registered() -> str:
-    """The page of the claims."""
-    by_id = _claims()
+    """Returns the Markdown page that describes all registered claims."""
+    by_id = _load_claims()
     listed = ((f"{c.id}: {c.title}", c.source, c.family, ", ".join(c.evidence)) for c in by_id)
     lines = [HEAD, markdown.table(("claim", "source", "family", "evidence"), listed).rstrip()]
-    return "\n".join([*lines, LECTURE + lecture.table(by_id), "", *map(_section, by_id)])
+    return "\n".join(
+        [*lines, LECTURE + lecture.table(by_id), "", *map(_format_claim_section, by_id)]
+    )
 
 
 def verdicts(judged: Mapping[str, tuple[str, Sequence[Mapping[str, Any]]]]) -> str:
-    """The page of verdicts: a line for each part and set of conditions.
+    """Returns the Markdown page of verdicts, with a row for each part and set of conditions.
 
     `judged` has the description of the validation, and its rows, by claim.
     """
@@ -88,15 +90,18 @@ def verdicts(judged: Mapping[str, tuple[str, Sequence[Mapping[str, Any]]]]) -> s
     for claim, (origin, _) in judged.items():
         sources.setdefault(origin, []).append(claim)
     lines = [_VERDICTS_HEAD, *(f"- {origin}: {', '.join(ids)}" for origin, ids in sources.items())]
-    titles = {claim.id: claim.title for claim in _claims()}
+    titles = {claim.id: claim.title for claim in _load_claims()}
     for claim, (_, rows) in judged.items():
         columns = ("part", "conditions", "evidence", "unit", "predicted", "measured", "holds if")
         title = f"\n## {claim}: {titles.get(claim, '')}\n"
-        lines += [title, markdown.table((*columns, "runs", "verdict", "remark"), map(_row, rows))]
+        lines += [
+            title,
+            markdown.table((*columns, "runs", "verdict", "remark"), map(_format_verdict_row, rows)),
+        ]
     return "\n".join(lines).replace("\n\n\n", "\n\n")
 
 
-def _row(row: Mapping[str, Any]) -> tuple[str, ...]:
+def _format_verdict_row(row: Mapping[str, Any]) -> tuple[str, ...]:
     word = wording.WORDS.get(row["verdict"], row["verdict"])
     expected = row["verdict"] == row.get("expected") == REFUTED
     verdict = Verdict.of_row(row)
@@ -105,11 +110,11 @@ def _row(row: Mapping[str, Any]) -> tuple[str, ...]:
         remarks.append(f"95% reliability shown up to {verdict.reach_shown_up_to:,} hosts")
     return (
         row["part"],
-        _conditions(row["conditions"]),
-        _evidence(verdict),
+        _format_conditions(row["conditions"]),
+        _describe_evidence(verdict),
         verdict.unit,
-        _number(row["predicted"]),
-        _measured(row),
+        _format_number(row["predicted"]),
+        _format_measurement(row),
         wording.rule(verdict),
         str(row["runs"] or ""),
         f"{word}, as expected" if expected else word,
@@ -117,7 +122,7 @@ def _row(row: Mapping[str, Any]) -> tuple[str, ...]:
     )
 
 
-def _evidence(row: Verdict) -> str:
+def _describe_evidence(row: Verdict) -> str:
     if row.from_model:
         return "model"
     if row.evidence == "emulated":
@@ -125,12 +130,12 @@ def _evidence(row: Verdict) -> str:
     return "simulated code" if row.evidence == "simulated" and row.runs else row.evidence
 
 
-def _claims() -> list[Claim]:
+def _load_claims() -> list[Claim]:
     return [claims.load(name).CLAIM for name in claims.names()]
 
 
-def _origin(run: Path) -> str:
-    """The command, commit and machine of a validation, as far as its manifest has them."""
+def _describe_validation(run: Path) -> str:
+    """Returns the command, commit and machine of a validation, as far as its manifest has them."""
     path = run / "manifest.json"
     if not path.exists():
         return run.resolve().name
@@ -143,29 +148,33 @@ def _origin(run: Path) -> str:
 
 
 def kept(page: str) -> str:
-    """The verdicts of a page that has the claims and their verdicts together."""
+    """Returns the section "Verdicts" of a page that also has the claims; "" if there is none."""
     return VERDICTS + page.partition(VERDICTS)[2] if VERDICTS in page else ""
 
 
-def _requirements(claim: Claim) -> list[str]:
-    """What runs must meet to get a verdict: for the claim, and for parts that need more."""
+def _list_requirements(claim: Claim) -> list[str]:
+    """Returns list items with the conditions that runs must meet to get a verdict: for the whole
+    claim, and for parts that need more."""
     parts: dict[str, list[str]] = {}
     for name, part in claim.parts.items():
         if more := [each.text for each in part.requires if each not in claim.requires]:
             parts.setdefault("; ".join(more), []).append(name)
     whole = "; ".join(each.text for each in claim.requires)
     return [
-        *([_item("Judged only if", whole)] if whole else []),
-        *(_item(f"For {', '.join(names)}, only if", text) for text, names in parts.items()),
+        *([_format_list_item("Judged only if", whole)] if whole else []),
+        *(
+            _format_list_item(f"For {', '.join(names)}, only if", text)
+            for text, names in parts.items()
+        ),
     ]
 
 
-def _section(claim: Claim) -> str:
+def _format_claim_section(claim: Claim) -> str:
     parts = [
         "| part | holds within | measured value, and why this margin | expected |",
         "|---|---|---|---|",
         *(
-            f"| {name} | {_bounds(part.margin)} | {markdown.cell(_reason(part))} | "
+            f"| {name} | {_format_margin(part.margin)} | {markdown.cell(_explain_margin(part))} | "
             f"{'a check of the testbed' if part.check else part.expected} |"
             for name, part in claim.parts.items()
         ),
@@ -174,18 +183,18 @@ def _section(claim: Claim) -> str:
         [
             f"## {claim.id}: {claim.title}\n",
             textwrap.fill(claim.statement, WIDTH) + "\n",
-            _item("Source", claim.source),
-            *(_item("Assumes", text) for text in claim.assumptions),
-            *_requirements(claim),
+            _format_list_item("Source", claim.source),
+            *(_format_list_item("Assumes", text) for text in claim.assumptions),
+            *_list_requirements(claim),
             *(
-                _item("Assumes", f"{protocol}: {choice}")
+                _format_list_item("Assumes", f"{protocol}: {choice}")
                 for part in claim.parts.values()
                 for protocol, choice in part.choices.items()
             ),
-            *(_item("Expected", text) for text in claim.expect),
-            _item("The title rests on", _title_parts(claim)),
-            _item("Estimator", claim.estimator),
-            _item("Refuted if", claim.refuted_if),
+            *(_format_list_item("Expected", text) for text in claim.expect),
+            _format_list_item("The title rests on", _list_title_parts(claim)),
+            _format_list_item("Estimator", claim.estimator),
+            _format_list_item("Refuted if", claim.refuted_if),
             "",
             *parts,
             "",
@@ -193,21 +202,22 @@ def _section(claim: Claim) -> str:
     )
 
 
-def _title_parts(claim: Claim) -> str:
+def _list_title_parts(claim: Claim) -> str:
     names = (part if isinstance(part, str) else part[0] for part in claim.rests_on)
     return ", ".join(f'"{name}"' for name in names) or "all parts"
 
 
-def _reason(part: Part) -> str:
-    """The reason for the margin, and the source of the part if it differs from the claim's."""
+def _explain_margin(part: Part) -> str:
+    """Returns the reason for the margin, and the source of the part if it differs from the
+    claim's."""
     return f"{part.reason}. Source: {part.source}" if part.source else part.reason
 
 
-def _item(name: str, text: str) -> str:
+def _format_list_item(name: str, text: str) -> str:
     return textwrap.fill(f"- *{name}:* {text}.", WIDTH, subsequent_indent="  ")
 
 
-def _bounds(margin: Interval) -> str:
+def _format_margin(margin: Interval) -> str:
     if math.isinf(margin.low):
         return f"at most {margin.high:.4g}"
     if math.isinf(margin.high):
@@ -215,33 +225,37 @@ def _bounds(margin: Interval) -> str:
     return f"{margin.low:.4g} .. {margin.high:.4g}"
 
 
-def _conditions(stated: Mapping[str, Any]) -> str:
+def _format_conditions(stated: Mapping[str, Any]) -> str:
     shown = ("protocol", "timing", "fan_out", "retention", "loss_ratio", "legs", "sizes")
     return ", ".join(f"{key} {stated[key]}" for key in shown if stated.get(key) not in (None, 0.0))
 
 
-def _number(value: Any) -> str:
+def _format_number(value: Any) -> str:
     if isinstance(value, list):  # theory gives only bounds
-        low, high = map(_number, value)
+        low, high = map(_format_number, value)
         return f"{low} to {high}" if low else f"at most {high}"
     return "" if value is None else f"{value:.4g}"
 
 
-def _measured(row: Mapping[str, Any]) -> str:
+def _format_measurement(row: Mapping[str, Any]) -> str:
     if row["measured"] is None:
         return ""
-    return f"{_number(row['measured'])} [{_number(row['low'])}, {_number(row['high'])}]"
+    return (
+        f"{_format_number(row['measured'])} [{_format_number(row['low'])}, "
+        f"{_format_number(row['high'])}]"
+    )
 
 
 def judged(runs: Sequence[Path]) -> str:
-    """The page of verdicts, from run directories. Raises `RunError` if one has none."""
+    """Returns the page of the verdicts stored in these run directories. Raises `RunError` if one
+    has none."""
     by_claim: dict[str, tuple[str, list[Mapping[str, Any]]]] = {}
     for run in runs:
         path = run / "verdicts.json"
         try:
             rows = schema_checks.document(path)["verdicts"]
             of_run = {
-                claim: (_origin(run), [row for row in rows if row["claim"] == claim])
+                claim: (_describe_validation(run), [row for row in rows if row["claim"] == claim])
                 for claim in dict.fromkeys(row["claim"] for row in rows)
             }
             verdicts(of_run)
@@ -249,7 +263,9 @@ def judged(runs: Sequence[Path]) -> str:
             reason = f"{type(error).__name__}: {error}".splitlines()[0]
             raise RunError(f"{path}: not verdicts ({reason}); validate again") from error
         by_claim |= of_run
-    return verdicts({claim.id: by_claim[claim.id] for claim in _claims() if claim.id in by_claim})
+    return verdicts(
+        {claim.id: by_claim[claim.id] for claim in _load_claims() if claim.id in by_claim}
+    )
 
 
 def main(arguments: Sequence[str]) -> int:

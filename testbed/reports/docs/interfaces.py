@@ -21,39 +21,41 @@ _WIDTH = 100
 
 
 def section(module: ModuleType, names: Sequence[str] = (), *, members: bool = True) -> str:
-    """The module's names, by default those of `__all__`, in this order. Without `members`, a class
-    has only its docstring."""
-    return "\n".join(_entry(module, name, members) for name in names or module.__all__)
+    """Returns the Markdown reference for these names of a module, by default those of `__all__`.
+    Without `members`, a class has only its docstring."""
+    return "\n".join(_document_name(module, name, members) for name in names or module.__all__)
 
 
 def fields(kind: type) -> list[tuple[str, str, str, str]]:
-    """Name, type, default and docstring of each public field that the class itself declares."""
-    return list(_assignments(_definition(kind).body))
+    """Returns the name, type, default and docstring of each public field that the class itself
+    declares."""
+    return list(_list_assignments(_find_definition(kind).body))
 
 
-def _entry(module: ModuleType, name: str, members: bool) -> str:
+def _document_name(module: ModuleType, name: str, members: bool) -> str:
     value = getattr(module, name)
     title = f"### `{module.__name__}.{name}`\n"
     ours = getattr(value, "__module__", "").startswith(("agents", "testbed", "topologies"))
     if ours and inspect.isclass(value):
-        return "\n".join([title, *islice(_class(value), None if members else 1)])
+        return "\n".join([title, *islice(_document_class(value), None if members else 1)])
     if ours and callable(value):
-        return "\n".join([title, *_function(_definition(value))])
-    _, _, default, about = _constant(module, name)
+        return "\n".join([title, *_document_function(_find_definition(value))])
+    _, _, default, about = _find_constant(module, name)
     return "\n".join(filter(None, [title, default and f"`{default}`\n", about and f"{about}\n"]))
 
 
-def _constant(module: ModuleType, name: str) -> tuple[str, str, str, str]:
-    """The assignment of a name, in this module or in the module from which it is imported."""
+def _find_constant(module: ModuleType, name: str) -> tuple[str, str, str, str]:
+    """Returns the name, type, value and docstring of a constant, following imports to the module
+    that assigns it."""
     source = ast.parse(inspect.getsource(module))
     for each in ast.walk(source):
         if isinstance(each, ast.ImportFrom) and name in (alias.name for alias in each.names):
-            return _constant(sys.modules[str(each.module)], name)
-    return next(row for row in _assignments(source.body) if row[0] == name)
+            return _find_constant(sys.modules[str(each.module)], name)
+    return next(row for row in _list_assignments(source.body) if row[0] == name)
 
 
-def _definition(value: Any) -> ast.ClassDef | _Function:
-    """The statement that defines a class or a function."""
+def _find_definition(value: Any) -> ast.ClassDef | _Function:
+    """Returns the syntax node that defines a class or a function."""
     plain = inspect.unwrap(value)
     source = ast.parse(inspect.getsource(sys.modules[plain.__module__]))
     return next(
@@ -63,21 +65,21 @@ def _definition(value: Any) -> ast.ClassDef | _Function:
     )
 
 
-def _class(kind: type) -> Iterator[str]:
-    definition = _definition(kind)
+def _document_class(kind: type) -> Iterator[str]:
+    definition = _find_definition(kind)
     yield f"{ast.get_docstring(definition) or ''}\n"
     if declared := fields(kind):
         rows = [(f"`{n}`", t and f"`{t}`", d and f"`{d}`", about) for n, t, d, about in declared]
         yield table(("Field", "Type", "Default", "Meaning"), rows)
     private = [base for base in kind.__mro__[1:] if base.__name__.startswith("_")]
     shared = [base for base in private if base.__module__ == kind.__module__]
-    for each in chain(definition.body, *(_definition(base).body for base in shared)):
+    for each in chain(definition.body, *(_find_definition(base).body for base in shared)):
         documented = isinstance(each, _Function) and ast.get_docstring(each) and each.name
         if documented and (documented == "__init__" or not documented.startswith("_")):
-            yield from _function(each, owner=kind.__name__)
+            yield from _document_function(each, owner=kind.__name__)
 
 
-def _function(definition: ast.stmt, owner: str = "") -> Iterator[str]:
+def _document_function(definition: ast.stmt, owner: str = "") -> Iterator[str]:
     assert isinstance(definition, _Function)
     arguments = definition.args
     if owner and arguments.args[:1] and arguments.args[0].arg in ("self", "cls"):
@@ -96,7 +98,7 @@ def _function(definition: ast.stmt, owner: str = "") -> Iterator[str]:
     yield f"{ast.get_docstring(definition) or ''}\n"
 
 
-def _assignments(body: Sequence[ast.stmt]) -> Iterator[tuple[str, str, str, str]]:
+def _list_assignments(body: Sequence[ast.stmt]) -> Iterator[tuple[str, str, str, str]]:
     for statement, following in zip(body, [*body[1:], None], strict=True):
         if isinstance(statement, ast.AnnAssign):
             target, kind = statement.target, ast.unparse(statement.annotation)

@@ -156,7 +156,8 @@ SENTENCES = (
 
 
 def table(claims: Sequence[Claim]) -> str:
-    """A line for each sentence, and one for each system that the lecture names."""
+    """Returns a Markdown table with a row for each sentence of the lecture, and for each system
+    that it names."""
     systems = [
         Sentence("Some implementations", f"gossip spreads the data of {each.system}", {each.id: ()})
         for each in claims
@@ -164,12 +165,12 @@ def table(claims: Sequence[Claim]) -> str:
     ]
     before = [each for each in SENTENCES if each.slide != SUMMARY]
     lines = [
-        LINE.format(slide=each.slide, says=each.says, judges=_named(each.judged))
+        LINE.format(slide=each.slide, says=each.says, judges=_format_claim_parts(each.judged))
         for each in (*before, *systems, *SENTENCES[len(before) :])
     ]
     return "\n".join(["| slide | statement, in other words | judged by |", "|---|---|---|", *lines])
 
 
-def _named(judged: dict[str, tuple[str, ...]]) -> str:
+def _format_claim_parts(judged: dict[str, tuple[str, ...]]) -> str:
     each = (f"{id} ({', '.join(parts)})" if parts else id for id, parts in judged.items())
     return ", ".join(each)

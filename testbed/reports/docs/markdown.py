@@ -10,7 +10,7 @@ REFERENCE = Path(__file__).parents[3] / "docs" / "reference"
 
 
 def head(title: str, source: str) -> str:
-    """The title of a page, and a hidden line that says from what it is generated."""
+    """Returns the title of a page, and a hidden line that says from what it is generated."""
     return f"<!-- `make docs` writes this page from {source}. -->\n\n# {title}\n"
 
 
@@ -20,7 +20,8 @@ def table(headings: Sequence[str], rows: Iterable[Sequence[object]]) -> str:
 
 
 def cell(text: str) -> str:
-    """A text on one line, without characters that would end a cell or begin an HTML tag."""
+    """Returns a text for a table cell: on one line, with `|` and the starts of HTML tags
+    escaped."""
     pieces = re.split(r"(`[^`]*`)", " ".join(text.split()))
     pieces[::2] = [re.sub(r"<(?=[A-Za-z/])", "&lt;", piece) for piece in pieces[::2]]
     return "".join(pieces).replace("|", "\\|")

@@ -42,25 +42,26 @@ this declaration.
 
 
 def page() -> str:
-    """The whole page."""
+    """Returns the Markdown page that describes all protocols."""
     plugins = [registry.load(name) for name in registry.names()]
     lines = [HEAD, "| protocol | messages | promises |", "|---|---|---|"]
     for plugin in plugins:
         kinds = ", ".join(f"{number:#04x}" for number in sorted(plugin.messages))
         promised = [name for name in PROMISES if getattr(plugin.protocol, name)]
         lines.append(f"| [{plugin.name}](#{plugin.name}) | {kinds} | {', '.join(promised)} |")
-    return "\n".join([*lines, "", *map(_section, plugins)])
+    return "\n".join([*lines, "", *map(_format_protocol_section, plugins)])
 
 
 def items(docstring: str) -> dict[str, str]:
-    """The items that a protocol's docstring ends with, by name."""
+    """Returns the items `Reference`, `Timers` and `Order` at the end of a protocol's docstring, by
+    name."""
     last = docstring.rstrip().rpartition("\n\n")[2]
     parts = re.split(rf"^({'|'.join(ITEMS)}): ", last, flags=re.MULTILINE)[1:]
     pairs = zip(parts[::2], parts[1::2], strict=True)
     return {name: " ".join(text.split()) for name, text in pairs}
 
 
-def _section(plugin: Plugin) -> str:
+def _format_protocol_section(plugin: Plugin) -> str:
     docstring = inspect.getdoc(inspect.getmodule(plugin.protocol)) or ""
     title, _, rest = docstring.rpartition("\n\n")[0].partition("\n\n")
     entries = items(docstring)
@@ -74,15 +75,19 @@ def _section(plugin: Plugin) -> str:
         *(["- *Network:* uses multicast groups."] if plugin.protocol.GROUPS else []),
         "\n| type | message | | |",
         "|---|---|---|---|",
-        *(_message(plugin.messages[number]) for number in sorted(plugin.messages)),
+        *(_format_message_row(plugin.messages[number]) for number in sorted(plugin.messages)),
     ]
     infos = describe(plugin.protocol.Options)
     if infos:
-        lines += ["\n| option | default | domain | |", "|---|---|---|---|", *map(_option, infos)]
+        lines += [
+            "\n| option | default | domain | |",
+            "|---|---|---|---|",
+            *map(_format_option_row, infos),
+        ]
     return "\n".join([*lines, ""])
 
 
-def _message(kind: type[Message]) -> str:
+def _format_message_row(kind: type[Message]) -> str:
     about = " ".join((inspect.getdoc(kind) or "").split())
     sort = "data" if kind.DATA else "control"
     if kind.DRAWN:
@@ -90,7 +95,7 @@ def _message(kind: type[Message]) -> str:
     return f"| {kind.TYPE:#04x} | `{kind.__name__}` | {sort} | {markdown.cell(about)} |"
 
 
-def _option(info: OptionInfo) -> str:
+def _format_option_row(info: OptionInfo) -> str:
     default = str(info.default).lower() if info.kind is bool else f"{info.default}"
     domain = f"{info.domain} {info.unit}".rstrip()
     return f"| `{info.name}` | {default} | {markdown.cell(domain)} | {markdown.cell(info.help)} |"

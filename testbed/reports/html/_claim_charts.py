@@ -34,7 +34,8 @@ class Axis:
     ticks: dict[float, str]
 
     def place(self, value: float) -> float:
-        """A value beyond the axis is at its edge."""
+        """Returns the position of a value in the picture. A value beyond the axis is put at its
+        edge."""
         if self.log and value <= 0:
             return self.start
         low, high, at = map(math.log if self.log else float, (self.low, self.high, value))
@@ -54,19 +55,19 @@ class Chart:
     """For each curve, the colour that its protocol has in plots."""
 
 
-def origin(row: Verdict) -> str:
-    """Where the numbers of a verdict come from."""
+def describe_evidence(row: Verdict) -> str:
+    """Returns where a verdict's numbers come from, such as "on hosts" or "in simulation"."""
     if row.evidence == "emulated":
         return "on hosts"
     return "in a simulated model" if row.from_model else "in simulation"
 
 
 def make_charts(rows: Sequence[Verdict]) -> list[Chart]:
-    """The charts of the verdicts on one claim."""
+    """Returns the charts of the verdicts on one claim."""
     groups: dict[tuple[str, str, str, str], list[tuple[Verdict, Curve]]] = {}
     for row in rows:
         for curve in row.curves:
-            key = origin(row), curve["x"], curve["y"], curve["log"]
+            key = describe_evidence(row), curve["x"], curve["y"], curve["log"]
             groups.setdefault(key, []).append((row, curve))
     laid_out = []
     for (where, x, y, log), group in groups.items():
@@ -78,14 +79,15 @@ def make_charts(rows: Sequence[Verdict]) -> list[Chart]:
         least, most = min(filter(None, heights), default=0) / 2, max(heights) * 2
         ends = [p[key] for p in points for key in ("low", "high") if key in p]
         heights += [end for end in ends if least <= end <= most]
-        across = _axis(x, [point["x"] for point in points], "x" in log, LEFT, RIGHT)
-        up = _axis(y, heights, "y" in log, BOTTOM, TOP)
-        laid_out.append(Chart(where, across, up, _named(group), _colours(group)))
+        across = _make_axis(x, [point["x"] for point in points], "x" in log, LEFT, RIGHT)
+        up = _make_axis(y, heights, "y" in log, BOTTOM, TOP)
+        laid_out.append(Chart(where, across, up, _name_curves(group), _choose_colours(group)))
     return laid_out
 
 
-def _colours(group: Sequence[tuple[Verdict, Curve]]) -> list[str]:
-    """As in plots, the variants of a single protocol get the colours in turn."""
+def _choose_colours(group: Sequence[tuple[Verdict, Curve]]) -> list[str]:
+    """Returns the colour of each curve: that of its protocol in plots. Variants of a single
+    protocol, or curves among which a protocol has no fixed colour, get the colours in turn."""
     palette = ["var(--ink)" if each == INK else each for each in COLOURS]  # light on a dark page
     protocols = [
         curve["name"] if curve["name"] in PROTOCOL_ORDER else row.conditions.get("protocol", "")
@@ -96,8 +98,9 @@ def _colours(group: Sequence[tuple[Verdict, Curve]]) -> list[str]:
     return [palette[PROTOCOL_ORDER.index(protocol)] for protocol in protocols]
 
 
-def _named(group: Sequence[tuple[Verdict, Curve]]) -> list[Curve]:
-    """Curves of the same name get the conditions in which their verdicts differ."""
+def _name_curves(group: Sequence[tuple[Verdict, Curve]]) -> list[Curve]:
+    """Returns copies of the curves with names that tell them apart, by the conditions in which
+    their verdicts differ."""
     curves = []
     for row, curve in group:
         alike = [other for other, each in group if each["name"] == curve["name"]]
@@ -107,22 +110,23 @@ def _named(group: Sequence[tuple[Verdict, Curve]]) -> list[Curve]:
     return curves
 
 
-def _axis(label: str, values: Sequence[float], log: bool, start: float, end: float) -> Axis:
-    """A linear axis begins at 0. A logarithmic one has 0 at its edge."""
+def _make_axis(label: str, values: Sequence[float], log: bool, start: float, end: float) -> Axis:
+    """Returns an axis with ticks for these values. A linear axis includes 0, unless it is an x axis
+    with a few whole numbers. A logarithmic axis shows 0 at its edge."""
     log = log and max(values) > 0
     different = sorted({value for value in values if value > 0 or not log})
     low, high = different[0] if log else min(0, different[0]), different[-1] or 1
     if end == RIGHT and len(different) <= MOST_TICKS + 2 and all(v % 1 == 0 for v in different):
         low, ticks = different[0], different
     else:
-        ticks = _log_ticks(low, high) if log else charts.ticks(high, MOST_TICKS)
+        ticks = _choose_log_ticks(low, high) if log else charts.ticks(high, MOST_TICKS)
     if log and min(values) <= 0:
         low, ticks = low / 2, [0, *ticks]  # room for its label
-    labels = {tick: _tick_label(tick) for tick in ticks}
+    labels = {tick: _format_tick(tick) for tick in ticks}
     return Axis(f"{label} (log scale)" if log else label, log, low, high, start, end, labels)
 
 
-def _log_ticks(low: float, high: float) -> list[float]:
+def _choose_log_ticks(low: float, high: float) -> list[float]:
     powers = range(math.floor(math.log10(low)), math.ceil(math.log10(high)) + 1)
     for digits in (range(1, 10), (1, 2, 5), (1,)):
         ticks = [float(f"{digit}e{power}") for power in powers for digit in digits]
@@ -132,7 +136,7 @@ def _log_ticks(low: float, high: float) -> list[float]:
     return ticks[:: math.ceil(len(ticks) / MOST_TICKS)]
 
 
-def _tick_label(value: float) -> str:
+def _format_tick(value: float) -> str:
     for base in (10, 2) if value >= 1e4 or 0 < value < 1e-3 else ():
         power = round(math.log(value, base))
         if math.isclose(base**power, value):

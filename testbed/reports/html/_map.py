@@ -17,14 +17,15 @@ FONT = 13
 
 
 def lay_out(graph: Graph, links: Sequence[Link]) -> Layout:
-    """If there is no room for all names, the routers at the busiest links get theirs."""
+    """Lays out a network as a map. If there is no room for all names, the routers at the busiest
+    links get theirs."""
     members = {
         name: [node for subnet in graph.subnets_of(name) for node in graph.span(subnet.name)]
         for name in graph.numbers
     }
     # All discs together take about a tenth of the drawing.
     radius = min(7.0, 62 / math.sqrt(graph.nodes + len(members)))
-    spots = {name: _cluster(len(nodes)) for name, nodes in members.items()}
+    spots = {name: _arrange_dots(len(nodes)) for name, nodes in members.items()}
     discs = {name: radius * (max(map(abs, own)) + 1.4 if own else 1) for name, own in spots.items()}
     room = 1.5 if any(router.position for router in graph.routers) else 1.05
     drawn = _map_layout.lay_out(graph, {name: room * disc for name, disc in discs.items()})
@@ -37,13 +38,14 @@ def lay_out(graph: Graph, links: Sequence[Link]) -> Layout:
     return Layout(
         *(drawn.height, radius, hosts, drawn.routers, []),
         discs=discs,
-        labels=_map_layout.labels(graph, drawn, discs, order, FONT),
+        labels=_map_layout.place_labels(graph, drawn, discs, order, FONT),
         thickest=drawn.thickest,
     )
 
 
-def _cluster(count: int) -> list[complex]:
-    """The centres of dots with the radius 1: on a circle, or like the seeds of a sunflower."""
+def _arrange_dots(count: int) -> list[complex]:
+    """Returns the centres of `count` dots of radius 1, packed on a circle or like the seeds of a
+    sunflower."""
     if count <= 1:
         return [0j] * count
     if count <= 6:

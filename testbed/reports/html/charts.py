@@ -32,7 +32,7 @@ class Strip:
 
 
 def strip(row: Verdict) -> Strip | None:
-    """The chart of a verdict; None if nothing was measured."""
+    """Returns the chart of a verdict's interval and margin; None if nothing was measured."""
     from testbed.analysis.stats.estimates import Interval
 
     predicted = row.predicted
@@ -44,8 +44,8 @@ def strip(row: Verdict) -> Strip | None:
 def drawn(
     measured: float, interval: Interval, margin: Interval | None, predicted: Interval
 ) -> Strip | None:
-    """A measured value with its interval, beside a margin and a prediction. Missing numbers are
-    NaN."""
+    """Returns the chart of a measured value and its interval, beside a margin and a prediction;
+    None if the value is not finite. Missing numbers are NaN."""
     if not math.isfinite(measured):
         return None
     least, most = margin or (math.nan, math.nan)
@@ -57,26 +57,28 @@ def drawn(
     pad = PAD * (right - left or span)
     left, right = left - pad, right + pad
 
-    def place(value: float) -> float:
+    def to_position(value: float) -> float:
         return round(100 * min(max((value - left) / (right - left), 0.0), 1.0), 2)
 
     low, high = predicted
     return Strip(
-        bounds=(place(least), place(most)) if margin else None,
-        predicted=None if math.isnan(low) else (place(low), place(high)),
-        interval=(place(reach[0]), place(reach[1])),
-        measured=place(measured),
+        bounds=(to_position(least), to_position(most)) if margin else None,
+        predicted=None if math.isnan(low) else (to_position(low), to_position(high)),
+        interval=(to_position(reach[0]), to_position(reach[1])),
+        measured=to_position(measured),
     )
 
 
 def ticks(top: float, most: int = 8) -> list[float]:
-    """Round numbers from 0 up to `top` in at most `most` equal steps: ticks(23) = [0, 5, .. 20]."""
+    """Returns round numbers from 0 up to `top` in at most `most` equal steps: 0, 5, .. 20 for
+    23."""
     step = next(step for step in STEPS if top / step <= most)
     return [n * step for n in range(math.floor(top / step) + 1)]
 
 
 def curve(times: Sequence[float], most: int, right: float, width: float, height: float) -> str:
-    """The path of a curve that rises by one at each of the sorted times; `most` is at the top."""
+    """Returns the SVG path of a step curve that rises by one at each of the sorted times. The count
+    `most` is at the top."""
     if not times or right <= 0:
         return ""
     up = height / most

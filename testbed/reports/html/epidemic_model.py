@@ -81,13 +81,13 @@ class Epidemic:
         return sorted(time for time in self.times if time is not None)
 
     def shade(self, time: float) -> int:
-        """The number of the shade for a time. The epidemic is divided into `SHADES` equal
-        intervals."""
+        """Returns the index of the colour shade for a time. The epidemic is divided into `SHADES`
+        equal intervals."""
         return min(int(SHADES * time / self.last), SHADES - 1) if self.last else 0
 
     def crossed(self, link: Link | None = None) -> list[int]:
-        """Packets that had crossed the core router, or a link, after each of `SAMPLES` equal
-        steps."""
+        """Returns how many packets had crossed a link at the start, and after each of `SAMPLES`
+        equal time steps. The default is the busiest link of a map, or else the core router."""
         link = link or self.busiest
         times = link.times if link else self.core
         steps = [self.last * step / SAMPLES for step in range(SAMPLES + 1)]
@@ -95,13 +95,14 @@ class Epidemic:
 
     @cached_property
     def busiest(self) -> Link | None:
-        """The link that a map names."""
+        """The link with the most packets, if the network is drawn as a map; otherwise None."""
         used = (link for link in self.links if link.packets and not self.core_router)
         return max(used, key=lambda link: link.packets, default=None)
 
     @property
     def counted_at(self) -> str:
-        """Where the packets of `crossed` went; empty if none are counted."""
+        """A phrase that says where `crossed` counts packets, such as "through the core router";
+        empty if none are counted."""
         if self.busiest:
             return f"{self.way} this run's busiest link, {self.busiest.title}"
         return f"{self.way} the core router" if self.traced and self.core_router else ""
@@ -113,14 +114,15 @@ class Epidemic:
 
     @property
     def reached(self) -> int:
+        """The number of hosts that got the multicast."""
         return len(self.curve)
 
 
 def way(
     graph: Graph, subnets: Sequence[str], home: int, target: int
 ) -> tuple[frozenset[str], bool]:
-    """The links of a tree from one subnet to another, or to a group, by their lower routers, and
-    whether the core is on the way."""
+    """Returns the links of a tree from the subnet `home` to another subnet or a multicast group,
+    and whether they pass the core. Each link is named by its lower router."""
     if target == NEIGHBOURS:
         targets = {home}
     elif target == peer(ALL):

@@ -32,8 +32,8 @@ MOST_HOSTS = 2048
 
 
 def of(tables: RunTables, *, with_failed: bool = False) -> list[Epidemic]:
-    """The epidemics of a run directory; empty if no events were recorded. `with_failed` adds runs
-    that missed hosts."""
+    """Returns the epidemics that a page can play for a run directory; empty if no events were
+    recorded. `with_failed` adds runs that missed hosts."""
     runs = tables.healthy()
     runs = runs[(runs["sources"] != "all") & (runs["nodes"] <= MOST_HOSTS)]
     if runs.empty or tables.deliveries.empty or tables.hosts.empty:
@@ -41,32 +41,36 @@ def of(tables: RunTables, *, with_failed: bool = False) -> list[Epidemic]:
     cells = {cell["index"]: cell for cell in tables.manifest["experiment"]["cells"]}
     runs = runs.set_index("run").assign(missed=outcomes.by_run(tables)["missed"])
     typical = {
-        _typical(tables, runs[runs["cell"] == index]): index for index in _largest(runs, cells)
+        _find_median_run(tables, runs[runs["cell"] == index]): index
+        for index in _find_largest_cells(runs, cells)
     }
-    epidemics = [_epidemic(tables, runs, cells[index], run) for run, index in typical.items()]
+    epidemics = [_make_epidemic(tables, runs, cells[index], run) for run, index in typical.items()]
     # The first multicast of a stream need not be the one that was missed.
     failed = runs[(runs["missed"] > 0) & (runs["kind"] != "stream")]
-    for index in _largest(failed, cells) if with_failed else ():
+    for index in _find_largest_cells(failed, cells) if with_failed else ():
         missed = failed["missed"][failed["cell"] == index].sort_values(kind="stable")
         if typical.keys().isdisjoint(missed.index):
-            epidemic = _epidemic(tables, runs, cells[index], int(missed.index[len(missed) // 2]))
+            epidemic = _make_epidemic(
+                tables, runs, cells[index], int(missed.index[len(missed) // 2])
+            )
             epidemics.append(epidemic and replace(epidemic, failed_runs=len(missed)))
     return [epidemic for epidemic in epidemics if epidemic is not None]
 
 
-def _largest(runs: pd.DataFrame, cells: Mapping[int, Mapping[str, Any]]) -> list[int]:
-    """For each set of conditions, the index of the largest cell that has one of these runs."""
+def _find_largest_cells(runs: pd.DataFrame, cells: Mapping[int, Mapping[str, Any]]) -> list[int]:
+    """Returns, for each set of conditions, the index of the largest cell that has one of these
+    runs."""
     by_size = sorted(set(runs["cell"]) & set(cells), key=lambda index: cells[index]["nodes"])
-    return sorted({_conditions(cells[index]): index for index in by_size}.values())
+    return sorted({_make_conditions_key(cells[index]): index for index in by_size}.values())
 
 
-def _conditions(cell: Mapping[str, Any]) -> str:
-    """A key for the conditions of a cell without its size."""
+def _make_conditions_key(cell: Mapping[str, Any]) -> str:
+    """Returns a key for the conditions of a cell without its size."""
     names = ("protocol", "options", "topology", "parameters", "loss_ratio", "timing", "faults")
     return repr([cell.get("label"), *(cell[name] for name in names)])
 
 
-def _epidemic(
+def _make_epidemic(
     tables: RunTables, runs: pd.DataFrame, cell: Mapping[str, Any], run: int
 ) -> Epidemic | None:
     try:
@@ -96,7 +100,7 @@ def _epidemic(
     stream = row["kind"] == "stream"
     until = heard["time_ns"].max()
     sends = events[(events["event"] == "send") & events["time_ns"].between(0, until)]
-    links, core = _traffic(graph, sends.assign(rounds=(sends["time_ns"] - start) / round_ns))
+    links, core = _trace_traffic(graph, sends.assign(rounds=(sends["time_ns"] - start) / round_ns))
     return Epidemic(
         cell=cell["index"],
         run=int(run),
@@ -115,15 +119,16 @@ def _epidemic(
     )
 
 
-def _typical(tables: RunTables, runs: pd.DataFrame) -> int:
-    """The run of median duration; runs that left a host unreached count as the longest."""
+def _find_median_run(tables: RunTables, runs: pd.DataFrame) -> int:
+    """Returns the run of median duration. Runs that missed a host count as the longest."""
     times = spread.last_infection_ns(tables).reindex(runs.index)
     order = times.sort_values(kind="stable").index.to_numpy(int)
     return int(order[(len(order) - 1) // 2])
 
 
-def _traffic(graph: Graph, sends: pd.DataFrame) -> tuple[list[Link], list[float]]:
-    """When packets were sent that crossed each link, and the core router, in rounds.
+def _trace_traffic(graph: Graph, sends: pd.DataFrame) -> tuple[list[Link], list[float]]:
+    """Returns the links with the send times of their packets, and the send times of the packets
+    that crossed the core router. Times are in rounds.
 
     This is computed from the hosts' sends and the usual routes. Routers copy a packet for a group,
     so it counts once on each link of the spanning tree.

@@ -31,12 +31,15 @@ HEAD, CURVE = 70, 190
 
 
 def picture(said: Content) -> bytes:
-    """The GIF of a run. Raises `RunError` if it has no epidemic that can be played."""
+    """Returns the animated GIF of a run. Raises `RunError` if it has no epidemic that can be
+    played."""
     shown = [each for each in said.epidemics if each.epidemic.last][:2]
     if not shown:
         raise RunError(f"{said.name}: no epidemic to show; no run spread a multicast over time")
     last = max(each.epidemic.last for each in shown)
-    frames = [_frame(said._answer.title, shown, last, last * n / FRAMES) for n in range(FRAMES + 1)]
+    frames = [
+        _draw_frame(said._answer.title, shown, last, last * n / FRAMES) for n in range(FRAMES + 1)
+    ]
     # One palette for all frames, from two that have all colours together.
     both = Image.new("RGB", (WIDE, 2 * HIGH))
     both.paste(frames[FRAMES // 2])
@@ -51,25 +54,26 @@ def picture(said: Content) -> bytes:
     return file.getvalue()
 
 
-def _frame(headline: str, shown: Sequence[Played], last: float, now: float) -> Image.Image:
+def _draw_frame(headline: str, shown: Sequence[Played], last: float, now: float) -> Image.Image:
     image = Image.new("RGB", (WIDE * FINE, HIGH * FINE), PAPER)
     draw = ImageDraw.Draw(image)
-    draw.text((24 * FINE, 20 * FINE), headline, INK, _font(headline, 24, WIDE - 48))
+    draw.text((24 * FINE, 20 * FINE), headline, INK, _fit_font(headline, 24, WIDE - 48))
     column = WIDE / len(shown)
     most = max((link.packets for each in shown for link in each.epidemic.links), default=0) or 1
     for place, each in enumerate(shown):
-        _epidemic(draw, each, place * column, column, last, now, most)
+        _draw_epidemic(draw, each, place * column, column, last, now, most)
     return image.resize((WIDE, HIGH), Image.Resampling.LANCZOS)
 
 
-def _font(text: str, size: float, room: float) -> ImageFont.FreeTypeFont:
-    """The font of the plots, smaller if the text would be wider than its room."""
+def _fit_font(text: str, size: float, room: float) -> ImageFont.FreeTypeFont:
+    """Returns the font of the plots at this size, or smaller if the text would be wider than
+    `room`."""
     file = str(Path(matplotlib.get_data_path()) / "fonts" / "ttf" / "DejaVuSans.ttf")
     length = ImageFont.truetype(file, size * FINE).getlength(text)
     return ImageFont.truetype(file, size * FINE * min(1.0, room * FINE / length))
 
 
-def _epidemic(
+def _draw_epidemic(
     draw: ImageDraw.ImageDraw,
     each: Played,
     left: float,
@@ -83,34 +87,39 @@ def _epidemic(
     scale = min((width - 40) / network_layout.WIDTH, room / places.height)
     aside = left + (width - scale * network_layout.WIDTH) / 2
 
-    def at(x: float, y: float) -> tuple[float, float]:
+    def to_pixels(x: float, y: float) -> tuple[float, float]:
         return (aside + x * scale) * FINE, (HEAD + 40 + y * scale) * FINE
 
     for link in it.links:
         thick = places.thickest * (1 + 6 * sum(time <= now for time in link.times) / most) / 7
-        ends = at(*places.routers[link.lower]), at(*places.routers[link.upper])
+        ends = to_pixels(*places.routers[link.lower]), to_pixels(*places.routers[link.upper])
         draw.line(ends, CALLS if link is it.busiest else LINE, max(1, round(thick * FINE)))
     for block in places.blocks:
         draw.line(
-            (at(*places.routers[block.router]), at(block.x + block.width / 2, block.y)), LINE, 2
+            (
+                to_pixels(*places.routers[block.router]),
+                to_pixels(block.x + block.width / 2, block.y),
+            ),
+            LINE,
+            2,
         )
-        corner = at(block.x + block.width + 4, block.y + block.height + 4)
-        draw.rectangle((*at(block.x - 4, block.y - 4), *corner), TINT, LINE)
+        corner = to_pixels(block.x + block.width + 4, block.y + block.height + 4)
+        draw.rectangle((*to_pixels(block.x - 4, block.y - 4), *corner), TINT, LINE)
     for name, (x, y) in places.routers.items():
         if r := places.discs.get(name):
-            draw.ellipse((*at(x - r, y - r), *at(x + r, y + r)), TINT, LINE)
+            draw.ellipse((*to_pixels(x - r, y - r), *to_pixels(x + r, y + r)), TINT, LINE)
         else:
-            draw.rectangle((*at(x - 9, y - 7), *at(x + 9, y + 7)), PAPER, INK, FINE)
+            draw.rectangle((*to_pixels(x - 9, y - 7), *to_pixels(x + 9, y + 7)), PAPER, INK, FINE)
     for time, parent, (x, y) in zip(it.times, it.parents, places.hosts, strict=True):
         has = time is not None and time <= now
         fill = SHADES[it.shade(time)] if has and time is not None else PAPER
         r = places.radius
-        draw.ellipse((*at(x - r, y - r), *at(x + r, y + r)), fill, LINE, FINE)
+        draw.ellipse((*to_pixels(x - r, y - r), *to_pixels(x + r, y + r)), fill, LINE, FINE)
         if has and time is not None and parent >= 0 and now - time < CALL * last and now < last:
-            draw.line((at(*places.hosts[parent]), at(x, y)), CALLS, FINE)
+            draw.line((to_pixels(*places.hosts[parent]), to_pixels(x, y)), CALLS, FINE)
     have = sum(time <= now for time in it.curve)
     title = f"{each.name}: {have:,} of {it.nodes:,} hosts after {now:.1f} rounds"
-    draw.text(((left + 24) * FINE, HEAD * FINE), title, INK, _font(title, 22, width - 48))
+    draw.text(((left + 24) * FINE, HEAD * FINE), title, INK, _fit_font(title, 22, width - 48))
     top, right = HIGH - CURVE - 20, left + width - 30
     steps = [(left + 30, float(top + CURVE))]
     for n, time in enumerate(time for time in it.curve if time <= now):

@@ -57,7 +57,8 @@ class Layout:
 
 
 def lay_out(graph: Graph) -> Layout | None:
-    """The places of a graph's parts; None if it has too many hosts or subnets to be drawn."""
+    """Positions a graph's routers, subnets and hosts. Returns None if it has too many hosts or
+    subnets to be drawn."""
     share = (WIDTH - 2 * MARGIN) / len(graph.subnets)
     gap = min(28.0, share / 5)
     largest = max(len(graph.span(subnet.name)) for subnet in graph.subnets)

@@ -27,14 +27,15 @@ def experiment(
     remarks: Sequence[str],
     png: bytes | None,
 ) -> str:
-    """The answer, and the verdicts of the claims that the runs decide."""
+    """Returns the HTML of an experiment's answer, with the verdicts on the claims that its runs
+    decide."""
     judged = wording.judgeable(verdicts)
     undecided = wording.undecided_claims(judged)
     decided = [row for row in judged if row.claim == BOUND or row.claim not in undecided]
     answer = _answer.make_answer(summary, verdicts).with_headline(headline)
-    return _html(
+    return _render_html(
         answer,
-        [_verdicts(decided)],
+        [_tabulate_verdicts(decided)],
         [_settings.fixed_line(summary), *answer.remarks, *remarks],
         png,
     )
@@ -43,24 +44,27 @@ def experiment(
 def validation(
     headline: str, verdicts: Sequence[Verdict], remarks: Sequence[str], png: bytes | None
 ) -> str:
-    return _html(Answer([headline]), [_verdicts(verdicts)], remarks, png)
+    return _render_html(Answer([headline]), [_tabulate_verdicts(verdicts)], remarks, png)
 
 
 def sweep(
     headline: str, rows: Rows, keys: Sequence[str], remarks: Sequence[str], png: bytes | None = None
 ) -> str:
     answer = _answer.make_answer(rows, swept=keys).with_headline(headline)
-    return _html(answer, [], [_settings.fixed_line(rows, keys), *answer.remarks, *remarks], png)
+    return _render_html(
+        answer, [], [_settings.fixed_line(rows, keys), *answer.remarks, *remarks], png
+    )
 
 
 def comparison(found: Comparison) -> str:
     names = "" if found.labels == found.names else "A: {}, B: {}".format(*found.names)
     answer, columns, notes = _effects_table.for_comparison(found)
-    return _html(answer, [(columns, ())], [names, *notes])
+    return _render_html(answer, [(columns, ())], [names, *notes])
 
 
-def _verdicts(verdicts: Sequence[Verdict]) -> tuple[list[Column], list[str]]:
-    """Checks of the testbed itself are only shown if they fail."""
+def _tabulate_verdicts(verdicts: Sequence[Verdict]) -> tuple[list[Column], list[str]]:
+    """Returns the columns of a table of verdicts, and its notes. Checks of the testbed itself are
+    shown only if they fail."""
     run = [row for row in verdicts if row.verdict != NOT_RUN]
     rows = [row for row in run if not row.check or row.reasons]
     where = ["on hosts" if row.evidence == "emulated" else "in simulation" for row in rows]
@@ -69,7 +73,7 @@ def _verdicts(verdicts: Sequence[Verdict]) -> tuple[list[Column], list[str]]:
     return (columns if rows else []), why
 
 
-def _html(
+def _render_html(
     answer: Answer,
     tables: Sequence[tuple[Sequence[Column], Sequence[str]]],
     remarks: Sequence[str],

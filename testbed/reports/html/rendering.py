@@ -38,8 +38,8 @@ class Picture(NamedTuple):
 
 
 def render(template: str, folder: Path = TEMPLATES, **content: Any) -> str:
-    """Fills a template of a folder with its content. To the script and styles of all pages it adds
-    those beside the template, if there are any."""
+    """Renders a whole page from a template in `folder`. The page embeds the common script and
+    styles, and those beside the template."""
     script, style = (
         "".join(file.read_text("utf-8") for file in (common, own) if file.exists())
         for common, own in (
@@ -53,13 +53,14 @@ def render(template: str, folder: Path = TEMPLATES, **content: Any) -> str:
 
 
 def fill(template: str, folder: Path = TEMPLATES, **content: Any) -> str:
-    """Fills a template of a folder, which may use those of `templates/`."""
-    text = _environment(folder).get_template(template).render(**content)
+    """Renders a template in `folder`, which may use those of `templates/`. Characters that change
+    the direction of text are escaped."""
+    text = _get_environment(folder).get_template(template).render(**content)
     return TURNING.sub(lambda found: f"\\u{ord(found[0]):04x}", text)
 
 
 def picture(png: Path) -> Picture:
-    """A plot as WebP without loss, which takes half the room of PNG. Raises `RunError`."""
+    """Converts a PNG plot to lossless WebP for a page, which halves its size. Raises `RunError`."""
     from PIL import Image
 
     packed = io.BytesIO()
@@ -76,7 +77,7 @@ def picture(png: Path) -> Picture:
 
 
 @cache
-def _environment(folder: Path) -> jinja2.Environment:
+def _get_environment(folder: Path) -> jinja2.Environment:
     return jinja2.Environment(
         loader=jinja2.FileSystemLoader([folder, TEMPLATES]),
         autoescape=True,

@@ -46,7 +46,8 @@ class Entry(NamedTuple):
 
     @property
     def order(self) -> tuple[str, str]:
-        """Within a minute, the name of a run directory says which is the newer."""
+        """The key that sorts runs by age. Within a minute, the name of the run directory
+        decides."""
         return self.made, self.path.rpartition("/")[2]
 
     @property
@@ -71,7 +72,7 @@ class ResultsServer(ThreadingHTTPServer):
         """Tables are read, and plots drawn, for one page at a time."""
 
     def runs(self) -> list[Entry]:
-        """All whole runs and sweeps, the newest first."""
+        """Returns all complete runs and sweeps, the newest first."""
         paths = [
             f"{place.name}/{run.name}"
             for place in os.scandir(self.folder)
@@ -79,12 +80,12 @@ class ResultsServer(ThreadingHTTPServer):
             for run in os.scandir(place)
             if run.name != run_directory.LATEST and not run.name.startswith(BEGUN)
         ]
-        known = {path: self.listed.get(path) or self._entry(path) for path in paths}
+        known = {path: self.listed.get(path) or self._make_entry(path) for path in paths}
         self.listed = {path: entry for path, entry in known.items() if entry is not None}
         return sorted(self.listed.values(), key=lambda entry: entry.order, reverse=True)
 
-    def _entry(self, path: str) -> Entry | None:
-        """The entry of a run or a sweep; None for anything else."""
+    def _make_entry(self, path: str) -> Entry | None:
+        """Returns the list entry of a run or a sweep; None for any other path."""
         run_dir, name = self.folder / path, path.rpartition("/")[2]
         if run_directory.is_complete_run(run_dir):
             made = f"{name[:4]}-{name[4:6]}-{name[6:8]} {name[9:11]}:{name[11:13]}"
@@ -93,26 +94,28 @@ class ResultsServer(ThreadingHTTPServer):
             made = f"{datetime.fromtimestamp(time_s):%Y-%m-%d %H:%M}"
         else:
             return None
-        return Entry(path, made, run_directory.current_headline(run_dir), _evidence(run_dir))
+        return Entry(path, made, run_directory.current_headline(run_dir), _read_evidence(run_dir))
 
     def run(self, path: str) -> Path:
-        """The run directory of that name in the list. Raises `UsageError` for any other path."""
+        """Returns the directory of the listed run with that path. Raises `UsageError` for any other
+        path."""
         if path not in {entry.path for entry in self.runs()}:
             raise UsageError(f"{path}: there is no such run here; reload the list")
         return self.folder / path
 
     def news(self) -> dict[str, Any]:
-        """The number of whole runs, some headlines that were missing, and the runs that go on."""
+        """Returns the update that the page polls for: the number of complete runs, some headlines
+        that were missing, and the runs in progress."""
         listed, headlines = self.runs(), {}
         until = time.monotonic() + ANSWER_S
         for entry in listed:
             if not entry.headline and time.monotonic() < until:
-                headlines[entry.path] = self._headline(self.folder / entry.path)
+                headlines[entry.path] = self._compute_headline(self.folder / entry.path)
                 self.listed[entry.path] = entry._replace(headline=headlines[entry.path])
         return {"runs": len(listed), "headlines": headlines, "under_way": list(self.under_way())}
 
-    def _headline(self, run_dir: Path) -> str:
-        """The headline of a run that an older version made."""
+    def _compute_headline(self, run_dir: Path) -> str:
+        """Computes and stores the headline of a run that an older version made."""
         from testbed.reports.html import content
 
         try:
@@ -125,7 +128,8 @@ class ResultsServer(ThreadingHTTPServer):
         return headline
 
     def under_way(self) -> Iterator[dict[str, Any]]:
-        """The runs that go on, with the number of cells that are complete."""
+        """Yields the name of each run in progress, with its numbers of finished and of all
+        cells."""
         for path in sorted(self.folder.glob(f"*/{unfinished.PREFIX}*")):
             if (lock := atomic_files.lock_of(path, fcntl.LOCK_NB)) >= 0:  # nobody works on it
                 os.close(lock)
@@ -135,7 +139,8 @@ class ResultsServer(ThreadingHTTPServer):
                 yield {"name": path.parent.name, "done": done, "cells": cells}
 
     def answer(self, address: str) -> tuple[str, str]:
-        """The type and the text of a page. Raises `TestbedError` if there is none."""
+        """Returns the content type and the text of the page at a URL. Raises `TestbedError` if
+        there is none."""
         asked = urlsplit(address)
         match unquote(asked.path).strip("/").partition("/"):
             case ["", _, _]:
@@ -145,21 +150,21 @@ class ResultsServer(ThreadingHTTPServer):
             case ["news", _, ""]:
                 return "application/json", json.dumps(self.news())
             case ["run", _, path]:
-                return "text/html", self._report(self.run(path))
+                return "text/html", self._render_report(self.run(path))
             case ["compare", _, ""]:
                 paths = [self.run(path) for path in parse_qs(asked.query).get("run", ())]
                 if len(paths) != 2:
                     raise UsageError("compare: tick two runs in the list")
-                return "text/html", self._comparison(*paths)
+                return "text/html", self._render_comparison(*paths)
         raise UsageError(f"{asked.path}: there is no such page; begin with {self.address}")
 
-    def _report(self, run_dir: Path) -> str:
+    def _render_report(self, run_dir: Path) -> str:
         from testbed.reports import html
 
         with self.reading:
             return html.text(run_dir)
 
-    def _comparison(self, first: Path, second: Path) -> str:
+    def _render_comparison(self, first: Path, second: Path) -> str:
         from testbed.analysis.summaries.differences import Group
         from testbed.reports import html, text_tables
 
@@ -171,8 +176,9 @@ class ResultsServer(ThreadingHTTPServer):
             return html.comparison(text_tables.compared(one, other))
 
 
-def _evidence(run_dir: Path) -> str:
-    """Where a run took place, or the trials of a sweep."""
+def _read_evidence(run_dir: Path) -> str:
+    """Returns "on hosts" or "simulated" for a run or a sweep; "" for a validation, or if no
+    manifest can be read."""
     name = run_directory.MANIFEST
     for file in chain([run_dir / name], run_dir.glob(f"*/[0-9]*/{name}")):
         with suppress(TestbedError):
@@ -211,4 +217,4 @@ class Request(BaseHTTPRequestHandler):
             self.wfile.write(data)
 
     def log_message(self, format: str, *args: object) -> None:
-        """The terminal stays quiet."""
+        """Suppresses the log of requests."""

@@ -40,21 +40,21 @@ def write(run_dir: Path, file: Path | None = None, metrics: Sequence[str] = ()) 
     if file.suffix.lower() == ".csv":
         from testbed.reports import _table_csv
 
-        return _put(file, _table_csv.of_stored(run_dir, metrics))
+        return _write_file(file, _table_csv.format_stored_csv(run_dir, metrics))
     if file.suffix.lower() in (".md", ".tex", ".txt"):
         from testbed.reports import _table_files
 
-        return _put(file, _table_files.format_stored(run_dir, file.suffix.lower(), metrics))
+        return _write_file(file, _table_files.format_stored(run_dir, file.suffix.lower(), metrics))
     if file.suffix.lower() == ".gif":
         from testbed.reports.html import content, gif
 
         if metrics:
             raise UsageError(f"{file}: a moving picture shows no metrics; leave them out")
-        return _put(file, gif.picture(content.of(run_dir)[0]))
+        return _write_file(file, gif.picture(content.of(run_dir)[0]))
     _refuse_other_format(
         file, ".html for the page, .gif for the epidemic, or .csv, .md, .tex or .txt for the table"
     )
-    return _put(file, text(run_dir, metrics))
+    return _write_file(file, text(run_dir, metrics))
 
 
 def _refuse_other_format(file: Path, suffixes: str) -> None:
@@ -63,8 +63,8 @@ def _refuse_other_format(file: Path, suffixes: str) -> None:
 
 
 def text(run_dir: Path, metrics: Sequence[str] = ()) -> str:
-    """The page of a run directory or a sweep, with these `metrics` in place of the stored choice.
-    Raises `RunError` for one that cannot be read."""
+    """Returns the HTML page of a run directory or a sweep, with these `metrics` in place of the
+    stored choice. Raises `RunError` for one that cannot be read."""
     from testbed.analysis import claims
     from testbed.analysis.summaries import network_line, wording
     from testbed.reports import _effects_table, plots, redraw
@@ -94,7 +94,7 @@ def text(run_dir: Path, metrics: Sequence[str] = ()) -> str:
     return rendering.render(
         "report.html",
         run=page,
-        **_effects_table.for_template(page._answer),
+        **_effects_table.make_template_values(page._answer),
         networks=network_line.of_runs(tables) if len(page.experiments) == 1 else [],
         pictures=pictures,
         titles=titles,
@@ -102,7 +102,7 @@ def text(run_dir: Path, metrics: Sequence[str] = ()) -> str:
         measured=wording.measured,
         word=wording.word,
         rule=wording.rule,
-        origin=_claim_charts.origin,
+        origin=_claim_charts.describe_evidence,
         curve=charts.curve,
         ticks=charts.ticks,
         width=network_layout.WIDTH,
@@ -113,11 +113,11 @@ def write_comparison(found: Comparison, file: Path) -> Path:
     """Writes the page of a comparison; returns its path. Raises `UsageError` for a file of another
     format, and `ResultsError`."""
     _refuse_other_format(file, ".html")
-    return _put(file, comparison(found))
+    return _write_file(file, comparison(found))
 
 
 def comparison(found: Comparison) -> str:
-    """The page of a comparison."""
+    """Returns the HTML page of a comparison."""
     from testbed.analysis.stats.estimates import Interval
     from testbed.analysis.summaries.differences import words
     from testbed.analysis.summaries.headline import ALIKE
@@ -136,7 +136,7 @@ def comparison(found: Comparison) -> str:
     return rendering.render(
         "compare.html",
         found=found,
-        **_effects_table.for_template(found._answer),
+        **_effects_table.make_template_values(found._answer),
         strips=strips,
         words=words,
         texts=text_tables.difference_texts,
@@ -144,7 +144,7 @@ def comparison(found: Comparison) -> str:
     )
 
 
-def _put(file: Path, page: str | bytes) -> Path:
+def _write_file(file: Path, page: str | bytes) -> Path:
     from testbed.records import atomic_files
 
     try:

@@ -48,7 +48,7 @@ _PANELS_SHARE = 0.8
 """Of the height of a canvas. Title, legend and footnote are added to that."""
 
 
-def conditions(
+def describe_conditions(
     drawn: Iterable[Arm | Conditions],
     but: Collection[str] = (),
     *,
@@ -56,16 +56,17 @@ def conditions(
     in_bytes: bool = False,
     with_paired: bool = True,
 ) -> str:
-    """Sentences with the settings that all cells share, except those `but`, and with their network
-    and faults. A plot `in_seconds` also gets the length of a round, and one `in_bytes` the size of
-    a payload. `with_paired` adds the settings that change with the size."""
+    """Returns sentences for a footnote with the settings that all cells share, except those in
+    `but`, and with their network and faults. A plot `in_seconds` also gets the length of a round,
+    and one `in_bytes` the size of a payload. `with_paired` adds the settings that change with the
+    size."""
     cells = [cell for each in drawn for cell in (each.cells if isinstance(each, Arm) else [each])]
     evidence = _style.either((EVIDENCE[cell.evidence] for cell in cells), "and")
     words = [
         evidence,
-        *_shared_settings(cells, but),
-        *_transport(cells),
-        *_network(cells, in_bytes),
+        *_describe_shared_settings(cells, but),
+        *_describe_transport(cells),
+        *_describe_network(cells, in_bytes),
     ]
     sentences = [f"Conditions: {', '.join(words)}"]
     if fixed := find_fixed_settings(cells):
@@ -73,14 +74,14 @@ def conditions(
     if with_paired:
         sentences += _describe_paired_settings(cells, but)
     if any(cell.faults for cell in cells):
-        sentences.append(f"Faults: {_faults(cells)}")
+        sentences.append(f"Faults: {_describe_faults(cells)}")
     rounds = round_words((cell.protocol, each) for cell in cells for each in cell.rounds_s)
     if in_seconds and rounds:
         sentences.append(rounds[0].upper() + rounds[1:])
     return " ".join(f"{sentence}." for sentence in sentences)
 
 
-def _shared_settings(cells: Sequence[Conditions], but: Collection[str]) -> Iterator[str]:
+def _describe_shared_settings(cells: Sequence[Conditions], but: Collection[str]) -> Iterator[str]:
     for name, text in _STATED.items():
         value, *others = {cell.settings.get(name) for cell in cells}
         if isinstance(value, bool):
@@ -103,12 +104,13 @@ def _shared_settings(cells: Sequence[Conditions], but: Collection[str]) -> Itera
 
 
 def find_fixed_settings(cells: Iterable[Conditions]) -> dict[str, str]:
-    """The settings that come with a protocol or a topology, and so are in no legend."""
+    """Returns the settings that come with a protocol or a topology, and so are in no legend."""
     return _settings.fixed([*map(_settings.as_row, cells)])
 
 
 def _describe_paired_settings(cells: Sequence[Conditions], but: Collection[str]) -> Iterator[str]:
-    """`With N, payload_bytes changes too: 100 at N = 8, 20000 at N = 16`."""
+    """Yields a sentence on each run setting that changes with the size, such as `With N,
+    payload_bytes changes too: 100 at N = 8, 20000 at N = 16`."""
     settings = [cell.effective_settings for cell in sorted(cells, key=lambda cell: cell.nodes)]
     settings = _long_values.without_digests(settings, [{}] * len(cells))
     for name in _settings.paired(settings):
@@ -121,7 +123,7 @@ def _describe_paired_settings(cells: Sequence[Conditions], but: Collection[str])
             yield f"With N, {name} changes too: {', '.join(values)}"
 
 
-def _transport(cells: Sequence[Conditions]) -> Iterator[str]:
+def _describe_transport(cells: Sequence[Conditions]) -> Iterator[str]:
     if all(cell.over_tcp for cell in cells):
         yield "over TCP"
     controls = {cell.run.congestion_control for cell in cells if cell.is_program}
@@ -129,8 +131,9 @@ def _transport(cells: Sequence[Conditions]) -> Iterator[str]:
         yield f"{controls.pop()} for any TCP"
 
 
-def _network(cells: Sequence[Conditions], in_bytes: bool) -> Iterator[str]:
-    """Loss, delay and rates, and the size of a payload if it matters with these or `in_bytes`."""
+def _describe_network(cells: Sequence[Conditions], in_bytes: bool) -> Iterator[str]:
+    """Yields phrases on the loss, delay and rates of the network. A shared payload size follows if
+    it matters: with rates, with messages of several packets, or `in_bytes`."""
     yield loss_in_words(cells, name_faults=False)
     impairments = [each for cell in cells for each in cell.impairments]
     if delay_ms := max(map(_effects.fixed_delay_ms, impairments)):
@@ -144,8 +147,8 @@ def _network(cells: Sequence[Conditions], in_bytes: bool) -> Iterator[str]:
         yield f"payloads of {size:,} bytes"
 
 
-def _faults(cells: Sequence[Conditions]) -> str:
-    """The faults of each cell, or only their kinds if there are many."""
+def _describe_faults(cells: Sequence[Conditions]) -> str:
+    """Describes the cells' faults, or names only their kinds if there are many."""
     described = {
         (name_live_faults(c) if c.is_live else "; ".join(map(_describe_fault, c.faults))) or "none"
         for c in cells
@@ -156,7 +159,7 @@ def _faults(cells: Sequence[Conditions]) -> str:
 
 
 def _describe_fault(fault: Fault) -> str:
-    """`kill (50% of the hosts) at round 2`, where a table has `kill 0.5 at_round 2`."""
+    """Describes a fault in words, such as `kill (50% of the hosts) at round 2`."""
     words = [fault.kind]
     for field, text in fault.field_texts.items():
         value = getattr(fault, field)
@@ -169,8 +172,8 @@ def _describe_fault(fault: Fault) -> str:
     return " ".join(words)
 
 
-def claims(arms: Iterable[Arm], by_protocol: Mapping[str, str]) -> str:
-    """The claims about the protocols of these arms, for a title."""
+def name_claims(arms: Iterable[Arm], by_protocol: Mapping[str, str]) -> str:
+    """Returns the ids of the claims about the protocols of these arms, for a title."""
     protocols = {arm.protocol for arm in arms}
     return ", ".join(claim for protocol, claim in by_protocol.items() if protocol in protocols)
 
@@ -188,8 +191,8 @@ def legend(figure: Figure, panels: Any, entries: Sequence[tuple[Any, str]]) -> N
         labels = (text.get_text() for text in names.get_texts())
         entries = [*zip(names.legend_handles, labels, strict=True), *entries]
     if entries and not others and first.figure is figure:  # where `axes.get_legend()` finds it
-        _frame.legend_above_axes(first, entries)
+        _frame.add_legend_above_axes(first, entries)
         inches = first.get_legend().get_window_extent().height / figure.dpi
         figure.set_figheight(figure.get_figheight() + inches)
         entries = []
-    _frame.legend_above(figure, [first, *others], entries)
+    _frame.add_legend_above_panels(figure, [first, *others], entries)

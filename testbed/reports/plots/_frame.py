@@ -30,49 +30,56 @@ GAP = 0.07
 Entries = Sequence[tuple[Any, str]]
 
 
-def text_width(text: str) -> float:
-    """The width of the longest line, in font sizes."""
-    return max(sum(map(_letter_width, line)) for line in text.split("\n"))
+def measure_text_width(text: str) -> float:
+    """Returns the width of a text's longest line, in multiples of the font size."""
+    return max(sum(map(_measure_letter_width, line)) for line in text.split("\n"))
 
 
 @cache
-def _letter_width(letter: str) -> float:
-    """In matplotlib's own font, which is wider than those that papers use."""
+def _measure_letter_width(letter: str) -> float:
+    """Returns a letter's width in multiples of the font size. It is measured in matplotlib's own
+    font, which is wider than those that papers use."""
     font = FontProperties(family=["DejaVu Sans"], size=100)
     measure = text_to_path.get_text_width_height_descent
     return float(measure(f"|{letter}|", font, False)[0] - measure("||", font, False)[0]) / 100
 
 
-def fold(text: str, room: float) -> str:
+def wrap_to_width(text: str, room: float) -> str:
     """Breaks a text into lines of at most `room` font sizes. A word is broken only if it is too
     long itself."""
-    if text_width(text) <= room:
+    if measure_text_width(text) <= room:
         return text
     for letters in range(min(len(text), int(2.5 * room)), 4, -1):
-        if text_width(folded := textwrap.fill(text, letters, break_on_hyphens=False)) <= room:
+        if (
+            measure_text_width(folded := textwrap.fill(text, letters, break_on_hyphens=False))
+            <= room
+        ):
             return folded
     return text
 
 
-def legend_above(figure: Figure, panels: Sequence[Axes], entries: Entries) -> None:
+def add_legend_above_panels(figure: Figure, panels: Sequence[Axes], entries: Entries) -> None:
     """Puts a legend between the title and the panels. The figure grows by the height of legend,
     title and footnote, so the panels keep their size. In a caller's figure, the first axes get
     the legend."""
     if panels[0].figure is not figure:
         if entries:
-            legend_above_axes(panels[0], entries)
+            add_legend_above_axes(panels[0], entries)
         return
     width, height = figure.get_size_inches()
     renderer = RendererAgg(1, 1, figure.dpi)  # type: ignore[no-untyped-call]
 
-    def inches(artist: Any) -> float:
+    def measure_height(artist: Any) -> float:
         return float(artist.get_window_extent(renderer).height / figure.dpi + GAP) if artist else 0
 
     texts = {text.get_text(): text for text in figure.texts}
     title, footnote = texts.get(figure.get_suptitle()), texts.get(figure.get_supxlabel())
-    legend = _legend(figure, entries, 0.97 * width, loc="upper left") if entries else None
-    head = inches(title) + GAP if title else 0
-    above, below = head + inches(legend), inches(footnote) + (GAP if footnote else 0)
+    legend = _make_legend(figure, entries, 0.97 * width, loc="upper left") if entries else None
+    head = measure_height(title) + GAP if title else 0
+    above, below = (
+        head + measure_height(legend),
+        measure_height(footnote) + (GAP if footnote else 0),
+    )
     total = above + height + below
     figure.set_figheight(total)
     for text, place in ((title, 1 - GAP / total), (footnote, GAP / total)):
@@ -90,14 +97,16 @@ def legend_above(figure: Figure, panels: Sequence[Axes], entries: Entries) -> No
     )
 
 
-def legend_above_axes(axes: Axes, entries: Entries) -> None:
-    """A legend no wider than the axes, above them and their title."""
+def add_legend_above_axes(axes: Axes, entries: Entries) -> None:
+    """Adds a legend above the axes and their title, no wider than the axes."""
     title = axes.get_title() or axes.get_title("left")
     lift = (0.4 + 1.6 * len(title.splitlines())) * mpl.rcParams["font.size"] / 72
     lift -= mpl.rcParams["axes.titlepad"] / 72  # only a wider pad, with claims in it, lifts more
     above = axes.title.get_transform() + ScaledTranslation(0, lift, axes.figure.dpi_scale_trans)
     width = axes.bbox.width / axes.figure.dpi
-    _legend(axes, entries, width, loc="lower left", bbox_to_anchor=(0, 1), bbox_transform=above)
+    _make_legend(
+        axes, entries, width, loc="lower left", bbox_to_anchor=(0, 1), bbox_transform=above
+    )
 
 
 def _differ_only_in_dashes(handles: Sequence[Any]) -> bool:
@@ -108,13 +117,13 @@ def _differ_only_in_dashes(handles: Sequence[Any]) -> bool:
     return len({*markers}) < len(markers)
 
 
-def _legend(owner: Axes | Figure, entries: Entries, inches: float, **place: Any) -> Legend:
-    """A legend with as few rows as its width allows."""
+def _make_legend(owner: Axes | Figure, entries: Entries, inches: float, **place: Any) -> Legend:
+    """Adds a legend to the axes or figure, with as few rows as a width of `inches` allows."""
     room = 72 * inches / FontProperties(size=mpl.rcParams["legend.fontsize"]).get_size_in_points()
     handles = [artist for artist, _ in entries]
     length = LONG_HANDLE if _differ_only_in_dashes(handles) else HANDLE
-    names = [fold(name, room - length - PAD) for _, name in entries]
-    widths = np.array([text_width(name) + length + PAD + SPACING for name in names])
+    names = [wrap_to_width(name, room - length - PAD) for _, name in entries]
+    widths = np.array([measure_text_width(name) + length + PAD + SPACING for name in names])
     for rows in range(1, len(names) + 1):
         columns = -(-len(names) // rows)
         if sum(map(max, np.array_split(widths, columns))) - SPACING <= room:

@@ -14,14 +14,16 @@ from testbed.reports.plots._general import labels, layout
 from testbed.reports.plots._general.cells import (
     PlotCell,
     cells_of,
-    distinct_values,
     is_number,
+    list_distinct_values,
     make_comparable,
 )
 from testbed.reports.plots._renaming import Label
 
 
-def find(pairs: Iterable[tuple[str, str]], tables: Sequence[RunTables]) -> dict[Label, list[str]]:
+def find_label_phrases(
+    pairs: Iterable[tuple[str, str]], tables: Sequence[RunTables]
+) -> dict[Label, list[str]]:
     """Returns the phrases for each pair of an old name and a new one. The old name is a protocol, a
     value, `SETTING=VALUE`, or a text of the legend. Raises `UsageError`."""
     cells = make_comparable(cells_of(tables))
@@ -32,7 +34,9 @@ def find(pairs: Iterable[tuple[str, str]], tables: Sequence[RunTables]) -> dict[
             old = f"{old}={value}"
         label = Label(old.strip(), new.strip())
         if not (label.old and label.new):
-            raise UsageError(f"{_renaming.spell(label)}: give both the old name and the new one")
+            raise UsageError(
+                f"{_renaming.format_label(label)}: give both the old name and the new one"
+            )
         phrases[label] = [label.old, *_find_phrases(label, cells)]
     return phrases
 
@@ -44,12 +48,14 @@ def _find_phrases(label: Label, cells: Sequence[PlotCell]) -> Iterator[str]:
     values = {
         name: value
         for name in names
-        for value in distinct_values(cells, name)
-        if _is_spelled(name, value, typed)
+        for value in list_distinct_values(cells, name)
+        if _matches_typed_value(name, value, typed)
     }
     if len(values) > 1 and any(map(is_number, values.values())):
         choices = " or ".join(f"{name}={typed}" for name in values)
-        raise UsageError(f"{_renaming.spell(label)}: {label.old} may mean {choices}; name one")
+        raise UsageError(
+            f"{_renaming.format_label(label)}: {label.old} may mean {choices}; name one"
+        )
     for name, value in values.items():
         yield from (labels.format_setting(name, value), f"{name} = {value}")
         if isinstance(value, str):
@@ -64,7 +70,7 @@ def _find_phrases(label: Label, cells: Sequence[PlotCell]) -> Iterator[str]:
             yield f"fan-out {value}"
 
 
-def _is_spelled(name: str, value: Any, typed: str) -> bool:
+def _matches_typed_value(name: str, value: Any, typed: str) -> bool:
     """Returns whether the user's text means this value of a setting."""
     with suppress(ValueError):
         if is_number(value):

@@ -63,17 +63,17 @@ def split_table(rows: pd.DataFrame, owner: str, x: str, y: str) -> list[NamedLin
     return lines
 
 
-def coloured(arms: Sequence[Arm]) -> list[Arm]:
-    """The arms that get colours: first the user's own protocols, then those of the lecture's
-    comparison."""
+def choose_coloured_arms(arms: Sequence[Arm]) -> list[Arm]:
+    """Returns the at most `MOST` arms that are drawn in colour. The user's own protocols come
+    first, then the first variant of each other protocol, beginning with those in `FIRST`."""
 
-    def rank(arm: Arm) -> tuple[bool, int, int]:
+    def rank_arm(arm: Arm) -> tuple[bool, int, int]:
         protocol, _ = arm
         variant = [each for each in arms if each[0] == protocol].index(arm)
         place = FIRST.index(protocol) if protocol in FIRST else len(FIRST)
         return _style.is_shipped(protocol), variant, place
 
-    return sorted(dict.fromkeys(arms), key=rank)[:MOST]
+    return sorted(dict.fromkeys(arms), key=rank_arm)[:MOST]
 
 
 def draw(
@@ -89,7 +89,7 @@ def draw(
     Without `names` the lines get no names here, because the figure has a legend.
     Set the scales and limits of the axes first, since the places of the names depend on them.
     """
-    bright = coloured([line.arm for line in lines])
+    bright = choose_coloured_arms([line.arm for line in lines])
     entries = []
     for line in lines:
         style = styles[line.arm]
@@ -117,15 +117,15 @@ def draw(
             bars = np.nan_to_num(np.abs(reach - np.array(line.y)))
             axes.errorbar(line.x, line.y, yerr=bars, fmt="none", ecolor=colour, capsize=3, lw=1.2)
     if names and lines and _style.paper_size() == "column":  # no room beside the axes
-        _frame.legend_above_axes(axes, [(line, rename(text)) for line, text in entries])
+        _frame.add_legend_above_axes(axes, [(line, rename(text)) for line, text in entries])
     elif names:
-        name(axes, [line for line in lines if line.arm in bright], styles, called)
+        write_line_names(axes, [line for line in lines if line.arm in bright], styles, called)
     grey = dict.fromkeys(rename(called(*line.arm)) for line in lines if line.arm not in bright)
     notes = ["Hollow: simulated."] if {line.evidence for line in lines} == BOTH else []
     return " ".join([*notes, *([f"Grey: {', '.join(grey)}."] if grey else [])])
 
 
-def name(
+def write_line_names(
     axes: Axes, lines: Sequence[NamedLine], styles: _style.Looks, called: Callable[[str, str], str]
 ) -> None:
     """Writes the name of each line beside the axes, at the height of its end."""

@@ -24,17 +24,19 @@ _true_x: WeakKeyDictionary[Artist, ArrayLike] = WeakKeyDictionary()
 _clocks: WeakKeyDictionary[Artist, str] = WeakKeyDictionary()
 
 
-def attach(figure: Figure, table: pd.DataFrame) -> None:
+def attach_table(figure: Figure, table: pd.DataFrame) -> None:
     _attached[figure] = table
 
 
-def stands_for(line: Line2D, x: ArrayLike) -> None:
-    """Gives the true x of points that were moved aside, so that they hide no others."""
+def record_true_x(line: Line2D, x: ArrayLike) -> None:
+    """Records the true x values of a line whose points were shifted to avoid overlap, for the CSV
+    file."""
     _true_x[line] = x
 
 
 def record_clock(axes: Axes, cells: Iterable[Conditions]) -> None:
-    """Gives the clock of these cells to the lines that were drawn since the last call."""
+    """Records the clock of these cells for the lines that were drawn since the last call, for the
+    CSV file."""
     clock = _host_clock.name_for_cells(cells)
     for line in axes.lines:
         _clocks.setdefault(line, clock)
@@ -47,7 +49,7 @@ def read_table(figure: Figure) -> pd.DataFrame:
     frames = []
     for number, axes in enumerate(figure.axes, 1):
         panel = axes.get_title() or axes.get_title("left") or str(number)
-        for place, (artist, columns) in enumerate(_series(axes), 1):
+        for place, (artist, columns) in enumerate(_read_series(axes), 1):
             name = str(artist.get_label() or "_child")
             is_named = not name.startswith(("_child", "_container", "_nolegend"))
             texts = {"panel": panel, "series": name.lstrip("_") if is_named else str(place)}
@@ -61,27 +63,27 @@ def read_table(figure: Figure) -> pd.DataFrame:
     return pd.concat(frames) if frames else pd.DataFrame()
 
 
-def _series(axes: Axes) -> Iterator[tuple[Any, dict[str, Any]]]:
+def _read_series(axes: Axes) -> Iterator[tuple[Any, dict[str, Any]]]:
     contained: set[Artist] = set()
     for container in axes.containers:
         contained.update(container.get_children())
         if isinstance(container, BarContainer):
             centres = np.array([bar.get_center() for bar in container]).reshape(-1, 2)
             along = "x" if container.orientation == "horizontal" else "y"
-            yield container, _xy(centres) | {along: container.datavalues}
+            yield container, _split_xy(centres) | {along: container.datavalues}
         elif isinstance(container, ErrorbarContainer):
-            yield container, _error_bars(container)
+            yield container, _read_error_bars(container)
     for line in axes.lines:
         if line not in contained and line.get_transform() == axes.transData:
-            yield line, _points(line)
+            yield line, _read_points(line)
     for dots in axes.collections:
         if isinstance(dots, PathCollection):
-            yield dots, _xy(dots.get_offsets())
+            yield dots, _split_xy(dots.get_offsets())
 
 
-def _error_bars(container: ErrorbarContainer) -> dict[str, Any]:
+def _read_error_bars(container: ErrorbarContainer) -> dict[str, Any]:
     line, _, bars = container.lines
-    columns = _points(line) if line else {}
+    columns = _read_points(line) if line else {}
     for each in bars[-1:]:
         missing = np.full((2, 2), np.nan)
         segments = [ends if len(ends) == 2 else missing for ends in each.get_segments()]
@@ -91,10 +93,10 @@ def _error_bars(container: ErrorbarContainer) -> dict[str, Any]:
     return columns
 
 
-def _points(line: Line2D) -> dict[str, Any]:
-    drawn = _xy(line.get_xydata())
+def _read_points(line: Line2D) -> dict[str, Any]:
+    drawn = _split_xy(line.get_xydata())
     return drawn | {"x": _true_x.get(line, drawn["x"])}
 
 
-def _xy(points: Any) -> dict[str, Any]:
+def _split_xy(points: Any) -> dict[str, Any]:
     return {"x": np.asarray(points)[:, 0], "y": np.asarray(points)[:, 1]}

@@ -101,7 +101,7 @@ def sketches(
     if view and view.labels:
         from testbed.reports.plots import _label_phrases, _renaming
 
-        with _renaming.applying(_label_phrases.find(view.labels, tables)):
+        with _renaming.apply_labels(_label_phrases.find_label_phrases(view.labels, tables)):
             plots = [*plots]
     yield from plots
 

@@ -40,14 +40,16 @@ _current: ContextVar[_Renaming | None] = ContextVar("renaming", default=None)
 
 
 @contextmanager
-def applying(phrases: Mapping[Label, Sequence[str]]) -> Iterator[None]:
-    """In this context, each label replaces its phrases. Raises `UsageError` if two labels have the
-    same phrase, and at the end if a label has renamed nothing."""
+def apply_labels(phrases: Mapping[Label, Sequence[str]]) -> Iterator[None]:
+    """Makes `rename` replace each label's phrases, within this context. Raises `UsageError` if two
+    labels have the same phrase, and at the end if a label has renamed nothing."""
     by_phrase: dict[str, Label] = {}
     for label, own in phrases.items():
         for phrase in own:
             if (other := by_phrase.setdefault(phrase, label)) != label:
-                raise UsageError(f"{spell(label)}: {spell(other)} renames the same; remove one")
+                raise UsageError(
+                    f"{format_label(label)}: {format_label(other)} renames the same; remove one"
+                )
     renaming = _Renaming(by_phrase)
     token = _current.set(renaming if phrases else None)
     try:
@@ -57,7 +59,7 @@ def applying(phrases: Mapping[Label, Sequence[str]]) -> Iterator[None]:
     if unused := [label for label in phrases if label not in renaming.used]:
         old, names = unused[0].old, sorted(renaming.seen - {""})
         hint = suggest_names(old, names) if names else "remove the label"
-        raise UsageError(f"{spell(unused[0])}: no line or panel is named {old!r}; {hint}")
+        raise UsageError(f"{format_label(unused[0])}: no line or panel is named {old!r}; {hint}")
 
 
 def rename(name: str, *, shown_as: str | None = None) -> str:
@@ -74,9 +76,9 @@ def rename(name: str, *, shown_as: str | None = None) -> str:
     return name if shown_as is None else shown_as
 
 
-def explain(footnote: str) -> str:
-    """Adds the label of each name that the footnote mentions. The sentences themselves stay,
-    because `tree` or `push` may be an ordinary word there."""
+def explain_labels(footnote: str) -> str:
+    """Appends a sentence to a footnote for each renamed name that it mentions. The sentences
+    themselves stay, because `tree` or `push` may be an ordinary word there."""
     renaming = _current.get()
     for label in dict.fromkeys(renaming.by_phrase.values()) if renaming else ():
         if label.old.isidentifier() and re.search(rf"\b{label.old}\b", footnote):
@@ -84,6 +86,6 @@ def explain(footnote: str) -> str:
     return footnote
 
 
-def spell(label: Label) -> str:
+def format_label(label: Label) -> str:
     """Returns the label as the user has typed it."""
     return _spelling.either(f"--label {label.old}={label.new}", f"labels={dict([label])}")

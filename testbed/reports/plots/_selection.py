@@ -15,14 +15,15 @@ from testbed.reports.plots import _general, _style
 from testbed.reports.plots._general import labels
 
 
-def protocols(tables: Sequence[RunTables]) -> list[str]:
+def list_protocols(tables: Sequence[RunTables]) -> list[str]:
     return sorted({str(name) for each in tables for name in each.runs["protocol"].unique()})
 
 
-def cells(
+def select_cells(
     tables: Sequence[RunTables], wanted: Callable[[Conditions], object]
 ) -> list[_general.PlotCell]:
-    """The wanted cells, for the general plot. Empty if none has a result."""
+    """Returns the cells whose conditions are `wanted`, for the general plot; empty if none of them
+    has a result."""
     having = [each for each in tables if any(map(wanted, cell_conditions.of(each).values()))]
     chosen = [cell for cell in _general.cells_of(having) if wanted(cell.conditions)]
     return chosen if any(figures.has_result(cell.row) for cell in chosen) else []
@@ -34,24 +35,27 @@ def is_single_push(cell: Conditions, retention: str) -> bool:
     return single and cell.protocol == "push" and cell.options.get("retention") == retention
 
 
-def varies(cells: Sequence[_general.PlotCell], setting: str) -> bool:
+def is_varied(cells: Sequence[_general.PlotCell], setting: str) -> bool:
     return len({cell.settings.get(setting) for cell in cells}) > 1
 
 
-def measured(cells: Sequence[_general.PlotCell], metrics: Collection[str]) -> tuple[str, ...]:
-    """The metrics that some cell has."""
+def select_measured(
+    cells: Sequence[_general.PlotCell], metrics: Collection[str]
+) -> tuple[str, ...]:
+    """Returns those of the `metrics` that some cell has."""
     return tuple(name for name in metrics if any(name in cell.row for cell in cells))
 
 
-def with_conditions(runs: pd.DataFrame, tables: RunTables) -> pd.DataFrame:
-    """Runs of a directory with the columns `conditions` and `evidence`."""
+def add_conditions(runs: pd.DataFrame, tables: RunTables) -> pd.DataFrame:
+    """Returns the runs of one directory with the added columns `conditions` and `evidence`."""
     of_cell = cell_conditions.of(tables)
     column = pd.Series([of_cell[cell] for cell in runs["cell"]], runs.index, object)
     return runs.assign(conditions=column, evidence=tables.evidence)
 
 
-def with_cost_until(runs: pd.DataFrame, tables: RunTables) -> pd.DataFrame:
-    """Healthy rows of `metrics.per_run` with the column `cost_until` of their cells."""
+def add_cost_until(runs: pd.DataFrame, tables: RunTables) -> pd.DataFrame:
+    """Adds the column `cost_until` to healthy rows of `metrics.per_run`. It says until when the
+    costs of a run's cell were counted."""
     of_cell = cell_conditions.of(tables)
     words = {
         cell: _costs.counted_until(tables, runs[runs["cell"] == cell], of_cell[cell])
@@ -63,21 +67,22 @@ def with_cost_until(runs: pd.DataFrame, tables: RunTables) -> pd.DataFrame:
 def query_runs(
     tables: Sequence[RunTables], arm: Arm, query: Callable[[RunTables], pd.DataFrame]
 ) -> pd.DataFrame:
-    """The rows of a query that belong to the healthy runs of an arm."""
+    """Returns the rows of a query that belong to the healthy runs of an arm."""
     by_directory = arm.healthy.groupby("directory")[["run"]]
     return pd.concat(query(tables[int(str(place))]).merge(runs) for place, runs in by_directory)
 
 
-def mean_note(tables: Sequence[RunTables], arm: Arm, name: str) -> pd.Series[float]:
-    """The mean over nodes and runs of the notes with that name, for each round. The index is in
-    seconds."""
+def average_note_by_round(tables: Sequence[RunTables], arm: Arm, name: str) -> pd.Series[float]:
+    """Returns the mean value of the notes of that name that the nodes recorded, for each round of
+    an arm's runs. The index is in seconds."""
     round_s = float(arm.healthy["round_s"].iloc[0])
     rows = query_runs(tables, arm, lambda each: notes.named(each.events, name))
     return rows.groupby(rows["time_ns"] / 1e9 // round_s * round_s)["value"].mean()
 
 
-def left_out(tables: Sequence[RunTables], drawn: Iterable[Conditions]) -> str:
-    """A sentence that names the cells which are not `drawn`; "" if there are none."""
+def describe_omitted_cells(tables: Sequence[RunTables], drawn: Iterable[Conditions]) -> str:
+    """Returns a sentence that names or counts the cells which are not `drawn`; "" if there are
+    none."""
     shown = {*drawn}
     every = dict.fromkeys(cell for each in tables for cell in cell_conditions.of(each).values())
     cells = [*every, *shown]
@@ -87,23 +92,23 @@ def left_out(tables: Sequence[RunTables], drawn: Iterable[Conditions]) -> str:
     return f" Not drawn: the runs with {which}." if which else _style.left_out(len(omitted))
 
 
-def count_largest(tables: Sequence[RunTables]) -> int:
-    """The number of different cells that have the largest size."""
+def count_largest_cells(tables: Sequence[RunTables]) -> int:
+    """Counts the distinct cells that have the largest size."""
     different = {cell for each in tables for cell in cell_conditions.of(each).values()}
     sizes = [cell.nodes for cell in different]
     return sizes.count(max(sizes, default=0))
 
 
-def by_size(arms: Sequence[Arm]) -> list[Arm]:
-    """An arm for each size with healthy runs, the largest sizes first."""
+def split_by_size(arms: Sequence[Arm]) -> list[Arm]:
+    """Splits each arm into one arm for each size that has healthy runs, the largest sizes first."""
     split = [arm.at_size(cell.nodes) for arm in arms for cell in arm.cells]
     return sorted((arm for arm in split if len(arm.healthy)), key=lambda arm: -arm.sizes[0])
 
 
-def comparable(arms: Sequence[Arm], shown: Collection[str]) -> tuple[list[Arm], int]:
-    """For a plot that tells only the settings `shown` apart: arms of the largest size that differ
-    in no other setting, and the number of cells that are left out."""
-    every = by_size(arms)
+def select_comparable(arms: Sequence[Arm], shown: Collection[str]) -> tuple[list[Arm], int]:
+    """Returns the arms that differ from the first arm of the largest size only in the settings
+    `shown`, each at one size. Also returns the number of cells that are left out."""
+    every = split_by_size(arms)
     kept = [
         arm for arm in every if not cell_conditions.differences(every[0].cells + arm.cells, shown)
     ]

@@ -104,12 +104,14 @@ STYLES = len(_STYLES)
 
 
 def nth_style(place: int) -> SeriesStyle:
-    """The styles in turn, for anything but protocols."""
+    """Returns the style with this index, cycling through all styles. It is for series that are not
+    protocols."""
     return _STYLES[place % len(_STYLES)]
 
 
 def protocol_style(protocol: str, others: Sequence[str] = ()) -> SeriesStyle:
-    """A protocol's style, the same in every plot. A user's own protocol gets one that is free."""
+    """Returns a protocol's style, which is the same in every plot. A user's own protocol gets one
+    that the `others` leave free, if possible."""
     if protocol in PROTOCOL_ORDER:
         return _STYLES[PROTOCOL_ORDER.index(protocol)]
     strangers = sorted({*others, protocol} - set(PROTOCOL_ORDER))
@@ -123,14 +125,14 @@ def protocol_style(protocol: str, others: Sequence[str] = ()) -> SeriesStyle:
 
 
 def is_shipped(protocol: str) -> bool:
-    """Whether it is one of the lecture's protocols, not a user's own."""
+    """Returns whether a protocol is in `PROTOCOL_ORDER`, and so has a fixed style."""
     return protocol in PROTOCOL_ORDER
 
 
 def variant_styles(
     arms: Sequence[tuple[str, str]], ways: Sequence[str] = ()
 ) -> dict[tuple[str, str], SeriesStyle]:
-    """A style for each (protocol, variant). All variants of a protocol have its colour.
+    """Returns a style for each (protocol, variant). All variants of a protocol have its colour.
 
     The first variant also has the protocol's marker and line, the others have different ones. Where
     something other than protocols has variants, `ways` names it, and gets the styles in turn.
@@ -148,25 +150,27 @@ def variant_styles(
 
 
 def line_styles(arms: Sequence[tuple[str, str]]) -> dict[tuple[str, str], SeriesStyle]:
-    """As `variant_styles`, but the variants of a single protocol differ in colour too."""
+    """Returns a style for each (protocol, variant). The variants of a protocol share its colour,
+    unless it is the only protocol."""
     if len({protocol for protocol, _ in arms}) == 1 < len(arms):
         return {arm: nth_style(place) for place, arm in enumerate(arms)}
     return variant_styles(arms)
 
 
 def face(evidence: str, look: SeriesStyle) -> str:
-    """The colour that fills a marker. Markers of simulated runs are hollow."""
+    """Returns the colour that fills a marker. Markers of simulated runs are hollow."""
     return look.colour if evidence == "emulated" else "white"
 
 
 def tint(colour: str, strength: float) -> str:
-    """A colour mixed with white. Unlike a transparent one, it does not darken where marks cross."""
+    """Returns a colour mixed with white. Unlike a transparent one, it does not darken where marks
+    cross."""
     red, green, blue = (1 - strength * (1 - part) for part in to_rgb(colour))
     return to_hex((red, green, blue))
 
 
 def glyph(letter: str) -> Outline:
-    """A letter as a marker."""
+    """Returns the outline of a letter, for use as a marker."""
     outline = TextPath((0, 0), letter, prop=FontProperties(family=["DejaVu Sans"]))
     centre = outline.get_extents().get_points().mean(axis=0)
     return Outline(outline.vertices - centre, outline.codes)
@@ -177,25 +181,25 @@ HOLLOW = (Line2D([], [], color=GREY, marker="o", mfc="white", lw=0.9), "hollow: 
 
 
 def evidence_label(evidence: str, every: Iterable[str]) -> str:
-    """Says whether the numbers behind a name are from hosts or simulated; "" if that is the same
-    for all names."""
+    """Returns the suffix ", emulated" or ", simulated" for a series' name; "" if `every` series has
+    the same evidence."""
     return "" if set(every) <= {evidence} else f", {evidence}"
 
 
 def either(values: Iterable[Any], word: str = "or") -> str:
-    """The different values, sorted: `2 or 4`."""
+    """Joins the distinct values in sorted order, as in `2 or 4`."""
     return f" {word} ".join(map(str, sorted(set(values))))
 
 
 def span(counts: Iterable[int]) -> str:
-    """The lowest and the highest count: `8..10`, or `10` if all are the same."""
+    """Formats the range of some counts: `8..10`, or `10` if all are the same."""
     ends = sorted(set(counts))
     return f"{ends[0]}..{ends[-1]}" if len(ends) > 1 else f"{ends[0]}"
 
 
 def means(counts: Iterable[int], level: float | None = None) -> str:
-    """Says of how many runs a plot shows the means: `Means of 8 or 10 runs`. `level` is that of
-    their intervals, if it shows some; single runs have none."""
+    """Returns a phrase on the number of runs behind a plot's means: `Means of 8 or 10 runs`.
+    `level` is that of their intervals, if it shows some; single runs have none."""
     different = set(counts)
     if different == {1}:
         return "Single runs"
@@ -204,7 +208,7 @@ def means(counts: Iterable[int], level: float | None = None) -> str:
 
 
 def left_out(count: int) -> str:
-    """A sentence about runs that the plot has no room for; "" if there are none."""
+    """Returns a sentence that `count` groups of runs are not drawn; "" for 0."""
     return f" Not drawn: {count} more group{'s' if count > 1 else ''} of runs." if count else ""
 
 
@@ -213,7 +217,8 @@ _size: ContextVar[str] = ContextVar("size", default="")
 
 @contextmanager
 def sized(size: str) -> Iterator[None]:
-    """Plots in this context have this size: a key of `WIDTHS`, `LENT`, or "" for the screen."""
+    """Sets the size of the plots drawn in this context: a key of `WIDTHS`, `LENT`, or "" for the
+    screen."""
     token = _size.set(size)
     try:
         yield
@@ -222,7 +227,8 @@ def sized(size: str) -> Iterator[None]:
 
 
 def paper_size() -> str:
-    """A key of `WIDTHS`; "" if the plot is not for a paper."""
+    """Returns the current size for a paper, "column" or "page"; "" if the plot is not for a
+    paper."""
     return _size.get() if paper_width() else ""
 
 
@@ -231,7 +237,7 @@ def paper_width() -> float | None:
 
 
 def text_size() -> float:
-    """The font size in points, inside `style_context`."""
+    """Returns the font size in points, inside `style_context`."""
     return float(mpl.rcParams["font.size"])
 
 
@@ -241,7 +247,7 @@ def scale_mark(points: float) -> float:
 
 
 def style_context() -> AbstractContextManager[None]:
-    """The style, for all text that is written inside this context."""
+    """Returns a context in which matplotlib uses the testbed's style at the current size."""
     if _size.get() == LENT:
         return mpl.rc_context({"text.parse_math": False})
     return mpl.rc_context(STYLE | _PAPER if paper_size() else STYLE)
@@ -253,8 +259,9 @@ _canvases: ContextVar[tuple[_Made, Mapping[int, Sequence[Axes]]]] = ContextVar("
 
 @contextmanager
 def canvases(lent: Mapping[int, Sequence[Axes]] | None = None) -> Iterator[_Made]:
-    """Collects what `canvas` makes in this context. `lent` are a user's axes for some of its calls,
-    by their number. The figure of such a call takes the title and the footnote, and is not used."""
+    """Yields a dict that collects the figures and axes that `grid_canvas` makes in this context.
+    `lent` are a user's axes for some of its calls, by their number. The figure of such a call takes
+    the title and the footnote, and is not used."""
     made: _Made = {}
     token = _canvases.set((made, lent or {}))
     try:
@@ -271,7 +278,7 @@ def canvas(
     height: float = 4.9,
     shared: bool = True,
 ) -> tuple[Figure, Any]:
-    """A figure and its axes: a list, row by row, when there are several.
+    """Makes a figure, and returns it with its axes: a list, row by row, if there are several.
 
     One row shares its y, if it is `shared`. For a paper, the figure is scaled to the paper's width,
     and in one column the panels stand below each other.
@@ -296,7 +303,7 @@ def canvas(
 def grid_canvas(
     places: Sequence[tuple[int, int]], width: float, height: float
 ) -> tuple[Figure, list[Axes]]:
-    """A figure of this size in inches, and axes at each (row, column)."""
+    """Makes a figure of this size in inches, and returns it with axes at each (row, column)."""
     made, lent = _canvases.get(({}, {}))
     with style_context():
         figure = Figure(figsize=(width, height), layout="constrained")
@@ -316,7 +323,8 @@ def wrap(text: str, columns: int) -> str:
 
 
 def title(figure: Figure, claim: str, says: str) -> None:
-    """What the plot shows, and the claim that it belongs to. A paper has a caption instead."""
+    """Sets a figure's title to the text `says`, followed by the claim's id. A plot for a paper gets
+    no title."""
     if paper_size():
         return
     head = says[:1].upper() + says[1:] + (f" ({claim})" if claim else "")
@@ -329,8 +337,9 @@ captions: WeakKeyDictionary[Figure, str] = WeakKeyDictionary()
 
 
 def footnote(figure: Figure, text: str) -> None:
-    """n, the interval drawn and the conditions, below the axes."""
-    captions[figure] = text = _renaming.explain(text)
+    """Writes a footnote below the axes, and stores it in `captions`. In a plot for a paper it is
+    only stored."""
+    captions[figure] = text = _renaming.explain_labels(text)
     if paper_size():
         return
     columns = int(figure.get_figwidth() * 15.5)
@@ -338,8 +347,8 @@ def footnote(figure: Figure, text: str) -> None:
 
 
 def labelled(axes: Axes, evidence: Iterable[str]) -> list[tuple[Any, str]]:
-    """The labelled things in axes, each label once. If there are hollow points, an entry explains
-    them."""
+    """Returns the legend entries of the axes, each label once. If `evidence` includes simulated
+    runs, an entry explains their hollow markers."""
     handles, labels = axes.get_legend_handles_labels()
     once: dict[str, Any] = {}
     for label, handle in zip(labels, handles, strict=True):
@@ -349,13 +358,14 @@ def labelled(axes: Axes, evidence: Iterable[str]) -> list[tuple[Any, str]]:
 
 
 def estimate(values: ArrayLike) -> Estimate:
-    """The mean of some runs. A single run has no error."""
+    """Returns the mean of some values with its standard error, which is 0 for a single value."""
     samples = np.asarray(values, dtype=float)
     return estimates.mean(samples) if len(samples) > 1 else Estimate(float(samples[0]), 0.0)
 
 
 def with_interval(column: str, mean: Estimate) -> dict[str, float]:
-    """A mean for the row of a table, where `bars` finds its interval."""
+    """Returns a mean and the ends of its interval as the table columns `column`, `column_low` and
+    `column_high`."""
     low, high = mean.interval(LEVEL)
     return {column: mean.value, f"{column}_low": low, f"{column}_high": high}
 
@@ -372,13 +382,14 @@ def intervals(
 
 
 def bars(rows: pd.DataFrame, column: str) -> Any:
-    """The lengths of error bars below and above: how far a column is from its _low and _high."""
+    """Returns the lengths of the error bars below and above a column's values, from the columns
+    that end in `_low` and `_high`."""
     value = rows[column]
     return np.array([value - rows[f"{column}_low"], rows[f"{column}_high"] - value]).clip(min=0)
 
 
 def with_unit(words: str, metric: str) -> str:
-    """The label of an axis that shows a metric: `time to the last node (rounds)`.
+    """Appends a metric's unit to an axis label: `time to the last node (rounds)`.
 
     A gossip period is what the lecture calls a round.
     """
@@ -386,17 +397,17 @@ def with_unit(words: str, metric: str) -> str:
 
 
 def percent(share: float, _: object = None) -> str:
-    """A share as text: 0.5%, 50%."""
+    """Formats a share (0..1) as a percentage, such as 0.5% or 50%."""
     return f"{100 * share:.3g}%"
 
 
 def percents() -> FuncFormatter:
-    """Writes the shares on an axis with as many digits as they need."""
+    """Returns a tick formatter that shows shares as percentages."""
     return FuncFormatter(percent)
 
 
 def size_axis(axes: Axes, sizes: Sequence[int]) -> None:
-    """N on a logarithmic axis, ticked at the sizes that were run."""
+    """Makes the x axis a logarithmic axis of the number of hosts, with ticks at these sizes."""
     axes.set_xscale("log", base=2)
     axes.set_xlim(min(sizes) / 1.25, max(sizes) * 1.25)
     axes.set_xticks(list(sizes))
@@ -416,7 +427,8 @@ def spread_labels(places: Sequence[float], gap: float) -> list[float]:
 
 
 def known(value: Any) -> bool:
-    """Whether a protocol has the option at all. In the table of runs a missing one is nan."""
+    """Returns whether a value is neither None nor NaN. In the table of runs, an option that a
+    protocol lacks is NaN."""
     return not (value is None or (isinstance(value, float) and math.isnan(value)))
 
 
@@ -440,9 +452,9 @@ def save(
             figure.set_layout_engine(None)
         for axes in figure.axes:
             for axis, along in ((axes.xaxis, "x"), (axes.yaxis, "y")):
-                _thin_out(axis, along)
-        with start_task(partial(_rendered, figure, formats[-1])) as wait_for_last:
-            contents = [*(_rendered(figure, each) for each in formats[:-1]), wait_for_last()]
+                _hide_overlapping_labels(axis, along)
+        with start_task(partial(_render_figure, figure, formats[-1])) as wait_for_last:
+            contents = [*(_render_figure(figure, each) for each in formats[:-1]), wait_for_last()]
     for file, content in zip(files, contents, strict=True):
         write_whole(file, partial(Path.write_bytes, data=content))
     return files
@@ -460,13 +472,13 @@ class _Powers(LogFormatterSciNotation):
 
 
 def plain_powers(panels: Iterable[Axes]) -> None:
-    """Gives logarithmic axes labels that need no formulas."""
+    """Makes the logarithmic axes of these panels write powers in Unicode, and not as formulas."""
     for axes in panels:
-        _plain_powers(axes.xaxis)
-        _plain_powers(axes.yaxis)
+        _replace_power_formatters(axes.xaxis)
+        _replace_power_formatters(axes.yaxis)
 
 
-def _plain_powers(axis: Axis) -> None:
+def _replace_power_formatters(axis: Axis) -> None:
     for ticker in (axis.major, axis.minor):
         if isinstance(ticker.formatter, LogFormatterSciNotation):
             base = getattr(axis.get_transform(), "base", 10)
@@ -474,8 +486,9 @@ def _plain_powers(axis: Axis) -> None:
             ticker.formatter.set_axis(axis)
 
 
-def _rendered(figure: Figure, file_format: str) -> bytes:
-    """Without a date, so that the same data gives the same file."""
+def _render_figure(figure: Figure, file_format: str) -> bytes:
+    """Returns a figure as the bytes of a file. They have no date, so that the same data gives the
+    same file."""
     options: dict[str, Any] = {
         "png": {
             "dpi": PRINT_DPI if paper_size() else DPI,
@@ -495,8 +508,8 @@ LABEL_GAP = 4.0
 """The least distance between two labels of an axis, in pixels."""
 
 
-def _thin_out(axis: Axis, along: str) -> None:
-    """Hides labels of an axis that would be written over the one before."""
+def _hide_overlapping_labels(axis: Axis, along: str) -> None:
+    """Hides each tick label that would overlap the previous one."""
     end = -math.inf
     ticks = sorted(axis.get_major_ticks(), key=lambda tick: tick.get_loc())
     for tick in reversed(ticks) if axis.get_inverted() else ticks:

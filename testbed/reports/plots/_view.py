@@ -59,8 +59,8 @@ class View:
         return bool(self.x or self.y or self.hue or self.col)
 
     def plots(self, named: Sequence[str]) -> Sequence[str]:
-        """The plots to draw if the user `named` these. Raises `UsageError` if one of them does not
-        take the chosen roles."""
+        """Returns the plots to draw: those `named`, or the overview if none is named and the view
+        chooses axes. Raises `UsageError` if a named plot does not take the chosen roles."""
         if not self.is_chosen:
             return named
         for name in (name for name in named if name != OVERVIEW):
@@ -88,7 +88,8 @@ class View:
 
     @property
     def file_name(self) -> str:
-        """`rounds_to_all_vs_loss_ratio_col_nodes`, so that no view overwrites another."""
+        """A file name that is made of the view's roles, such as
+        `rounds_to_all_vs_loss_ratio_col_nodes`, so that no view overwrites another."""
         roles = {"vs": self.x, "hue": self.hue, "col": self.col}
         parts = [*(self.y or [OVERVIEW]), *(f"{k}_{name}" for k, name in roles.items() if name)]
         parts += [f"with_{name}" for name in self.beside]

@@ -95,18 +95,20 @@ def draw(tables: Sequence[RunTables]) -> dict[str, Figure] | None:
         return None
     lines = numbers[LINE[:2]].drop_duplicates().itertuples(index=False, name=None)
     styles = _style.variant_styles(list(lines), WAYS)
-    return {ending: _figure(tables, numbers, asked, styles) for ending, asked in FIGURES.items()}
+    return {
+        ending: _draw_figure(tables, numbers, asked, styles) for ending, asked in FIGURES.items()
+    }
 
 
-def _figure(
+def _draw_figure(
     tables: Sequence[RunTables], numbers: pd.DataFrame, asked: Question, styles: _style.Looks
 ) -> Figure:
     figure, axes = _style.canvas(width=8.6)
     rows = numbers[(numbers[asked.column] > 0) & np.isfinite(numbers[asked.column])]
     predicted = f"predicted_{asked.column}"
-    _axes(axes, sorted(set(numbers["nodes"])), rows[[asked.column, predicted]], asked)
+    _set_up_axes(axes, sorted(set(numbers["nodes"])), rows[[asked.column, predicted]], asked)
     grey = _lines.draw(
-        axes, _lines.split_table(rows, "way", "nodes", asked.column), styles, _called
+        axes, _lines.split_table(rows, "way", "nodes", asked.column), styles, _name_line
     )
     (crosses,) = axes.plot(rows["nodes"], rows[predicted], "x", color=_style.INK, zorder=4)
     _style.title(figure, "C15", asked.title)
@@ -116,23 +118,23 @@ def _figure(
         summary = [cell.row for cell in _general.cells_of(tables)]
         if words := partial_words(asked.column, summary):
             omitted += f" Protocols that had not stopped count {words}."
-    _style.footnote(figure, f"{grey}{omitted} {_footnote(tables, numbers)}".strip())
+    _style.footnote(figure, f"{grey}{omitted} {_make_footnote(tables, numbers)}".strip())
     _captions.legend(figure, axes, [(crosses, label)] if rows[predicted].notna().any() else [])
     return figure
 
 
-def _called(way: str, variant: str) -> str:
+def _name_line(way: str, variant: str) -> str:
     return f"{CALLED[way]} ({variant})" if variant else CALLED[way]
 
 
 def table(tables: Sequence[RunTables]) -> pd.DataFrame:
-    """One row for each line and size: means, with intervals if there are three runs or more, and
-    what theory says.
+    """Returns a row for each line and size, with the means, their intervals (from three runs on)
+    and the predictions.
 
     Counts are per multicast. The time predicted of the central sender is its own mean over the
     sizes with the slope that a copy at its pace gives.
     """
-    runs = _runs(tables)
+    runs = _select_runs(tables)
     rows: list[dict[str, Any]] = []
     waits_ms: list[float] = []
     for variant in WAYS:
@@ -142,9 +144,11 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
                 "runs": len(cell),
             }
             for column in COLUMNS:
-                row |= _mean(column, cell[column])
-            rows.append(row | _counts(cell.iloc[0]) | {"cost_until": cell["cost_until"].max()})
-            waits_ms.append(_copy_ms(cell) * row["nodes"])
+                row |= _make_mean_columns(column, cell[column])
+            rows.append(
+                row | _predict_counts(cell.iloc[0]) | {"cost_until": cell["cost_until"].max()}
+            )
+            waits_ms.append(_compute_copy_ms(cell) * row["nodes"])
     if not rows:
         return pd.DataFrame(columns=[*LINE, "nodes"])
     frame = pd.DataFrame(rows)
@@ -152,13 +156,14 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
     return frame.assign(predicted_t_last_ms=waits_ms + rest.transform("mean"))
 
 
-def _mean(column: str, values: pd.Series[float]) -> dict[str, float]:
+def _make_mean_columns(column: str, values: pd.Series[float]) -> dict[str, float]:
     low, high = estimates.mean(values).interval(LEVEL) if len(values) > 2 else (np.nan, np.nan)
     return {column: values.mean(), f"{column}_low": low, f"{column}_high": high}
 
 
-def _counts(run: pd.Series[Any]) -> dict[str, float]:
-    """What theory says about the counts, for N nodes in a complete K-ary tree.
+def _predict_counts(run: pd.Series[Any]) -> dict[str, float]:
+    """Predicts the data and control packets per multicast at the source, for a central sender or a
+    complete K-ary tree.
 
     An inner node answers twice where answers are gathered: that it has the copy, and that all below
     it have it. With NAK a child says once that it is there.
@@ -179,30 +184,35 @@ def _counts(run: pd.Series[Any]) -> dict[str, float]:
     }
 
 
-def _copy_ms(runs: pd.DataFrame) -> float:
-    """How long the central sender sends a copy; nan for others, and for one without a pace."""
+def _compute_copy_ms(runs: pd.DataFrame) -> float:
+    """Returns the milliseconds that the central sender needs to send one copy; NaN for other
+    protocols, or without a rate limit."""
     rate = json.loads(runs["options"].iloc[0]).get("rate_mbit") or math.nan
     central = runs["way"].iloc[0] == CENTRAL
     return 8 * float(runs["data_bytes"].mean()) / (rate * 1e3) if central else math.nan
 
 
-def _runs(tables: Sequence[RunTables]) -> pd.DataFrame:
-    """Healthy streams without loss and faults whose receivers answer, with `LINE`."""
+def _select_runs(tables: Sequence[RunTables]) -> pd.DataFrame:
+    """Returns the healthy streams without loss and faults whose receivers send ACKs or NAKs, with
+    the columns in `LINE`."""
     frames = []
     for one in tables:
-        runs = _selection.with_conditions(metrics.per_run(one), one)
+        runs = _selection.add_conditions(metrics.per_run(one), one)
         cells = cell_conditions.of(one)
         lossless = [index for index, cell in cells.items() if hold((NO_FAULTS, NO_LOSS), [cell])]
         runs = runs[(runs["kind"] == "stream") & runs["cell"].isin(lossless)]
-        runs = _selection.with_cost_until(runs[~runs["voided"].astype(bool)], one)
-        ways = [_way(*each) for each in zip(runs["protocol"], runs["options"], strict=True)]
+        runs = _selection.add_cost_until(runs[~runs["voided"].astype(bool)], one)
+        ways = [
+            _classify_acknowledgement(*each)
+            for each in zip(runs["protocol"], runs["options"], strict=True)
+        ]
         runs = runs.assign(way=ways, t_last_ms=runs["t_last"] * runs["round_s"] * 1e3)
         frames.append(runs[runs["way"] != ""])
     named = variant_names.named(tables, frames, among="way", beside=("nodes",))
     return pd.concat(named, ignore_index=True)
 
 
-def _way(protocol: str, options: str) -> str:
+def _classify_acknowledgement(protocol: str, options: str) -> str:
     stated = json.loads(options)
     if protocol == "centralized":
         return CENTRAL if stated.get("mode") == "ack" else ""
@@ -214,7 +224,7 @@ def _way(protocol: str, options: str) -> str:
     return GATHERED if stated["aggregate"] else EACH
 
 
-def _axes(axes: Axes, sizes: Sequence[int], shown: pd.DataFrame, asked: Question) -> None:
+def _set_up_axes(axes: Axes, sizes: Sequence[int], shown: pd.DataFrame, asked: Question) -> None:
     axes.set_ylabel(asked.label)
     lowest, highest = shown.min().min(), shown.max().max()
     if asked.column == "t_last_ms":  # in proportion to N is a straight line
@@ -231,11 +241,11 @@ def _axes(axes: Axes, sizes: Sequence[int], shown: pd.DataFrame, asked: Question
     axes.yaxis.set_major_formatter(FuncFormatter(lambda y, _: f"{y:g}"))
 
 
-def _footnote(tables: Sequence[RunTables], numbers: pd.DataFrame) -> str:
-    runs = _runs(tables)
+def _make_footnote(tables: Sequence[RunTables], numbers: pd.DataFrame) -> str:
+    runs = _select_runs(tables)
     return (
         "In the tree each host acknowledges to the source, or the answers are gathered on the way "
         f"up. n = {_style.either(numbers['runs'])} streams a point, of "
         f"{_style.either(runs['messages'])} multicasts each; bars: {LEVEL:.0%} interval of the "
-        f"mean, from three streams on. {_captions.conditions(runs['conditions'])}"
+        f"mean, from three streams on. {_captions.describe_conditions(runs['conditions'])}"
     )

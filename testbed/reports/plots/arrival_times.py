@@ -62,17 +62,17 @@ class _Run(NamedTuple):
 
 def fits(tables: Sequence[RunTables]) -> bool:
     """Whether each cell of the largest size gets a line."""
-    return _selection.count_largest(tables) <= _style.ROOM
+    return _selection.count_largest_cells(tables) <= _style.ROOM
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    every, cells = _named_curves(tables)
+    every, cells = _collect_curves(tables)
     if not every:
         return None
     curves, cells = every[: _style.ROOM], cells[: _style.ROOM]
     figure, axes = _style.canvas()
-    styles = _styles(curves)
-    means = [*map(_points, curves)]
+    styles = _choose_styles(curves)
+    means = [*map(_tabulate_curve, curves)]
     has_bands = sum((m["share_high"] - m["share_low"]).mean() for m in means) <= _MOST_SHADED
     end_ms = max(curve.ms[-1] for curve in curves)
     unit, unit_ms = ("s", 1e3) if end_ms > _general.LONG_MS else ("ms", 1.0)
@@ -97,7 +97,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
                 " Filled dots: where the mean share reaches 95%, which is not the mean of the "
                 "runs' own times to 95%."
             )
-        entries.append((line, _label(curve, unit, unit_ms)))
+        entries.append((line, _make_legend_label(curve, unit, unit_ms)))
     axes.axhline(_MARKED_SHARE, color=_style.GREY, lw=0.8, ls=":")
     axes.set(xlim=(0, end_ms / unit_ms), ylim=(0, 1.02), yticks=np.linspace(0, 1, 5))
     axes.set(xlabel=f"time since the multicast was sent ({unit})", ylabel="hosts that have it")
@@ -107,16 +107,17 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     runs = _style.means((len(c.shares) for c in curves), _style.LEVEL if has_bands else None)
     _style.footnote(
         figure,
-        f"{runs}.{''.join(dict.fromkeys(notes))}{_absent(curves)} "
-        f"{_captions.conditions(cells, in_seconds=True)}"
-        f"{_selection.left_out(tables, cells)}",
+        f"{runs}.{''.join(dict.fromkeys(notes))}{_describe_absent_hosts(curves)} "
+        f"{_captions.describe_conditions(cells, in_seconds=True)}"
+        f"{_selection.describe_omitted_cells(tables, cells)}",
     )
     _captions.legend(figure, axes, [*entries, *((line, text) for text, line in healing.items())])
     return figure
 
 
-def _styles(curves: Sequence[Curve]) -> _style.Looks:
-    """If several protocols have variants, a pattern of dashes stands for one variant."""
+def _choose_styles(curves: Sequence[Curve]) -> _style.Looks:
+    """Returns the style of each curve. If several protocols have a few variants, each variant has
+    its own pattern of dashes."""
     variants = {(c.row["protocol"], c.name): c.name.removeprefix(c.row["protocol"]) for c in curves}
     protocols, different = [name for name, _ in variants], [*dict.fromkeys(variants.values())]
     if not (1 < len({*protocols}) < len(curves) and len(different) <= _PATTERNS):
@@ -129,7 +130,7 @@ def _styles(curves: Sequence[Curve]) -> _style.Looks:
     }
 
 
-def _label(curve: Curve, unit: str, unit_ms: float) -> str:
+def _make_legend_label(curve: Curve, unit: str, unit_ms: float) -> str:
     name, p95 = curve.name, _row.get_entry(curve.row, "seconds_to_p95")
     removed = figures.removed(curve.row)
     gone, whose = (f"{removed:.3g} dead or cut off, ", " of the others") if removed else ("", "")
@@ -139,25 +140,29 @@ def _label(curve: Curve, unit: str, unit_ms: float) -> str:
 
 
 def table(tables: Sequence[RunTables]) -> pd.DataFrame:
-    """Columns protocol, ms, share, share_low, share_high."""
-    return pd.concat(map(_points, _named_curves(tables)[0]), ignore_index=True)
+    """Returns the points of all curves, in the columns protocol, ms, share, share_low and
+    share_high."""
+    return pd.concat(map(_tabulate_curve, _collect_curves(tables)[0]), ignore_index=True)
 
 
-def _absent(curves: Sequence[Curve]) -> str:
+def _describe_absent_hosts(curves: Sequence[Curve]) -> str:
     note = " Hosts that are dead or cut off at the end count as not reached."
     return note if any(figures.removed(curve.row) for curve in curves) else ""
 
 
-def _points(curve: Curve) -> pd.DataFrame:
+def _tabulate_curve(curve: Curve) -> pd.DataFrame:
     steps, step_at = np.unique(curve.shares.T, axis=0, return_inverse=True)
     means = (_style.with_interval("share", _style.estimate(each)) for each in steps)
     shares = pd.DataFrame(means).clip(0, 1).iloc[step_at.ravel()].reset_index(drop=True)
     return pd.DataFrame({"protocol": curve.name, "ms": curve.ms, **shares})
 
 
-def _named_curves(tables: Sequence[RunTables]) -> tuple[list[Curve], list[Conditions]]:
-    """The curves of all directories with their conditions, and with names that tell them apart."""
-    pairs = [(c, cell_conditions.of(one)[c.row["cell"]]) for one in tables for c in _curves(one)]
+def _collect_curves(tables: Sequence[RunTables]) -> tuple[list[Curve], list[Conditions]]:
+    """Returns the curves of all run directories, with names that tell them apart, and the
+    conditions of each."""
+    pairs = [
+        (c, cell_conditions.of(one)[c.row["cell"]]) for one in tables for c in _compute_curves(one)
+    ]
     curves = []
     for curve, cell in pairs:
         alike = [each for other, each in pairs if other.name == curve.name]
@@ -167,12 +172,14 @@ def _named_curves(tables: Sequence[RunTables]) -> tuple[list[Curve], list[Condit
     return curves, [cell for _, cell in pairs]
 
 
-def _curves(tables: RunTables) -> list[Curve]:
+def _compute_curves(tables: RunTables) -> list[Curve]:
     if tables.deliveries.empty or not _arrivals.has_sources(tables):
         return []
     rows = [cell.row for cell in _general.cells_of([tables]) if "seconds_to_p95" in cell.row]
     rows = [row for row in rows if row["nodes"] == max(each["nodes"] for each in rows)]
-    if not any(cell_summary.at_once(row) or _is_slow(tables, row["cell"]) for row in rows):
+    if not any(
+        cell_summary.at_once(row) or _has_delay_or_rate(tables, row["cell"]) for row in rows
+    ):
         return []
     healthy = tables.healthy()
     cells = dict(zip(healthy["run"], healthy["cell"], strict=True))
@@ -200,8 +207,9 @@ def _curves(tables: RunTables) -> list[Curve]:
 
 
 def _find_marked_time(runs: Sequence[_Run]) -> float:
-    """Returns `Curve._marked_ms`. The points of the plot would be too coarse for a fast protocol
-    beside a slow one."""
+    """Returns the time in ms at which the mean share of correct hosts reaches 95%; infinite if it
+    never does. It uses the exact arrivals, because the plot's points are too coarse for a fast
+    protocol beside a slow one."""
     ms = np.concatenate([run.ms for run in runs])
     steps = np.concatenate([np.full(len(run.ms), 1 / run.due) for run in runs]) / len(runs)
     order = np.argsort(ms)
@@ -209,7 +217,7 @@ def _find_marked_time(runs: Sequence[_Run]) -> float:
     return float(ms[order][is_reached].min(initial=math.inf))
 
 
-def _is_slow(tables: RunTables, index: int) -> bool:
+def _has_delay_or_rate(tables: RunTables, index: int) -> bool:
     """Whether a link of the cell's network has a delay or a rate."""
     return any(
         _effects.has(each, "delays", "throttles")

@@ -37,14 +37,14 @@ none."""
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    if not any(len(_eventful(metrics.per_run(each))) for each in tables):
+    if not any(len(_select_eventful_runs(metrics.per_run(each))) for each in tables):
         return None
-    names = _selection.protocols(tables)
+    names = _selection.list_protocols(tables)
     arms = [
         arm
         for name in names
         for arm in proportions.arms(tables, name)
-        if len(_eventful(arm.healthy))
+        if len(_select_eventful_runs(arm.healthy))
     ]
     if not arms:
         return None
@@ -56,7 +56,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     for axes, arm, name in zip(
         np.atleast_1d(panels), shown, _settings.name_arms(shown), strict=True
     ):
-        colours |= _draw(axes, tables, arm, name)
+        colours |= _draw_panel(axes, tables, arm, name)
     meanings = {TRUE: "out of reach", BELIEVED: "taken for dead"}
     entries = [(Patch(color=each), text) for each, text in meanings.items() if each in colours]
     _style.title(figure, "membership", TITLE)
@@ -64,21 +64,22 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         figure,
         "Each panel has the first run in which a host was out of reach or taken for dead. "
         "The darker, the more of the other hosts: pale is one of them, dark is all. "
-        f"{_captions.conditions(shown, in_seconds=True)}" + _style.left_out(len(arms) - len(shown)),
+        f"{_captions.describe_conditions(shown, in_seconds=True)}"
+        + _style.left_out(len(arms) - len(shown)),
     )
     _captions.legend(figure, panels, entries)
     return figure
 
 
-def _eventful(runs: pd.DataFrame) -> pd.DataFrame:
-    """The runs with a host that was out of reach, or taken for dead."""
+def _select_eventful_runs(runs: pd.DataFrame) -> pd.DataFrame:
+    """Returns the runs in which a host was unreachable or was taken for dead."""
     return runs[runs["noticed"].notna() | (runs["false_convictions"] > 0)]
 
 
-def _draw(axes: Axes, tables: Sequence[RunTables], arm: Arm, name: str) -> set[str]:
+def _draw_panel(axes: Axes, tables: Sequence[RunTables], arm: Arm, name: str) -> set[str]:
     """Draws a run of the smallest size: a row for each host, with the truth above the belief.
     Returns the colours that it has used."""
-    row = _eventful(arm.healthy).sort_values(["nodes", "run"]).iloc[0]
+    row = _select_eventful_runs(arm.healthy).sort_values(["nodes", "run"]).iloc[0]
     run_tables, run, nodes = tables[row["directory"]], int(row["run"]), int(row["nodes"])
     truth, belief = membership.absences(run_tables, run), membership.beliefs(run_tables, run)
     hosts, length_s = list(range(nodes)), (row["stop_ns"] - row["start_ns"]) / 1e9
@@ -86,7 +87,7 @@ def _draw(axes: Axes, tables: Sequence[RunTables], arm: Arm, name: str) -> set[s
         hosts = sorted({each.other for each in (*truth, *belief)})
     places = {host: -place for place, host in enumerate(hosts)}  # the first host at the top
     for intervals, colour, low in ((truth, TRUE, 0.02), (belief, BELIEVED, -0.38)):
-        for host, strips in _strips(intervals).items():
+        for host, strips in _count_believers(intervals).items():
             widths = [(start, max(end - start, _NARROWEST * length_s)) for start, end, _ in strips]
             shades = [to_rgba(colour, 0.15 + 0.85 * count / (nodes - 1)) for *_, count in strips]
             axes.broken_barh(widths, (places[host] + low, 0.36), facecolors=shades)
@@ -99,13 +100,17 @@ def _draw(axes: Axes, tables: Sequence[RunTables], arm: Arm, name: str) -> set[s
     axes.set_xlabel("seconds since the start of the run")
     room = 72 * axes.bbox.width / axes.figure.dpi / _style.text_size()
     axes.set_title(
-        _frame.fold(f"{rename(name)}, {nodes} hosts: {_summary(row.to_dict())}", room), loc="left"
+        _frame.wrap_to_width(
+            f"{rename(name)}, {nodes} hosts: {_summarize_run(row.to_dict())}", room
+        ),
+        loc="left",
     )
     return {colour for colour, strips in ((TRUE, truth), (BELIEVED, belief)) if strips}
 
 
-def _strips(beliefs: Iterable[Belief]) -> dict[int, list[tuple[float, float, int]]]:
-    """For each host, the times in which some others believe it dead, and how many do."""
+def _count_believers(beliefs: Iterable[Belief]) -> dict[int, list[tuple[float, float, int]]]:
+    """Returns, for each host, the intervals in which others take it for dead, as (start, end,
+    number of those hosts)."""
     steps: dict[int, list[tuple[float, int]]] = {}
     for each in beliefs:
         steps.setdefault(each.other, []).extend(
@@ -121,8 +126,8 @@ def _strips(beliefs: Iterable[Belief]) -> dict[int, list[tuple[float, float, int
     return strips
 
 
-def _summary(row: Mapping[Any, Any]) -> str:
-    """The same in numbers, for the run that is drawn."""
+def _summarize_run(row: Mapping[Any, Any]) -> str:
+    """Formats the failure detection and delivery metrics of one run, for the title of its panel."""
     words = {
         "noticed": "{:.0%} of the failures reported",
         "seconds_to_last_notice": "the last after {:.1f} s",
@@ -135,7 +140,7 @@ def _summary(row: Mapping[Any, Any]) -> str:
 
 
 def table(tables: Sequence[RunTables]) -> pd.DataFrame:
-    """The metrics of each run that say how the group fared."""
+    """Returns a row for each run, with its metrics of failure detection and delivery."""
     columns = ["protocol", "nodes", "loss_ratio", "run", "noticed", "seconds_to_last_notice"]
     columns += ["seconds_to_return", "false_convictions", "delivery_while_up"]
     return pd.concat([metrics.per_run(each)[columns] for each in tables], ignore_index=True)

@@ -63,33 +63,36 @@ def draw(tables: Sequence[RunTables]) -> dict[str, Figure] | None:
     styles = _style.variant_styles(
         sorted(lines, key=lambda line: POLICIES.index(line[0])), POLICIES
     )
-    runs = _named(tables)
+    runs = _collect_runs(tables)
     figures = {}
     for ending, (column, title, label) in FIGURES.items():
         figure, axes = _style.canvas(width=8.6)
-        _load_axis(axes, sorted(set(numbers["load"])))
+        _set_up_load_axis(axes, sorted(set(numbers["load"])))
         if column == "delay_s":
             axes.set_ylim(0, 1.1 * numbers[column].max())
         else:
             axes.set_ylim(0, 1.04)
             axes.yaxis.set_major_formatter(_style.percents())
         grey = _lines.draw(
-            axes, _lines.split_table(numbers, "policy", "load", column), styles, _called
+            axes, _lines.split_table(numbers, "policy", "load", column), styles, _name_line
         )
         bounds = _draw_bounds(axes, numbers["load"]) if column == "delivered" else ""
         axes.set_ylabel(label)
         _style.title(figure, "", title)
-        _style.footnote(figure, " ".join(filter(None, [grey, bounds, _footnote(runs, numbers)])))
+        _style.footnote(
+            figure, " ".join(filter(None, [grey, bounds, _make_footnote(runs, numbers)]))
+        )
         figures[ending] = figure
     return figures
 
 
-def _called(policy: str, variant: str) -> str:
+def _name_line(policy: str, variant: str) -> str:
     return _settings.label(policy, variant).replace("_", " ")
 
 
 def _draw_bounds(axes: Axes, loads: pd.Series[float]) -> str:
-    """Draws the most that can arrive, and returns a text about it."""
+    """Draws two theoretical curves of the share that can arrive, and returns their explanation for
+    the footnote."""
     at = np.geomspace(loads.min(), loads.max(), 100)
     axes.plot(at, np.minimum(1, 1 / at), color=_style.INK, lw=1.2, ls=":")
     axes.plot(at, [*map(even_copies, at)], color=_style.INK, lw=1.2, ls="--")
@@ -97,9 +100,10 @@ def _draw_bounds(axes: Axes, loads: pd.Series[float]) -> str:
 
 
 def table(tables: Sequence[RunTables]) -> pd.DataFrame:
-    """One row for each `ARM`: means over the healthy runs with their intervals."""
+    """Returns a row for each policy, variant, evidence, load and packet limit, with the means of
+    the healthy runs and their intervals."""
     rows = []
-    for arm, arm_runs in _named(tables).groupby(ARM, sort=True):
+    for arm, arm_runs in _collect_runs(tables).groupby(ARM, sort=True):
         row: dict[str, Any] = {**dict(zip(ARM, arm, strict=True)), "runs": len(arm_runs)}
         for column in (*COLUMNS, "priority_inversions", "duplicates_per_message"):
             values = arm_runs[column].dropna()
@@ -110,30 +114,31 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
     return pd.DataFrame(rows, columns=None if rows else ARM)
 
 
-def _named(tables: Sequence[RunTables]) -> pd.DataFrame:
-    """The runs of all directories, with `ARM`."""
-    frames = variant_names.named(tables, [*map(_runs, tables)], among="policy", beside=LOAD)
+def _collect_runs(tables: Sequence[RunTables]) -> pd.DataFrame:
+    """Returns the runs of all directories, with the name of each one's variant."""
+    frames = variant_names.named(tables, [*map(_read_runs, tables)], among="policy", beside=LOAD)
     return pd.concat(frames, ignore_index=True)
 
 
-def _runs(tables: RunTables) -> pd.DataFrame:
-    """The healthy runs of the protocol with the columns of the table."""
+def _read_runs(tables: RunTables) -> pd.DataFrame:
+    """Returns one directory's healthy streams of `buffered_push` without faults, with the columns
+    that `table` needs."""
     streamed = streams.streams(tables)
     if not (streamed["protocol"] == PROTOCOL).any():
         return pd.DataFrame(columns=[*ARM, "cell"])
-    runs = _selection.with_conditions(metrics.per_run(tables), tables)
+    runs = _selection.add_conditions(metrics.per_run(tables), tables)
     runs = runs[(runs["protocol"] == PROTOCOL) & ~runs["voided"].astype(bool)]
     runs = runs[(runs["kind"] == "stream") & (runs["faults"] == "") & (runs["interval_s"] > 0)]
-    runs = _selection.with_cost_until(runs, tables).set_index("run", drop=False)
+    runs = _selection.add_cost_until(runs, tables).set_index("run", drop=False)
     if runs.empty:
         return pd.DataFrame(columns=[*ARM, "cell"])
     options = pd.DataFrame([cell.options for cell in runs["conditions"]], index=runs.index)
-    rate = _senders(runs) / runs["interval_s"].astype(float)
+    rate = _count_senders(runs) / runs["interval_s"].astype(float)
     packets_s = options["packet_limit"] * options["fan_out"] / runs["round_s"]
     frame = runs.assign(
         policy=options["policy"],
         **{name: options[name] for name in STATED},
-        senders=_senders(runs),
+        senders=_count_senders(runs),
         load=(rate / packets_s).round(3),
         delivered=runs["delivery_ratio"],
         delay_s=runs["t_ave"] * runs["round_s"],
@@ -141,19 +146,20 @@ def _runs(tables: RunTables) -> pd.DataFrame:
     )
     levels = options["priority_levels"]
     for name, level in (("top_priority", levels - 1), ("bottom_priority", levels * 0)):
-        frame[name] = _delivered(tables, levels, level)
+        frame[name] = _compute_delivery_share(tables, levels, level)
     return frame[frame["load"] > 0]
 
 
-def _senders(runs: pd.DataFrame) -> pd.Series[float]:
+def _count_senders(runs: pd.DataFrame) -> pd.Series[float]:
     words = runs["sources"].replace({"one": "1"})
     return words.where(words != "all", runs["nodes"]).astype(float)
 
 
-def _delivered(
+def _compute_delivery_share(
     tables: RunTables, levels: pd.Series[int], level: pd.Series[int]
 ) -> pd.Series[float]:
-    """The share of the pairs of one priority that were delivered, by run."""
+    """Returns, by run, the delivered share of the (host, multicast) pairs that have the priority
+    `level`."""
 
     def select_level(frame: pd.DataFrame) -> pd.DataFrame:
         selected = frame[frame["run"].isin(levels.index)]
@@ -166,7 +172,7 @@ def _delivered(
     return share
 
 
-def _load_axis(axes: Axes, loads: Sequence[float]) -> None:
+def _set_up_load_axis(axes: Axes, loads: Sequence[float]) -> None:
     axes.set_xscale("log", base=2)
     axes.set_xlim(min(loads) / 1.15, max(loads) * 1.15)
     axes.set_xticks(list(loads))
@@ -179,18 +185,20 @@ def _load_axis(axes: Axes, loads: Sequence[float]) -> None:
     axes.set_xlabel("load: rate P / (B b), log scale")
 
 
-def _footnote(runs: pd.DataFrame, numbers: pd.DataFrame) -> str:
-    def said(name: str, form: str = "") -> str:
+def _make_footnote(runs: pd.DataFrame, numbers: pd.DataFrame) -> str:
+    def join_values(name: str, form: str = "") -> str:
         return _style.either(format(value, form) for value in runs[name])
 
     limits = [f"{limit:g}" for limit in sorted(set(numbers["packet_limit"]))]
     return (
         f"n = {_style.either(numbers['runs'])} streams a point. "
-        f"{_captions.conditions(runs['conditions'], ('fan_out', 'retention'))} "
-        f"{said('senders', 'g')} sources with a multicast every {said('interval_s', 'g')} s each, "
-        f"of {said('priority_levels')} priorities in turn; period P = {said('round_s', 'g')} s, "
-        f"fan-out {said('fan_out')}, B = {', '.join(limits)} rumors a packet, retention "
-        f"{said('retention')}; a buffer of M = {said('buffer_limit')} evicts by "
-        f"{said('eviction').replace('_', ' ')}. "
+        f"{_captions.describe_conditions(runs['conditions'], ('fan_out', 'retention'))} "
+        f"{join_values('senders', 'g')} sources with a multicast every "
+        f"{join_values('interval_s', 'g')} s each, "
+        f"of {join_values('priority_levels')} priorities in turn; "
+        f"period P = {join_values('round_s', 'g')} s, "
+        f"fan-out {join_values('fan_out')}, B = {', '.join(limits)} rumors a packet, retention "
+        f"{join_values('retention')}; a buffer of M = {join_values('buffer_limit')} evicts by "
+        f"{join_values('eviction').replace('_', ' ')}. "
         "The last multicasts of a stream have the packets to themselves: short streams lie higher."
     )

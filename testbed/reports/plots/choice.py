@@ -33,7 +33,8 @@ COPIES = "duplicates_per_message"
 
 
 def fits(tables: Sequence[RunTables]) -> bool:
-    """A sweep may have hundreds of trials, so rivals in separate trials are drawn only by name."""
+    """Returns whether the first run directory has enough cells to compare. A sweep may have
+    hundreds of trials, so rivals in separate trials are drawn only on request."""
     return len(cells_of(tables[:1])) >= FEWEST
 
 
@@ -68,19 +69,19 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
 def _select_rivals(cells: Sequence[PlotCell], conditions: Sequence[str]) -> list[PlotCell]:
     """Returns the largest group of rivals. Of several, it is the middle one at the largest size."""
 
-    def rank(group: Sequence[PlotCell]) -> tuple[int, int]:
+    def rank_group(group: Sequence[PlotCell]) -> tuple[int, int]:
         return len(group), group[0].row["nodes"]
 
     groups = group_cells(cells, conditions).values()
-    highest_rank = max(map(rank, groups), default=None)
-    largest = [group for group in groups if rank(group) == highest_rank]
+    highest_rank = max(map(rank_group, groups), default=None)
+    largest = [group for group in groups if rank_group(group) == highest_rank]
     return largest[len(largest) // 2] if largest else []
 
 
 class _ChoicePlot(trade_off.TradeOffPlot):
     @cached_property
     def points(self) -> Mapping[tuple[str, PlotCell], Point]:
-        """The needless copies are counted per host."""
+        """The points by metric and cell, with the duplicates divided by the number of hosts."""
         points = {**super().points}
         for (name, cell), point in points.items():
             if name == COPIES:
@@ -105,7 +106,8 @@ class _ChoicePlot(trade_off.TradeOffPlot):
         return super()._describe_axis(metric)
 
     def _make_table(self) -> pd.DataFrame:
-        """Has a row for each point, with the columns of the other plots with fixed axes."""
+        """Returns a row for each point, with the same columns as the tables of other plots with
+        fixed axes."""
         rows, names = [], cell_summary.names([cell.row for cell in self.cells])
         for number, panel in enumerate(self.grid.values(), 1):
             metrics = {"x": panel.x[0], "y": panel.metric}

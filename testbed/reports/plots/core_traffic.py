@@ -28,14 +28,14 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         return None
     # Without a period, a rate would only say how fast the multicasts followed one another.
     busy = BUSY if all(cell.row["has_period"] for cell in cells) else _added_load.METRIC
-    view = _general.View(y=_selection.measured(cells, (busy, IDLE)) or (BUSY,))
-    return _general.draw(cells, view, title=TITLE, note=_periods(tables))
+    view = _general.View(y=_selection.select_measured(cells, (busy, IDLE)) or (BUSY,))
+    return _general.draw(cells, view, title=TITLE, note=_describe_round_lengths(tables))
 
 
-def _periods(tables: Sequence[RunTables]) -> str:
-    """How long a period is, for each protocol."""
+def _describe_round_lengths(tables: Sequence[RunTables]) -> str:
+    """Returns a sentence with the length of a round for each protocol."""
     periods = []
-    for protocol in _selection.protocols(tables):
+    for protocol in _selection.list_protocols(tables):
         rounds = [t.runs.loc[t.runs["protocol"] == protocol, "round_s"].unique() for t in tables]
         lengths = sorted({round(float(s), 3) for each in rounds for s in each})
         span = f"{lengths[0]:g}" if len(lengths) == 1 else f"{lengths[0]:g} to {lengths[-1]:g}"

@@ -22,10 +22,10 @@ CLAIMS = ("refdbms",)
 def draw(tables: Sequence[RunTables]) -> Figure | None:
     killed = proportions.with_fault(tables, PROTOCOL, "kill")
     timed = [arm for arm in killed if len(arm.faults) == 1 and arm.faults[0].at_s is not None]
-    arms, left_out = _selection.comparable(timed, ["kill for_s"])
+    arms, left_out = _selection.select_comparable(timed, ["kill for_s"])
     if not arms:
         return None
-    lines = [_line(tables, arm) for arm in arms]
+    lines = [_make_log_length_line(tables, arm) for arm in arms]
     figure, axes = _style.canvas(width=8.6)
     axes.set_ylim(0, 1.08 * max(max(line.y) for line in lines))
     styles = _style.variant_styles([line.arm for line in lines], [line.arm[0] for line in lines])
@@ -40,13 +40,13 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         figure,
         f"{counts}, over all replicas. Dotted: the kill. Writers: {run.sources}, "
         f"each with {run.messages} updates, one every {run.interval_s:g} s. "
-        f"{_captions.conditions(arms, in_seconds=True)}{_style.left_out(left_out)} {grey}",
+        f"{_captions.describe_conditions(arms, in_seconds=True)}{_style.left_out(left_out)} {grey}",
     )
     return figure
 
 
-def _line(tables: Sequence[RunTables], arm: Arm) -> NamedLine:
-    mean = _selection.mean_note(tables, arm, LOG)
+def _make_log_length_line(tables: Sequence[RunTables], arm: Arm) -> NamedLine:
+    mean = _selection.average_note_by_round(tables, arm, LOG)
     for_s = arm.faults[0].for_s
     name = f"dead for {for_s:g} s" if for_s else "killed"
     return NamedLine(

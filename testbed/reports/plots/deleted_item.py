@@ -33,8 +33,10 @@ OUTAGE = "#dddddd"
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
     columns: dict[float, list[Arm]] = {}
-    parted = [arm for arm in proportions.arms(tables, PROTOCOL) if _shown(arm.cells[0])]
-    every, left_out = _selection.comparable(parted, ["certificates", "partition for_s"])
+    parted = [
+        arm for arm in proportions.arms(tables, PROTOCOL) if _has_deletion_and_outage(arm.cells[0])
+    ]
+    every, left_out = _selection.select_comparable(parted, ["certificates", "partition for_s"])
     for arm in every:
         columns.setdefault(arm.faults[0].for_s or 0, []).append(arm)
     if not columns:
@@ -49,13 +51,14 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     _style.footnote(
         figure,
         f"{_style.means(len(arm.healthy) for arm in every)}. Dotted: the last update. Grey: "
-        f"the outage. {_captions.conditions(every, in_seconds=True)}{_style.left_out(left_out)}",
+        f"the outage. {_captions.describe_conditions(every, in_seconds=True)}"
+        f"{_style.left_out(left_out)}",
     )
     _captions.legend(figure, panels, _style.labelled(panels[0], ()))
     return figure
 
 
-def _shown(cell: Conditions) -> bool:
+def _has_deletion_and_outage(cell: Conditions) -> bool:
     timed = [fault for fault in cell.faults if fault.for_s and fault.at_s is not None]
     return "delete" in cell.run.payloads and len(timed) == len(cell.faults) == 1
 
@@ -68,7 +71,7 @@ def _draw_panel(tables: Sequence[RunTables], panel: Axes, arms: Sequence[Arm]) -
     for arm in sorted(arms, key=lambda arm: [*WORDS].index(arm.options["certificates"])):
         name = arm.options["certificates"], ""
         words[name] = WORDS[name[0]].format(**arm.options)
-        share = _have_it(tables, arm, times_s)
+        share = _compute_share_with_item(tables, arm, times_s)
         lines.append(NamedLine(name, str(arm.conditions["evidence"]), list(times_s), list(share)))
     panel.set_ylim(-0.04, 1.04)
     panel.set_xlim(0, times_s[-1])
@@ -80,10 +83,10 @@ def _draw_panel(tables: Sequence[RunTables], panel: Axes, arms: Sequence[Arm]) -
     panel.yaxis.set_major_formatter(_style.percents())
 
 
-def _have_it(
+def _compute_share_with_item(
     tables: Sequence[RunTables], arm: Arm, times_s: replica_agreement.Times
 ) -> replica_agreement.Times:
-    """The mean share of the replicas that are not empty."""
+    """Returns the mean share of the replicas that have the item, at each time."""
     curves = [
         replica_agreement.curve(tables[place], run, times_s * 1e9, 0.0)
         for place, run in zip(arm.healthy["directory"], arm.healthy["run"], strict=True)

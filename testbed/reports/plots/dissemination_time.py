@@ -43,7 +43,7 @@ FORMULAS = 2
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    protocols = _selection.protocols(tables)
+    protocols = _selection.list_protocols(tables)
     brought = {name for t in tables for name in program_runs.programs(t)}
     brought.update(user_protocols.protocols(tables))
     arms = [
@@ -52,14 +52,14 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         for arm in dissemination(tables, p)
         if (arm.conditions["retention"] == "forever" or p in brought)
         and len(arm.sizes) >= LEAST_SIZES
-        and any(len(_finite(arm, nodes)) for nodes in arm.sizes)
+        and any(len(_select_finite_times(arm, nodes)) for nodes in arm.sizes)
     ]
     if not arms:
         return None
     if len(arms) > _lines.MOST or not any(map(_has_scatter, arms)):
         drawn = {cell for arm in arms for cell in arm.cells}
         view = _general.View(x="nodes", y=("rounds_to_all",))
-        return _general.draw(_selection.cells(tables, drawn.__contains__), view)
+        return _general.draw(_selection.select_cells(tables, drawn.__contains__), view)
     figure, axes = _style.canvas()
     entries: list[tuple[Any, str]] = []
     names = _settings.variants(arms)
@@ -80,10 +80,12 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     words = f"time to reach all {'reachable ' if some_dead else ''}hosts"
     axes.set_ylabel(_style.with_unit(words, "rounds_to_all"))
     calm = [arm for arm in arms if arm.meets(assume.NO_FAULTS)]
-    _style.title(figure, _captions.claims(calm, {"push": "C1", "topology_aware": "C12"}), TITLE)
+    _style.title(
+        figure, _captions.name_claims(calm, {"push": "C1", "topology_aware": "C12"}), TITLE
+    )
     left_out = [p for p in protocols if all(arm.protocol != p for arm in arms)]
     not_drawn = f" Not drawn: {', '.join(left_out)}." if left_out else ""
-    _style.footnote(figure, _note(arms) + not_drawn)
+    _style.footnote(figure, _make_footnote(arms) + not_drawn)
     _captions.legend(figure, axes, entries)
     return figure
 
@@ -92,7 +94,7 @@ def _has_scatter(arm: Arm) -> bool:
     return len(arm.healthy) > len(arm.sizes)
 
 
-def _note(arms: Sequence[Arm]) -> str:
+def _make_footnote(arms: Sequence[Arm]) -> str:
     times = [arm.values("rounds_to_all", n) for arm in arms for n in arm.sizes]
     span = _style.span(map(len, times))
     unreached = sum(int(np.isinf(t).sum()) for t in times)
@@ -104,7 +106,7 @@ def _note(arms: Sequence[Arm]) -> str:
     return (
         f"Dots: runs, n = {span} a size. Bars: {LEVEL:.0%} interval of the mean."
         f"{fits}{never if unreached else ''} "
-        f"{_captions.conditions(arms)}"
+        f"{_captions.describe_conditions(arms)}"
     )
 
 
@@ -115,7 +117,7 @@ def _draw_arm(
     rng = np.random.default_rng(1)
     aside = 1.04 if arm.protocol == "topology_aware" else 1 / 1.04
     for nodes in arm.sizes:
-        times = _finite(arm, nodes)
+        times = _select_finite_times(arm, nodes)
         jitter = nodes * aside**2 * np.exp(rng.uniform(-0.03, 0.03, len(times)))
         (dots,) = axes.plot(
             jitter,
@@ -127,12 +129,12 @@ def _draw_arm(
             zorder=1,
             label=f"{name}, runs",
         )
-        _numbers.stands_for(dots, nodes)
-    if not (means := _complete_means(arm)):
+        _numbers.record_true_x(dots, nodes)
+    if not (means := _estimate_complete_means(arm)):
         return [(dots, f"{name}, runs")]
     style = {"ls": "none", "zorder": 3}
     bars = _style.intervals(axes, [n * aside for n in means], means.values(), series_style, **style)
-    _numbers.stands_for(bars.lines[0], [*means])
+    _numbers.record_true_x(bars.lines[0], [*means])
     measured = (bars, f"{name}, measured mean")
     if len(means) < LEAST_SIZES or np.isinf(arm.healthy["rounds_to_all"]).any():
         return [measured]
@@ -150,18 +152,20 @@ def _draw_arm(
 
 
 def _draw_reference(axes: Axes, arm: Arm) -> list[Any]:
-    """The means that the reference draws."""
+    """Draws the mean times of the reference simulation, and returns the lines."""
     aware = arm.protocol == "topology_aware"
-    mean = [_reference_means.rounds_to_all(n, arm.conditions, aware=aware) for n in arm.sizes]
+    mean = [
+        _reference_means.predict_rounds_to_all(n, arm.conditions, aware=aware) for n in arm.sizes
+    ]
     return axes.plot(arm.sizes, mean, "x:", color=_style.INK, zorder=4)
 
 
-def _complete_means(arm: Arm) -> dict[int, estimates.Estimate]:
-    """The mean time of each size at which all runs finished."""
+def _estimate_complete_means(arm: Arm) -> dict[int, estimates.Estimate]:
+    """Returns the mean time of each size at which all runs finished."""
     times = {nodes: arm.values("rounds_to_all", nodes) for nodes in arm.sizes}
     return {n: estimates.mean(t) for n, t in times.items() if len(t) > 1 and np.isfinite(t).all()}
 
 
-def _finite(arm: Arm, nodes: int) -> NDArray[np.float64]:
+def _select_finite_times(arm: Arm, nodes: int) -> NDArray[np.float64]:
     times = arm.values("rounds_to_all", nodes)
     return times[np.isfinite(times)]

@@ -33,17 +33,20 @@ _BRANCHING = (*LOSS_RATIO_ONLY, assume.at_least("nodes", 64), assume.watched(rou
 
 def fits(tables: Sequence[RunTables]) -> bool:
     """Whether each cell gets a panel."""
-    return len(_arms(tables)) <= _MOST_PANELS
+    return len(_select_arms(tables)) <= _MOST_PANELS
 
 
-def _arms(tables: Sequence[RunTables]) -> list[Arm]:
-    arms = _selection.by_size([arm for arm in dissemination(tables, "push") if _words(arm)])
+def _select_arms(tables: Sequence[RunTables]) -> list[Arm]:
+    arms = _selection.split_by_size(
+        [arm for arm in dissemination(tables, "push") if _describe_condition(arm)]
+    )
     arms = [arm for arm in arms if arm.healthy["reach"].notna().all() and _has_ended(tables, arm)]
     return sorted(arms, key=lambda arm: (arm.conditions["fan_out"], arm.cells[0].path_loss))
 
 
 def _has_ended(tables: Sequence[RunTables], arm: Arm) -> bool:
-    """Whether a small reach means that a multicast died out, and not that its run was stopped."""
+    """Returns whether an arm's multicasts with a small reach have died out, and were not just
+    stopped at the horizon."""
     small = arm.healthy[arm.healthy["reach"] < die_out.SMALL]
     return arm.meets(*assume.INSTANT, assume.watched(rounds=8)) or not any(
         (outcomes.by_run(tables[int(str(place))])["ended"][runs] == outcomes.HORIZON).any()
@@ -52,15 +55,15 @@ def _has_ended(tables: Sequence[RunTables], arm: Arm) -> bool:
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    arms = _arms(tables)[:_MOST_PANELS]
+    arms = _select_arms(tables)[:_MOST_PANELS]
     if not arms:
         return None
     figure, axes = _style.canvas(len(arms), width=max(7.4, 3.7 * len(arms)), height=4.4)
     panels = axes if isinstance(axes, list) else [axes]
     for panel, arm in zip(panels, arms, strict=True):
-        predicted = _predicted(arm) if arm.meets(*_BRANCHING) else None
-        _panel(panel, arm, _style.protocol_style("push"), predicted)
-        panel.set_title(_title(arm, arms))
+        predicted = _predict_extinction(arm) if arm.meets(*_BRANCHING) else None
+        _draw_panel(panel, arm, _style.protocol_style("push"), predicted)
+        panel.set_title(_make_panel_title(arm, arms))
     top = 1.4 * max(panel.dataLim.y1 for panel in panels)  # the words stand above the bars
     panels[0].set_ylim(0, top)
     panels[0].set_yticks([tick for tick in panels[0].get_yticks() if tick <= min(top, 1)])
@@ -73,13 +76,15 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         f"n = {counts} multicasts a panel; the reach counts hosts that "
         f"failed later, too. Dashed: a tenth of the hosts, below which a multicast has died out; "
         f"in brackets the {LEVEL:.0%} interval [Clopper-Pearson]. "
-        f"{_captions.conditions(arms)}{_selection.left_out(tables, (a.cells[0] for a in arms))}",
+        f"{_captions.describe_conditions(arms)}"
+        f"{_selection.describe_omitted_cells(tables, (a.cells[0] for a in arms))}",
     )
     return figure
 
 
-def _words(arm: Arm) -> str:
-    """The name of a panel; "" for an arm that is not drawn."""
+def _describe_condition(arm: Arm) -> str:
+    """Describes an arm's fan-out and its faults or loss, for the title of its panel; "" for an arm
+    that is not drawn."""
     c = arm.conditions
     if arm.faults == die_out.CRASHES:
         return f"fan-out {c['fan_out']}: a fifth of the hosts\nleft is killed in each round"
@@ -89,17 +94,19 @@ def _words(arm: Arm) -> str:
     return ""
 
 
-def _title(arm: Arm, arms: Sequence[Arm]) -> str:
-    """The name of the panel. If other arms have the same name, it also says how this one
-    differs."""
-    alike = [each.cells[0] for each in arms if _words(each) == _words(arm)]
+def _make_panel_title(arm: Arm, arms: Sequence[Arm]) -> str:
+    """Returns the title of an arm's panel, with the settings that tell it from other arms of the
+    same description."""
+    alike = [
+        each.cells[0] for each in arms if _describe_condition(each) == _describe_condition(arm)
+    ]
     differing = cell_conditions.differences(alike)
     values = _long_values.list_settings(alike)[alike.index(arm.cells[0])]
     settings = [_style.wrap(f"{name} = {values.get(name)}", 30) for name in differing]
-    return "\n".join([_words(arm), *settings])
+    return "\n".join([_describe_condition(arm), *settings])
 
 
-def _panel(panel: Axes, arm: Arm, style: _style.SeriesStyle, predicted: float | None) -> None:
+def _draw_panel(panel: Axes, arm: Arm, style: _style.SeriesStyle, predicted: float | None) -> None:
     reach = arm.healthy["reach"].to_numpy(dtype=float)
     weights = np.full(len(reach), 1 / len(reach))
     panel.hist(
@@ -118,7 +125,7 @@ def _panel(panel: Axes, arm: Arm, style: _style.SeriesStyle, predicted: float | 
     panel.set_xlabel("share of the hosts reached")
 
 
-def _predicted(arm: Arm) -> float | None:
+def _predict_extinction(arm: Arm) -> float | None:
     c = arm.conditions
     if arm.faults:
         known = (c["fan_out"], arm.sizes) == (2, [64])

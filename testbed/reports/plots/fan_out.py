@@ -32,15 +32,18 @@ _MOST_ANSWERS = 4
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    cells = _selection.cells(tables, _gossips_once)
-    if not _selection.varies(cells, "fan_out"):
+    cells = _selection.select_cells(tables, _is_infect_and_die)
+    if not _selection.is_varied(cells, "fan_out"):
         return None
     view = _general.View(x="fan_out", y=("residue",))
-    return _general.draw(cells, view, title=TITLE, note=_answer(cells), goal=_GOAL)
+    return _general.draw(
+        cells, view, title=TITLE, note=_describe_sufficient_fan_outs(cells), goal=_GOAL
+    )
 
 
-def _answer(cells: Sequence[_general.PlotCell]) -> str:
-    """For each line, which fan-outs meet the goal."""
+def _describe_sufficient_fan_outs(cells: Sequence[_general.PlotCell]) -> str:
+    """Returns a sentence for each line that says which fan-outs meet the goal; "" if there are too
+    many lines."""
     cells = make_comparable(cells)
     others = [name for name in layout.find_varied_settings(cells) if name != "fan_out"]
     others = [
@@ -53,11 +56,11 @@ def _answer(cells: Sequence[_general.PlotCell]) -> str:
         f" with {labels.describe_group(line[0], others, cells)}" if others else "" for line in lines
     )
     return " ".join(
-        f"Fan-outs{name}: {_verdicts(line)}." for name, line in zip(names, lines, strict=True)
+        f"Fan-outs{name}: {_judge_fan_outs(line)}." for name, line in zip(names, lines, strict=True)
     )
 
 
-def _verdicts(line: Sequence[_general.PlotCell]) -> str:
+def _judge_fan_outs(line: Sequence[_general.PlotCell]) -> str:
     fan_outs: dict[str, list[str]] = {}
     predicted = []
     for cell in sorted(line, key=lambda cell: cell.settings["fan_out"]):
@@ -77,8 +80,8 @@ def _verdicts(line: Sequence[_general.PlotCell]) -> str:
 
 
 def table(tables: Sequence[RunTables]) -> pd.DataFrame:
-    """One row for each point, with its prediction if there is one."""
-    cells = _selection.cells(tables, _gossips_once)
+    """Returns one row for each point, with its prediction if there is one."""
+    cells = _selection.select_cells(tables, _is_infect_and_die)
     columns = ["evidence", "nodes", "loss_ratio", "fan_out"]
     varied = cell_conditions.differences([cell.conditions for cell in cells], columns)
     rows = []
@@ -113,5 +116,5 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
     return pd.DataFrame(rows)
 
 
-def _gossips_once(cell: Conditions) -> bool:
+def _is_infect_and_die(cell: Conditions) -> bool:
     return _selection.is_single_push(cell, "infect_and_die")

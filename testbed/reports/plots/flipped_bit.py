@@ -34,7 +34,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         for arm in proportions.with_fault(tables, PROTOCOL, "flip")
         if len(arm.faults) == 1 and arm.healthy["misled"].notna().all()
     ]
-    every, _ = _selection.comparable(flipped, ["checksum", "flip bit"])
+    every, _ = _selection.select_comparable(flipped, ["checksum", "flip bit"])
     for arm in every:
         columns.setdefault(int(arm.faults[0].bit or 0), []).append(arm)
     if not columns:
@@ -43,7 +43,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     figure, panels = _style.canvas(len(columns), rows=2, width=size, height=7.0)
     wrong, sent = panels[: len(columns)], panels[len(columns) :]
     lines = {
-        bit: [_lines_of(tables, arm) for arm in sorted(arms, key=_place)]
+        bit: [_make_lines(tables, arm) for arm in sorted(arms, key=_get_checksum_index)]
         for bit, arms in sorted(columns.items())
     }
     most = max(max(line.y) for pairs in lines.values() for _, line in pairs)
@@ -70,18 +70,20 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     _style.footnote(
         figure,
         f"{counts}. A link carries {limit} datagrams with news in a round. "
-        f"{_captions.conditions(every)}{_selection.left_out(tables, (a.cells[0] for a in every))}",
+        f"{_captions.describe_conditions(every)}"
+        f"{_selection.describe_omitted_cells(tables, (a.cells[0] for a in every))}",
     )
     _captions.legend(figure, panels, _style.labelled(panels[0], ()))
     return figure
 
 
-def _place(arm: Arm) -> int:
+def _get_checksum_index(arm: Arm) -> int:
     return [*WORDS].index(arm.options["checksum"])
 
 
-def _lines_of(tables: Sequence[RunTables], arm: Arm) -> tuple[NamedLine, NamedLine]:
-    """Means over the runs, in each round before and after the flip."""
+def _make_lines(tables: Sequence[RunTables], arm: Arm) -> tuple[NamedLine, NamedLine]:
+    """Returns two lines over the rounds around the flip: the mean share of servers with a wrong
+    state, and the mean data datagrams per server."""
     wrong, sent, rounds = [], [], np.arange(0)
     for _, run in arm.healthy.iterrows():
         of = tables[run["directory"]]

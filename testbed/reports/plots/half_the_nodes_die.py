@@ -48,9 +48,9 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     entries.append((line(axes, dead, 0, 0), "N hosts, half of them dead"))
     halves = {n // 2 for n in dead.sizes}
     if lossy is not None and halves & set(lossy.sizes):
-        half = line(axes, _sizes(lossy, halves), 2, 0.05, at=2.0)
+        half = line(axes, _restrict_to_sizes(lossy, halves), 2, 0.05, at=2.0)
         entries.append((half, "the lecture's prediction: as runs of N/2 hosts with 50% loss"))
-    elif expected := _expected(axes, dead):
+    elif expected := _draw_prediction(axes, dead):
         entries.append(
             (expected, "the lecture's prediction: as N/2 hosts with 50% loss (simulated)")
         )
@@ -63,15 +63,16 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         figure,
         f"Markers: means, {_style.span(runs)} runs a size with dead hosts; bars: their "
         f"{LEVEL:.0%} interval. Hosts are killed before the start, and their peers are not told. "
-        f"{_captions.conditions(filter(None, [dead, lossy]))}"
+        f"{_captions.describe_conditions(filter(None, [dead, lossy]))}"
         f"{_style.left_out(len(failed) - 1)}",
     )
     _captions.legend(figure, axes, entries)
     return figure
 
 
-def _expected(axes: Axes, dead: Arm) -> Any:
-    """Draws the means of the reference for half the group under 50% loss; None if it has none."""
+def _draw_prediction(axes: Axes, dead: Arm) -> Any:
+    """Draws the mean times of the reference simulation for half the group under 50% loss. Returns
+    the line, or None if the reference does not apply."""
     sizes = [n for n in dead.sizes if n >= 4]
     if not (sizes and dead.meets(assume.FREE_TIMING, *assume.LOSS_RATIO_ONLY)):
         return None
@@ -83,5 +84,5 @@ def _expected(axes: Axes, dead: Arm) -> Any:
     return drawn
 
 
-def _sizes(arm: Arm, sizes: set[int]) -> Arm:
+def _restrict_to_sizes(arm: Arm, sizes: set[int]) -> Arm:
     return replace(arm, rows=arm.rows[arm.rows["nodes"].isin(sizes)])

@@ -36,20 +36,24 @@ _DOUBLES = (assume.ONE_PACKET, *NETWORK, assume.NEGLIGIBLE_DELAY)
 
 
 def fits(tables: Sequence[RunTables]) -> bool:
-    """Runs with further losses ask another question."""
+    """Returns whether all cells have a loss ratio of 0 or 50%."""
     cells = (cell for each in tables for cell in cell_conditions.of(each).values())
     return all(cell.loss_ratio in (0, LOSS) for cell in cells)
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
     every = select_arms(tables, "push")
-    arms = [arm for arm in every if _wanted(arm)]
+    arms = [arm for arm in every if _is_drawable(arm)]
     pairs = [
         (arm, find_counterpart(arm, arms, loss_ratio=0.0))
         for arm in arms
         if arm.conditions["loss_ratio"]
     ]
-    both = [(lossy, clean) for lossy, clean in pairs if clean and len(_sizes(lossy, clean)) > 1]
+    both = [
+        (lossy, clean)
+        for lossy, clean in pairs
+        if clean and len(_find_shared_sizes(lossy, clean)) > 1
+    ]
     if not both:
         return None
     lossy, clean = min(both, key=lambda pair: int(pair[0].conditions["fan_out"]))
@@ -59,53 +63,62 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     entries = [(line(axes, lossy, 1, 0), f"fan-out {b}, 50% loss")]
     unmet = assume.unmet(_DOUBLES, clean.cells)
     if not unmet:
-        entries.append((_twice(axes, clean), "the lecture's prediction: twice the time"))
+        entries.append(
+            (_draw_doubled_times(axes, clean), "the lecture's prediction: twice the time")
+        )
     if doubled:
         entries.append((line(axes, doubled, 2, 0.04), f"fan-out {2 * b}, 50% loss"))
     entries.append((line(axes, clean, 0, 0), f"fan-out {b}, no loss"))
     _style.size_axis(axes, sorted({*clean.sizes, *lossy.sizes}))
     axes.set_ylabel(_style.with_unit("time to reach all hosts", "rounds_to_all"))
     axes.set_ylim(bottom=0)
-    ratios = [mean_time(lossy, n).value / mean_time(clean, n).value for n in _sizes(lossy, clean)]
+    ratios = [
+        mean_time(lossy, n).value / mean_time(clean, n).value
+        for n in _find_shared_sizes(lossy, clean)
+    ]
     factor = " to ".join(dict.fromkeys(f"{end(ratios):.1f}" for end in (min, max)))
     _style.title(figure, "" if unmet else "C5", f"{TITLE}: {factor} times the mean time")
     drawn = [arm for arm in (lossy, clean, doubled) if arm]
     lecture = unmet and f"The lecture's factor of 2 {unmet}. "
     _style.footnote(
         figure,
-        f"Markers: means of {_counts(drawn)} runs a size, bars: their {LEVEL:.0%} interval. "
-        f"{lecture}{_captions.conditions(drawn)}{_style.left_out(len(every) - len(drawn))}",
+        f"Markers: means of {_format_run_counts(drawn)} runs a size, "
+        f"bars: their {LEVEL:.0%} interval. "
+        f"{lecture}{_captions.describe_conditions(drawn)}"
+        f"{_style.left_out(len(every) - len(drawn))}",
     )
     _captions.legend(figure, axes, entries)
     return figure
 
 
-def _sizes(one: Arm, other: Arm) -> set[int]:
+def _find_shared_sizes(one: Arm, other: Arm) -> set[int]:
     return {*one.sizes} & {*other.sizes}
 
 
-def _wanted(arm: Arm) -> bool:
+def _is_drawable(arm: Arm) -> bool:
     halved = ADDED_LOSS, assume.setting("loss_ratio", 0, LOSS)
     return arm.meets(assume.KEEP_GOSSIPING, assume.NO_FAULTS, *halved) and measured(arm)
 
 
 def measured(arm: Arm) -> bool:
-    """Whether each size has a mean with an error, of healthy runs that reached everybody."""
+    """Returns whether each size of an arm has at least two healthy runs, all of which reached every
+    host."""
     values = [arm.values("rounds_to_all", n) for n in arm.sizes]
     return all(len(each) > 1 and bool(np.isfinite(each).all()) for each in values)
 
 
 def line(axes: Axes, arm: Arm, look: int, shift: float, *, at: float = 1.0) -> Any:
-    """Means and intervals of an arm over its sizes, drawn at `at` times the size."""
+    """Draws an arm's mean times to all hosts with their intervals, at `at` times each size. `look`
+    is the index of the style, and `shift` moves the points aside."""
     means = [estimates.mean(arm.values("rounds_to_all", n)) for n in arm.sizes]
     places = [n * at * 2**shift for n in arm.sizes]
     bars = _style.intervals(axes, places, means, _style.nth_style(look))
-    _numbers.stands_for(bars.lines[0], [n * at for n in arm.sizes])
+    _numbers.record_true_x(bars.lines[0], [n * at for n in arm.sizes])
     _numbers.record_clock(axes, arm.cells)
     return bars
 
 
-def _twice(axes: Axes, arm: Arm) -> Any:
+def _draw_doubled_times(axes: Axes, arm: Arm) -> Any:
     means = [estimates.mean(arm.values("rounds_to_all", n)).value for n in arm.sizes]
     (drawn,) = axes.plot(
         arm.sizes, 2 * np.array(means), ":", color=_style.INK, linewidth=_style.scale_mark(1.6)
@@ -113,6 +126,6 @@ def _twice(axes: Axes, arm: Arm) -> Any:
     return drawn
 
 
-def _counts(arms: Sequence[Arm]) -> str:
+def _format_run_counts(arms: Sequence[Arm]) -> str:
     runs = [len(arm.values("rounds_to_all", n)) for arm in arms for n in arm.sizes]
     return _style.span(runs)

@@ -53,7 +53,7 @@ Floats = NDArray[np.float64]
 
 def fits(tables: Sequence[RunTables]) -> bool:
     """Whether each cell of the largest size gets a panel."""
-    return _selection.count_largest(tables) <= 2 * PANELS
+    return _selection.count_largest_cells(tables) <= 2 * PANELS
 
 
 class _Series(NamedTuple):
@@ -70,7 +70,7 @@ class _Series(NamedTuple):
 def draw(tables: Sequence[RunTables], view: View | None = None) -> Figure | None:
     """Draws a panel for each cell of the largest size. Cells that differ only in the setting
     `view.hue` share a panel, and have no predictions there."""
-    hue, protocols = view.hue if view else "", _selection.protocols(tables)
+    hue, protocols = view.hue if view else "", _selection.list_protocols(tables)
     every = [arm for p in protocols for arm in dissemination(tables, p)]
     largest = max((n for arm in every for n in arm.sizes), default=0)
     series = [
@@ -84,7 +84,9 @@ def draw(tables: Sequence[RunTables], view: View | None = None) -> Figure | None
     ]
     if not series:
         return None
-    groups = _overlay(tables, series, hue) if hue else _separate(series[: 2 * PANELS])
+    groups = (
+        _group_into_panels(tables, series, hue) if hue else _assign_own_panels(series[: 2 * PANELS])
+    )
     groups = groups[: 2 * PANELS]
     series = [each for _, own in groups for each in own]
     arms, cells = [each.arm for each in series], [each.cell for each in series]
@@ -118,7 +120,7 @@ def draw(tables: Sequence[RunTables], view: View | None = None) -> Figure | None
     for panel in panels[::across]:
         panel.set_ylabel(f"{'reachable ' if some_dead else ''}hosts that have {had}it")
     calm = [arm for arm in arms if arm.meets(assume.KEEP_GOSSIPING, NO_FAULTS, *LOSS_RATIO_ONLY)]
-    claims = _captions.claims(calm, {"push": "C1", "topology_aware": "C12"})
+    claims = _captions.name_claims(calm, {"push": "C1", "topology_aware": "C12"})
     if _MODEL in entries:
         claims += ", C21"
     _style.title(figure, claims, TITLE if hue == "nodes" else f"{TITLE}, N = {largest}")
@@ -138,24 +140,28 @@ def draw(tables: Sequence[RunTables], view: View | None = None) -> Figure | None
     _style.footnote(
         figure,
         f"{shown} {'Predicted: the independent reference. ' if _PREDICTED in entries else ''}"
-        f"{absences}{_captions.conditions(cells)}{_selection.left_out(tables, cells)}",
+        f"{absences}{_captions.describe_conditions(cells)}"
+        f"{_selection.describe_omitted_cells(tables, cells)}",
     )
     _captions.legend(figure, panels, [(artist, label) for label, artist in entries.items()])
     return figure
 
 
-def _separate(series: Sequence[_Series]) -> list[tuple[str, list[_Series]]]:
-    """Returns a panel with its title for each series."""
+def _assign_own_panels(series: Sequence[_Series]) -> list[tuple[str, list[_Series]]]:
+    """Returns a panel for each series, as a pair of its title and a list with that series."""
     names = _settings.name_arms([each.arm for each in series])
     return [(rename(name), [each]) for name, each in zip(names, series, strict=True)]
 
 
-def _overlay(
+def _group_into_panels(
     tables: Sequence[RunTables], series: Sequence[_Series], hue: str
 ) -> list[tuple[str, list[_Series]]]:
-    """Returns the panels with their titles. Raises `UsageError` if `hue` is no setting."""
+    """Returns pairs of a panel's title and its series, which differ only in the setting `hue`.
+    Raises `UsageError` if `hue` is no setting."""
     by_cell = {each.cell: each for each in series}
-    distinct = {cell.conditions: cell for cell in _selection.cells(tables, by_cell.__contains__)}
+    distinct = {
+        cell.conditions: cell for cell in _selection.select_cells(tables, by_cell.__contains__)
+    }
     cells = make_comparable([*distinct.values()])
     hue = layout.resolve_setting(cells, "hue", hue)
     others = dict.fromkeys(["protocol", *layout.find_distinguishing_settings(cells, [hue])])
@@ -177,8 +183,9 @@ def _overlay(
 
 
 def curves_of(tables: Sequence[RunTables], arm: Arm, nodes: int) -> Floats:
-    """One row for each healthy run: when 1, 2, ... nodes had the multicast, in periods; infinite if
-    never. Nodes that were dead or cut off at the end are left out: their places are NaN."""
+    """Returns a row for each healthy run, with the rounds after which 1, 2, .. nodes had the
+    multicast; infinite if never. nodes had the multicast, in periods; infinite if never. Nodes that
+    were dead or cut off at the end are left out: their places are NaN."""
     wanted = arm.healthy[arm.healthy["nodes"] == nodes]
     rows = []
     for place, of_directory in wanted.groupby("directory"):
@@ -194,7 +201,7 @@ def curves_of(tables: Sequence[RunTables], arm: Arm, nodes: int) -> Floats:
 
 
 def share_of(curves: Floats, times: Floats) -> Floats:
-    """The share of infected nodes at each time, with one row for each run."""
+    """Returns the share of infected nodes at each time, with one row for each run."""
     infected = [row.searchsorted(times, side="right") for row in curves]
     share: Floats = np.asarray(infected, dtype=float) / np.sum(~np.isnan(curves), 1, keepdims=True)
     return share
@@ -239,12 +246,13 @@ def _draw_series(axes: Axes, series: _Series, end: float, round_s: float) -> dic
 
 
 def _predict_median(arm: Arm, nodes: int, times: Floats) -> list[float]:
-    """The median share of infected nodes in the reference's epidemics, at evenly spaced times."""
+    """Returns the median share of infected nodes in the reference simulation, at evenly spaced
+    times."""
     aware = arm.protocol == "topology_aware"
 
     def compute() -> list[float]:
         sample = rules.reference_sample(nodes, arm.conditions, topology_aware=aware)
         return [*map(float, np.median(share_of(sample.infected_at, times), axis=0))]
 
-    key = "median", aware, nodes, float(times[-1]), *_reference_means.key_of(arm.conditions)
+    key = "median", aware, nodes, float(times[-1]), *_reference_means.make_cache_key(arm.conditions)
     return _computed.prediction(key, compute)

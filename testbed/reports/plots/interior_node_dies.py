@@ -38,12 +38,13 @@ TITLE_COLUMNS = 36
 
 
 def fits(tables: Sequence[RunTables]) -> bool:
-    """More panels side by side could not be read."""
-    return _selection.count_largest(tables) <= 6
+    """Returns whether the largest size has at most six cells, because more panels side by side
+    could not be read."""
+    return _selection.count_largest_cells(tables) <= 6
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    runs = _runs(tables)
+    runs = _select_runs(tables)
     if runs.empty:
         return None
     nodes = int(runs.loc[runs["tree"], "nodes"].max())
@@ -58,19 +59,19 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         shown.append(run)
         name = _settings.label(row["way"], row["variant"])
         name += _style.evidence_label(row["evidence"], of_size["evidence"])
-        _panel(panel, tables[run["place"]], run)
-        panel.set_title(f"{_style.wrap(rename(name), TITLE_COLUMNS)}\n{_subtitle(row)}")
+        _draw_panel(panel, tables[run["place"]], run)
+        panel.set_title(f"{_style.wrap(rename(name), TITLE_COLUMNS)}\n{_make_subtitle(row)}")
     limits = [panel.get_xlim() for panel in panels]
     for panel in panels:
         panel.set_xlim(min(low for low, _ in limits), max(high for _, high in limits))
     panels[0].set_ylabel("survivors, a row for each")
     panels[0].set_yticks([])
     _style.title(figure, "C14", TITLE)
-    _style.footnote(figure, _footnote(pd.DataFrame(shown), of_size))
+    _style.footnote(figure, _make_footnote(pd.DataFrame(shown), of_size))
     return figure
 
 
-def _footnote(shown: pd.DataFrame, numbers: pd.DataFrame) -> str:
+def _make_footnote(shown: pd.DataFrame, numbers: pd.DataFrame) -> str:
     trees = shown[shown["tree"]]
     return (
         f"A dot: a host delivers a multicast; orange if it is below the dead host in the tree. "
@@ -79,11 +80,11 @@ def _footnote(shown: pd.DataFrame, numbers: pd.DataFrame) -> str:
         f"predicted: {_style.either(f'{n:.0f}' for n in trees['below'])} hosts cut off. One "
         f"source, a multicast every {_style.either(f'{s:g}' for s in shown['interval_s'])} s, "
         f"heartbeats of {_style.either(f'{s:g}' for s in trees['heartbeat_s'])} s. "
-        f"{_captions.conditions(shown['conditions'], ['nodes'], in_seconds=True)}"
+        f"{_captions.describe_conditions(shown['conditions'], ['nodes'], in_seconds=True)}"
     )
 
 
-def _panel(panel: Axes, tables: RunTables, run: pd.Series[Any]) -> None:
+def _draw_panel(panel: Axes, tables: RunTables, run: pd.Series[Any]) -> None:
     at_ns, victims = cut_off_nodes.kills(tables)[run["run"]]
     sent = streams.multicasts(tables)
     sent = sent[sent["run"] == run["run"]]
@@ -101,7 +102,7 @@ def _panel(panel: Axes, tables: RunTables, run: pd.Series[Any]) -> None:
     panel.set_ylim(-1, len(place))
 
 
-def _subtitle(row: pd.Series[Any]) -> str:
+def _make_subtitle(row: pd.Series[Any]) -> str:
     of = f"of {row['survivors']:.0f} survivors"
     if row["cut off"] == 0:
         return "nobody cut off"
@@ -111,8 +112,8 @@ def _subtitle(row: pd.Series[Any]) -> str:
 
 
 def table(tables: Sequence[RunTables]) -> pd.DataFrame:
-    """One row for each `ARM` and size: how many were cut off (mean), predicted, seconds, share
-    delivered.
+    """Returns a row for each arm and size: the measured and predicted survivors that were cut off,
+    for how long, and the share delivered.
 
     `cut off` are survivors that delivered nothing sent after the kill until the tree began to mend
     itself, in gossip: at all. `until_s` is missing where it never did, or had no need to.
@@ -130,13 +131,14 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
                 "delivery_ratio": arm_runs["delivery_ratio"].mean(),
                 "data_per_message": arm_runs["data_per_message"].mean(),
             }
-            for arm, arm_runs in _runs(tables).groupby([*ARM, "nodes"], sort=False)
+            for arm, arm_runs in _select_runs(tables).groupby([*ARM, "nodes"], sort=False)
         ]
     )
 
 
-def _runs(tables: Sequence[RunTables]) -> pd.DataFrame:
-    """Healthy streams of one source with a kill of others than it, of all directories, with `ARM`.
+def _select_runs(tables: Sequence[RunTables]) -> pd.DataFrame:
+    """Returns the healthy single-source streams of all directories in which a host other than the
+    source is killed, with the columns in `ARM`.
 
     Runs of trees have the survivors that were cut off. Without runs of trees the result is empty.
     """
@@ -150,8 +152,9 @@ def _runs(tables: Sequence[RunTables]) -> pd.DataFrame:
 
 
 def _read_runs(tables: RunTables) -> pd.DataFrame:
-    """The runs of one directory; those of gossip lack a `k`."""
-    runs = _selection.with_conditions(metrics.per_run(tables), tables)
+    """Returns one directory's healthy single-source streams in which another host is killed, with
+    the number of survivors that were cut off. `k` is NaN unless the protocol has a tree."""
+    runs = _selection.add_conditions(metrics.per_run(tables), tables)
     runs = runs[(runs["kind"] == "stream") & runs["sources"].isin(["one", "1"])]
     runs = runs[~runs["voided"].astype(bool) & ~cut_off_nodes.of_source(tables, runs)]
     runs = runs[runs["run"].isin(cut_off_nodes.kills(tables).keys())]
@@ -167,7 +170,7 @@ def _read_runs(tables: RunTables) -> pd.DataFrame:
     kary = [each.get("tree", "kary") == "kary" for each in options]
     runs = runs[pd.Series(kary, index=runs.index, dtype=bool)]  # others have no prediction
     runs = runs.merge(cut_off_nodes.trees(tables), on="run", how="left")
-    tree, missed = runs["below"].notna(), runs["run"].map(_missed(tables))
+    tree, missed = runs["below"].notna(), runs["run"].map(_count_cut_off_survivors(tables))
     return runs.assign(
         tree=tree,
         k=runs["k"].where(tree),
@@ -176,8 +179,8 @@ def _read_runs(tables: RunTables) -> pd.DataFrame:
     )
 
 
-def _missed(tables: RunTables) -> dict[int, int]:
-    """By run, the survivors that delivered none of the multicasts sent after the kill."""
+def _count_cut_off_survivors(tables: RunTables) -> dict[int, int]:
+    """Counts, by run, the survivors that delivered none of the multicasts sent after the kill."""
     pairs = streams.pairs(tables).merge(streams.multicasts(tables), on=streams.NAME)
     survivors = tables.runs.set_index("run")["survivors"]
     return {

@@ -34,28 +34,31 @@ _NOTE = (
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    arms = _selection.by_size(comparing(tables, PROTOCOL))
+    arms = _selection.split_by_size(comparing(tables, PROTOCOL))
     loads = {
         arm.cells[0]: arm.core_load() for arm in arms if arm.rows["core_packets"].notna().all()
     }
-    cells = [_with_load(c, loads[c.conditions]) for c in _selection.cells(tables, loads.get)]
-    if not _selection.varies(cells, "distance_power"):
+    cells = [_add_load(c, loads[c.conditions]) for c in _selection.select_cells(tables, loads.get)]
+    if not _selection.is_varied(cells, "distance_power"):
         return None
-    view = _general.View(x="distance_power", y=_selection.measured(cells, (LOAD, "t_last")))
-    predicted = any(math.isfinite(_calls(cell, LOAD)) for cell in cells)
+    view = _general.View(x="distance_power", y=_selection.select_measured(cells, (LOAD, "t_last")))
+    predicted = any(math.isfinite(_predict_crossing_calls(cell, LOAD)) for cell in cells)
     note = f"{_NOTE} The prediction counts calls, not answers." if predicted else _NOTE
-    return _general.draw(cells, view, title=TITLE, claim=CLAIM.id, note=note, predict=_calls)
+    return _general.draw(
+        cells, view, title=TITLE, claim=CLAIM.id, note=note, predict=_predict_crossing_calls
+    )
 
 
-def _with_load(cell: _general.PlotCell, load: Estimate) -> _general.PlotCell:
-    """Other streams have no load per round, but these calls never stop."""
+def _add_load(cell: _general.PlotCell, load: Estimate) -> _general.PlotCell:
+    """Returns the cell with a core load per round. Other streams have none, but the calls of
+    anti-entropy never stop."""
     low, high = load.interval(_style.LEVEL)
     return replace(
         cell, row=_row.merge(cell.row, {LOAD: {"mean": load.value, "low": low, "high": high}})
     )
 
 
-def _calls(cell: _general.PlotCell, metric: str) -> float:
+def _predict_crossing_calls(cell: _general.PlotCell, metric: str) -> float:
     assumed, graph = (*CLAIM.requires, *CLAIM.parts[LINK].requires), cell.conditions.graph
     if metric != LOAD or not assume.hold(assumed, [cell.conditions]):
         return math.nan

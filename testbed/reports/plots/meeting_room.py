@@ -23,15 +23,15 @@ CALENDARS, BOOKINGS = "different calendars", "tentative bookings"
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    arms, left_out = _selection.comparable(
+    arms, left_out = _selection.select_comparable(
         proportions.with_fault(tables, PROTOCOL, "partition"), ()
     )
     if not arms:
         return None
     arm = arms[0]
-    bookings = _selection.mean_note(tables, arm, TENTATIVES)
+    bookings = _selection.average_note_by_round(tables, arm, TENTATIVES)
     lines = [
-        _calendars(tables, arm),
+        _make_calendar_count_line(tables, arm),
         NamedLine((BOOKINGS, ""), "", bookings.index.tolist(), bookings.tolist()),
     ]
     figure, axes = _style.canvas(width=8.6)
@@ -51,13 +51,13 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         f"{_style.means([len(arm.healthy)])}. {'Grey: the partition. ' if outages else ''}"
         "The primary may still move a tentative booking. Each writer makes "
         f"{'a booking' if count == 1 else f'{count} bookings'}, from 0 s on. "
-        f"{_captions.conditions([arm], in_seconds=True)}{_style.left_out(left_out)}",
+        f"{_captions.describe_conditions([arm], in_seconds=True)}{_style.left_out(left_out)}",
     )
     return figure
 
 
-def _calendars(tables: Sequence[RunTables], arm: Arm) -> NamedLine:
-    """How many different databases there are over time."""
+def _make_calendar_count_line(tables: Sequence[RunTables], arm: Arm) -> NamedLine:
+    """Returns the line of the mean number of different calendars among the replicas, over time."""
     rows = arm.healthy
     times_s = np.linspace(0, float((rows["stop_ns"] - rows["start_ns"]).min()) / 1e9, 200)
     each = [

@@ -30,18 +30,19 @@ _METRICS = (
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | dict[str, Figure] | None:
-    """Failure detection alone gets a second plot against N, if both loss and N vary."""
+    """Draws the metrics of failure detection. Runs that only detect failures get a second figure
+    against N, if both loss and N vary."""
     having = [each for each in tables if metrics.per_run(each)["false_convictions"].notna().any()]
     cells = [cell for cell in _general.cells_of(having) if "false_convictions" in cell.row]
     if not cells:
         return None
     if not figures.has_detection_only([cell.row for cell in cells]):
-        return _general.draw(cells, _general.View(y=_selection.measured(cells, _METRICS)))
-    y = _selection.measured(cells, _OF_DETECTORS)
+        return _general.draw(cells, _general.View(y=_selection.select_measured(cells, _METRICS)))
+    y = _selection.select_measured(cells, _OF_DETECTORS)
 
-    def against(x: str) -> Figure:
+    def draw_against(x: str) -> Figure:
         return _general.draw(cells, _general.View(x=x, y=y), title="failure detection")
 
-    if _selection.varies(cells, "loss_ratio") and _selection.varies(cells, "nodes"):
-        return {"": against("loss_ratio"), "_by_size": against("nodes")}
-    return against("")
+    if _selection.is_varied(cells, "loss_ratio") and _selection.is_varied(cells, "nodes"):
+        return {"": draw_against("loss_ratio"), "_by_size": draw_against("nodes")}
+    return draw_against("")

@@ -17,10 +17,10 @@ CLAIMS = ("clearinghouse",)
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    cells = _selection.cells(tables, _is_single_update)
-    if not _selection.varies(cells, "anti_entropy"):
+    cells = _selection.select_cells(tables, _is_single_update)
+    if not _selection.is_varied(cells, "anti_entropy"):
         return None
-    x = "spread" if _selection.varies(cells, "spread") else ""
+    x = "spread" if _selection.is_varied(cells, "spread") else ""
     view = _general.View(x=x, y=("residue", "updates", "traffic"), hue="anti_entropy")
     return _general.draw(cells, view, title=TITLE, claim="clearinghouse")
 

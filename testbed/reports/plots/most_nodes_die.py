@@ -17,10 +17,10 @@ _METRICS = ("delivery_ratio", "duplicate_share", "last_hop")
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    if not (cells := _selection.cells(tables, _begins_with_deaths)):
+    if not (cells := _selection.select_cells(tables, _begins_with_deaths)):
         return None
-    x = "kill.nodes" if _selection.varies(cells, "kill.nodes") else ""
-    view = _general.View(x=x, y=_selection.measured(cells, _METRICS))
+    x = "kill.nodes" if _selection.is_varied(cells, "kill.nodes") else ""
+    view = _general.View(x=x, y=_selection.select_measured(cells, _METRICS))
     shares = _style.either(_style.percent(cell.settings["kill.nodes"]) for cell in cells)
     return _general.draw(cells, view, title=f"multicasts after {shares} of the hosts have died")
 

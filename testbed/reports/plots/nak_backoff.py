@@ -48,26 +48,26 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         panel.set_xlabel("network delays since the first request")
         panel.set_xlim(0, numbers["delays"].max() + BIN)
     axes[0].set_ylabel("requests per network delay (mean)")
-    arm, others = _pair(tables)[""], len(_arms(tables)) - len(VARIANTS)
+    arm, others = _find_backoff_pair(tables)[""], len(_select_arms(tables)) - len(VARIANTS)
     _style.title(figure, "C16", f"{TITLE}, G = {numbers['nodes'].iloc[0]}")
     _style.footnote(
         figure,
         f"Means over n = {_style.either(numbers['losses'])} losses. The repair is sent "
         f"{arm.options['d1']:g} delays after the first request. "
         f"C1 = {arm.options['c1']:g}, C2 = {arm.options['c2']:g}. "
-        f"{_captions.conditions([arm])}{_style.left_out(others)}",
+        f"{_captions.describe_conditions([arm])}{_style.left_out(others)}",
     )
     return figure
 
 
 def table(tables: Sequence[RunTables]) -> pd.DataFrame:
-    """One row for each variant and stretch of time: requests per network delay, as the mean over
-    the losses."""
-    rows, pair = [], _pair(tables)
+    """Returns the mean requests per network delay for one loss, with a row for each variant and
+    time bin."""
+    rows, pair = [], _find_backoff_pair(tables)
     sizes = set.intersection(*(set(arm.sizes) for arm in pair.values())) if pair else set[int]()
     for off, arm in pair.items() if sizes else ():
         nodes, name = max(sizes), VARIANTS[off]
-        times = _times(tables, arm, nodes)
+        times = _list_request_times(tables, arm, nodes)
         if not times:
             continue
         last = np.concatenate(times).max(initial=BIN)
@@ -81,16 +81,16 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
     return pd.DataFrame(rows, columns=columns)
 
 
-def _pair(tables: Sequence[RunTables]) -> dict[str, Arm]:
-    """The first two arms that differ only in backoff, by what is switched off; empty if there is no
-    such pair."""
-    for off, on in product(_arms(tables), repeat=2):
+def _find_backoff_pair(tables: Sequence[RunTables]) -> dict[str, Arm]:
+    """Returns the first two arms that differ only in backoff, under the key "backoff" (switched
+    off) and "" (switched on); empty if there are none."""
+    for off, on in product(_select_arms(tables), repeat=2):
         if srm_arms.plain(on) and srm_arms.plain(off, but="backoff") and alike(on, off, "backoff"):
             return {"backoff": off, "": on}
     return {}
 
 
-def _arms(tables: Sequence[RunTables]) -> list[Arm]:
+def _select_arms(tables: Sequence[RunTables]) -> list[Arm]:
     return [
         arm
         for arm in srm_arms.lost_by_all(tables)
@@ -100,10 +100,11 @@ def _arms(tables: Sequence[RunTables]) -> list[Arm]:
     ]
 
 
-def _times(tables: Sequence[RunTables], arm: Arm, nodes: int) -> list[NDArray[np.float64]]:
-    """The times of the requests for each loss of an arm, in delays since the first one. Runs in
-    which no copy arrived are left out, because their delay is not known.
-    """
+def _list_request_times(
+    tables: Sequence[RunTables], arm: Arm, nodes: int
+) -> list[NDArray[np.float64]]:
+    """Returns the times of the requests for each loss of an arm, in network delays since the first
+    request. Runs in which no copy arrived are left out, because their delay is not known."""
     rows = arm.healthy[arm.healthy["nodes"] == nodes]
     names = rows[["directory", *srm_losses.NAME]].astype(int).itertuples(index=False, name=None)
     times = [srm_losses.request_times(tables[place], loss) for place, *loss in names]

@@ -60,25 +60,25 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     axes[0].set_ylim(bottom=0)
     entries = _style.labelled(axes[0], numbers["evidence"])
     _style.title(figure, "C15, C16", TITLE)
-    arms = _arms(tables)
+    arms = _select_arms(tables)
     if numbers["predicted_requests"].notna().any():
         entries.append((Line2D([], [], color=_style.GREY, lw=1.3), "lines: predicted"))
     _style.footnote(
         figure,
         f"Bars: {LEVEL:.0%} interval of the mean, n = {_style.either(numbers['losses'])} losses "
-        f"a point. {_conditions(arms)}",
+        f"a point. {_describe_conditions(arms)}",
     )
     _captions.legend(figure, axes, entries)
     return figure
 
 
 def table(tables: Sequence[RunTables]) -> pd.DataFrame:
-    """One row for each variant and size: means, intervals, and what theory expects.
+    """Returns a row for each variant and size, with the means, their intervals and the predictions.
 
     `differs` says how an arm differs from others of its variant, if there are any.
     """
     rows = []
-    for off, arm, differs in _labelled(_arms(tables)):
+    for off, arm, differs in _label_arms(_select_arms(tables)):
         for nodes in arm.sizes:
             if len(arm.values("requests", nodes)) < 2:
                 continue
@@ -96,8 +96,9 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
     return pd.DataFrame(rows)
 
 
-def _arms(tables: Sequence[RunTables]) -> list[Arm]:
-    """Arms with at most one of the two switched off, and repairs that come soon."""
+def _select_arms(tables: Sequence[RunTables]) -> list[Arm]:
+    """Returns the SRM arms in which all receivers lose a packet, repairs come soon, and at most one
+    of suppression and random delays is switched off."""
     return [
         arm
         for arm in srm_arms.lost_by_all(tables)
@@ -107,7 +108,7 @@ def _arms(tables: Sequence[RunTables]) -> list[Arm]:
     ]
 
 
-def _labelled(arms: Sequence[Arm]) -> Iterator[tuple[str, Arm, str]]:
+def _label_arms(arms: Sequence[Arm]) -> Iterator[tuple[str, Arm, str]]:
     """Yields each arm with the option that is switched off, and how it differs from other arms with
     the same one."""
     for off in VARIANTS:
@@ -147,8 +148,10 @@ def _draw_panel(axes: Axes, numbers: pd.DataFrame, column: str, styles: _style.L
     axes.set_xlabel("members of the group G")
 
 
-def _conditions(arms: Sequence[Arm]) -> str:
-    def said(name: str) -> str:
+def _describe_conditions(arms: Sequence[Arm]) -> str:
+    def join_values(name: str) -> str:
         return _style.either(f"{arm.options[name]:g}" for arm in arms)
 
-    return f"C1 = {said('c1')}, C2 = {said('c2')}. {_captions.conditions(arms)}"
+    return (
+        f"C1 = {join_values('c1')}, C2 = {join_values('c2')}. {_captions.describe_conditions(arms)}"
+    )

@@ -60,27 +60,30 @@ class _Panel(NamedTuple):
 
 
 def draw(tables: Sequence[RunTables]) -> dict[str, Figure] | None:
-    groups = [panels[:MOST_PANELS] for panels in _panels(tables)][:MOST_FIGURES]
+    groups = [panels[:MOST_PANELS] for panels in _list_panels(tables)][:MOST_FIGURES]
     if not groups:
         return None
-    left_out = _selection.left_out(tables, (panel.cell for panels in groups for panel in panels))
-    figures = (_figure(panels, left_out) for panels in groups)
+    left_out = _selection.describe_omitted_cells(
+        tables, (panel.cell for panels in groups for panel in panels)
+    )
+    figures = (_draw_figure(panels, left_out) for panels in groups)
     return {f"_{at + 1}" if at else "": each for at, each in enumerate(figures)}
 
 
 def table(tables: Sequence[RunTables]) -> pd.DataFrame:
-    """Each direction of each link."""
+    """Returns the loads of all drawn networks, with a row for each direction of each link."""
     return pd.concat(
         panel.links.assign(
             protocol=panel.name, topology=panel.graph.name, **_host_clock.column([panel.cell])
         )
-        for panels in _panels(tables)
+        for panels in _list_panels(tables)
         for panel in panels
     )
 
 
-def _panels(tables: Sequence[RunTables]) -> Iterator[list[_Panel]]:
-    """For each topology. The first variants of all protocols come before the second ones."""
+def _list_panels(tables: Sequence[RunTables]) -> Iterator[list[_Panel]]:
+    """Yields the panels of each topology. The first variants of all protocols come before the
+    second ones."""
     frames = []
     for place, one in enumerate(tables):
         links, runs = loads.links(one).groupby("cell")["link"].nunique(), one.healthy()
@@ -107,12 +110,15 @@ def _panels(tables: Sequence[RunTables]) -> Iterator[list[_Panel]]:
             own = every[every["cell"] == row["cell"]]
             at_once = metrics.per_run(one).groupby("cell")["forwarded_at_once"].mean() > 0.5
             timed = bool(own["packets_per_round"].notna().all() and not at_once[row["cell"]])
-            panels.append(_Panel(name, _legible(cell.graph), own, row["runs"], cell, timed))
+            panels.append(
+                _Panel(name, _drop_unprintable_labels(cell.graph), own, row["runs"], cell, timed)
+            )
         yield panels
 
 
-def _legible(graph: Graph) -> Graph:
-    """A router is called by its name if the font lacks letters of its label."""
+def _drop_unprintable_labels(graph: Graph) -> Graph:
+    """Returns the graph without the router labels that have letters which the font lacks. Such a
+    router is shown by its name."""
     letters = get_font(findfont(FontProperties())).get_charmap().keys()
     routers = tuple(
         router if {*map(ord, router.label)} <= letters else replace(router, label="")
@@ -121,11 +127,11 @@ def _legible(graph: Graph) -> Graph:
     return graph if routers == graph.routers else replace(graph, routers=routers)
 
 
-def _figure(panels: Sequence[_Panel], left_out: str) -> Figure:
+def _draw_figure(panels: Sequence[_Panel], left_out: str) -> Figure:
     per = "round" if all(panel.in_rounds for panel in panels) else "run"
     packets = [p.links.groupby("link", sort=False)[f"packets_per_{per}"].sum() for p in panels]
     most = max(each.max() for each in packets) or 1.0
-    maps = {graph: _lay_out(graph) for graph in {panel.graph for panel in panels}}
+    maps = {graph: _lay_out_map(graph) for graph in {panel.graph for panel in panels}}
     columns = len(panels) if len(panels) <= 3 else math.ceil(len(panels) / 2)
     rows, height = math.ceil(len(panels) / columns), max(each.height for each in maps.values())
     figure, made = _style.canvas(
@@ -144,12 +150,12 @@ def _figure(panels: Sequence[_Panel], left_out: str) -> Figure:
     evidence = [panel.cell.evidence for panel in panels]
     for axes, panel, load in zip(grid, panels, packets, strict=False):
         shares = {str(name): share for name, share in (load / most).items()}
-        _draw(axes, panel.graph, maps[panel.graph], shares, thickest)
+        _draw_map(axes, panel.graph, maps[panel.graph], shares, thickest)
         name = panel.name + _style.evidence_label(panel.cell.evidence, evidence)
         axes.set_title(
             _style.wrap(rename(name), 50), loc="left", fontweight="bold", pad=3 * _style.text_size()
         )
-        words = _busiest(panel.graph, load, per)
+        words = _describe_busiest_link(panel.graph, load, per)
         axes.text(0, 1, words, transform=axes.transAxes, va="bottom", color=BUSIEST)
     graph = panels[0].graph
     _style.title(figure, "", f"{TITLE} of {graph.name}, with {graph.nodes:,} hosts")
@@ -158,15 +164,16 @@ def _figure(panels: Sequence[_Panel], left_out: str) -> Figure:
         "A link is as thick as its packets in both directions"
         f"{', on the same scale in all maps' if len(panels) > 1 else ''}. "
         "Dots are routers; filled ones have hosts. "
-        f"{_hierarchy_legend(panels)}{_style.means(panel.runs for panel in panels)}. "
-        + _captions.conditions((panel.cell for panel in panels), ("topology", "nodes"))
+        f"{_explain_hierarchy_marks(panels)}{_style.means(panel.runs for panel in panels)}. "
+        + _captions.describe_conditions((panel.cell for panel in panels), ("topology", "nodes"))
         + left_out,
     )
     return figure
 
 
-def _top_groups(graph: Graph) -> dict[str, range]:
-    """The top-level group of each router with hosts. Empty if each such router is its own."""
+def _find_top_groups(graph: Graph) -> dict[str, range]:
+    """Maps each router with hosts to the nodes of its top-level group. Empty if no two routers
+    share a group."""
     groups = {
         subnet.router: graph.groups(graph.span(subnet.name).start)[-2:][0]
         for subnet in graph.subnets
@@ -174,37 +181,42 @@ def _top_groups(graph: Graph) -> dict[str, range]:
     return groups if len({*groups.values()}) < len(groups) else {}
 
 
-def _group_colours(graph: Graph) -> dict[str, str]:
-    """The colour of each router with hosts."""
-    groups = _top_groups(graph)
+def _choose_router_colours(graph: Graph) -> dict[str, str]:
+    """Returns the colour of each router with hosts."""
+    groups = _find_top_groups(graph)
     colours = dict(zip(dict.fromkeys(groups.values()), cycle(_GROUP_COLOURS), strict=False))
     inked = {subnet.router: _style.INK for subnet in graph.subnets}
     return inked | {router: colours[group] for router, group in groups.items()}
 
 
-def _hierarchy_legend(panels: Sequence[_Panel]) -> str:
+def _explain_hierarchy_marks(panels: Sequence[_Panel]) -> str:
     has_core = any(panel.graph.cores for panel in panels)
-    groups = max(len({*_top_groups(panel.graph).values()}) for panel in panels)
+    groups = max(len({*_find_top_groups(panel.graph).values()}) for panel in panels)
     repeated = ", and colours repeat" if groups > len(_GROUP_COLOURS) else ""
     legend = f"The routers of a top-level group share a colour{repeated}. " if groups else ""
     return f"A ring marks the core. {legend}" if has_core else legend
 
 
-def _radius(graph: Graph) -> float:
+def _choose_router_radius(graph: Graph) -> float:
     return min(9.0, 32 / math.sqrt(len(graph.routers)))
 
 
-def _lay_out(graph: Graph) -> _map_layout.Map:
+def _lay_out_map(graph: Graph) -> _map_layout.Map:
     # Routers in one city need room for the links between them.
-    room = _radius(graph) * (4.2 if any(router.position for router in graph.routers) else 1)
+    room = _choose_router_radius(graph) * (
+        4.2 if any(router.position for router in graph.routers) else 1
+    )
     return _map_layout.lay_out(graph, dict.fromkeys(graph.numbers, room))
 
 
-def _busiest(graph: Graph, load: pd.Series[float], per: str) -> str:
+def _describe_busiest_link(graph: Graph, load: pd.Series[float], per: str) -> str:
     if not (most := load.max()):
         return "no packet crossed a link\n"
     link = graph.link_named(str(load.idxmax()))
-    a, b = (_map_layout.short(graph.router(end).title) for end in sorted((link.upper, link.lower)))
+    a, b = (
+        _map_layout.shorten_title(graph.router(end).title)
+        for end in sorted((link.upper, link.lower))
+    )
     alike = int((load >= (1 - ALIKE) * most).sum()) - 1
     others = f"; {alike:,} more link{'s' if alike > 1 else ''} within {ALIKE:.0%}"
     return (
@@ -213,10 +225,11 @@ def _busiest(graph: Graph, load: pd.Series[float], per: str) -> str:
     )
 
 
-def _draw(
+def _draw_map(
     axes: Axes, graph: Graph, drawn: _map_layout.Map, shares: Mapping[str, float], thickest: float
 ) -> None:
-    """`shares` are the loads of the links, as shares of the largest in the figure."""
+    """Draws a network's links, routers and names. `shares` are the loads of the links, as shares of
+    the largest in the figure."""
     links = sorted(graph.links, key=lambda link: -shares[link.name])[::-1]
     ends = [(drawn.routers[link.upper], drawn.routers[link.lower]) for link in links]
     load = np.array([shares[link.name] for link in links])
@@ -228,9 +241,12 @@ def _draw(
         for width, alpha in ((widths[-1] + 8, 0.15), (max(widths[-1], 0.8), 1)):
             x, y = zip(*ends[-1], strict=True)
             axes.plot(x, y, color=BUSIEST, lw=width, alpha=alpha, solid_capstyle="round")
-    radius, hosted = _radius(graph), [bool(graph.subnets_of(name)) for name in drawn.routers]
+    radius, hosted = (
+        _choose_router_radius(graph),
+        [bool(graph.subnets_of(name)) for name in drawn.routers],
+    )
     x, y = zip(*drawn.routers.values(), strict=True)
-    colours = _group_colours(graph)
+    colours = _choose_router_colours(graph)
     faces = [colours.get(name, "white") for name in drawn.routers]
     rims = ["white" if each else _style.INK for each in hosted]
     axes.scatter(
@@ -244,7 +260,7 @@ def _draw(
     order = [(link.upper, link.lower) for link in reversed(links)]
     radii = {name: radius * (1.6 if name in graph.cores else 1) + 2 for name in drawn.routers}
     halo = [withStroke(linewidth=2.5, foreground="white")]
-    for title, place in _map_layout.labels(graph, drawn, radii, order, size / POINTS):
+    for title, place in _map_layout.place_labels(graph, drawn, radii, order, size / POINTS):
         axes.annotate(
             title, place, ha="center", va="center", size=scale * size, path_effects=halo, zorder=4
         )

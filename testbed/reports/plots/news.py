@@ -23,7 +23,7 @@ CLAIMS = ("usenet",)
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
     every = [arm for name in (INN, ASKING) for arm in proportions.arms(tables, name)]
-    every = _selection.by_size(every)
+    every = _selection.split_by_size(every)
     arms = [arm for arm in every if arm.sizes == every[0].sizes][: _style.ROOM]
     if len({arm.cells[0].path_loss for arm in arms}) < 2:
         return None
@@ -44,7 +44,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     _style.footnote(
         figure,
         f"All articles of {_style.either(len(arm.healthy) for arm in arms)} runs each. "
-        f"{_captions.conditions(arms)}{_style.left_out(len(every) - len(arms))}",
+        f"{_captions.describe_conditions(arms)}{_style.left_out(len(every) - len(arms))}",
     )
     _captions.legend(figure, axes, _style.labelled(axes, ()))
     return figure

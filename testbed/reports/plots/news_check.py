@@ -17,8 +17,10 @@ WORDS = {ASKING: "asked first (CHECK)", BLIND: "sent unasked"}
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    cells = [c for c in _selection.cells(tables, lambda c: c.protocol in WORDS) if LOAD in c.row]
-    if not _selection.varies(cells, "protocol"):
+    cells = [
+        c for c in _selection.select_cells(tables, lambda c: c.protocol in WORDS) if LOAD in c.row
+    ]
+    if not _selection.is_varied(cells, "protocol"):
         return None
     note = " ".join(f"{protocol}: {words}." for protocol, words in WORDS.items())
     return _general.draw(cells, _general.View(y=(LOAD,)), title=TITLE, claim="usenet", note=note)

@@ -29,5 +29,7 @@ def of_cells(
     if trade_off.has_metric_as_x(cells, view):
         return trade_off.draw(cells, view, note)
     cells, view = by_kind.assign_metrics(cells, view)
-    is_worth_drawing = view.is_chosen or (len(cells) > 1 and layout.default_metrics(cells)[0])
+    is_worth_drawing = view.is_chosen or (
+        len(cells) > 1 and layout.choose_default_metrics(cells)[0]
+    )
     return _general.draw(cells, view, note=note) if is_worth_drawing else None

@@ -31,7 +31,7 @@ WORDS = {"forever": "push that goes on", "rounds": "push that stops after some r
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    every = [arm for arm in dissemination(tables, "push") if _shown(arm)]
+    every = [arm for arm in dissemination(tables, "push") if _has_partition_or_churn(arm)]
     if not every:
         return None
     # Only one timeline can be drawn, so this takes the first one.
@@ -42,7 +42,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         return None
     pairs = pairs[:SHOWN]
     arms = [arm for arm, _ in pairs]
-    steps, end = _steps(tables, arms[0], nodes), max(map(_length, arms))
+    steps, end = _list_fault_steps(tables, arms[0], nodes), max(map(_measure_longest_run, arms))
     end = min(end, max((step["at"] for step in steps), default=end) + AFTERWARDS)
     times = np.linspace(0, end, 200)
     figure, axes = _style.canvas(width=7.8)
@@ -61,32 +61,32 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
             reached = f"the run {'reaches' if whole else 'does not reach'} all {who}"
         if (absent := nodes - runs["survivors"].astype(int)).any():
             reached += f"; {_style.span(absent)} are dead or cut off"
-        entries.append((drawn, f"{_name(arm, labels[place])}: {reached}"))
-    entries += _mark(axes, steps, nodes, end)
+        entries.append((drawn, f"{_name_line(arm, labels[place])}: {reached}"))
+    entries += _draw_faults(axes, steps, nodes, end)
     axes.set_xlim(0, end)
     axes.set_ylim(0, 1.03)
     axes.yaxis.set_major_formatter(_style.percents())
     axes.set_xlabel("rounds since the multicast")
     axes.set_ylabel(f"{who} that have had it")
     _style.title(figure, "", f"{TITLE} N = {nodes}")
-    conditions = _captions.conditions(arm.cell(nodes) for arm in arms)
+    conditions = _captions.describe_conditions(arm.cell(nodes) for arm in arms)
     counts = {len(curves) for _, curves in pairs}
     shown = f"medians of {_style.either(counts)} runs, bands: what 80% of them show at each time"
     _style.footnote(
         figure,
         f"Lines: {'a single run each' if counts == {1} else shown}. {conditions}"
-        f"{_selection.left_out(tables, (arm.cell(nodes) for arm in arms))}",
+        f"{_selection.describe_omitted_cells(tables, (arm.cell(nodes) for arm in arms))}",
     )
     _captions.legend(figure, axes, entries)
     return figure
 
 
-def _shown(arm: Arm) -> bool:
+def _has_partition_or_churn(arm: Arm) -> bool:
     return not arm.healthy.empty and (arm.has_fault("partition") or arm.has_fault("churn"))
 
 
-def _name(arm: Arm, label: str) -> str:
-    """The name of a line. If lines differ only in their retention, it is the retention."""
+def _name_line(arm: Arm, label: str) -> str:
+    """Returns the name of a line. If lines differ only in their retention, it is the retention."""
     retention = str(arm.conditions["retention"])
     return (
         WORDS.get(retention, retention)
@@ -95,14 +95,15 @@ def _name(arm: Arm, label: str) -> str:
     )
 
 
-def _length(arm: Arm) -> float:
-    """The longest run, in periods."""
+def _measure_longest_run(arm: Arm) -> float:
+    """Returns the length of an arm's longest run, in rounds."""
     lengths = (arm.rows["stop_ns"] - arm.rows["start_ns"]) / (arm.rows["round_s"] * 1e9)
     return float(lengths.max())
 
 
-def _steps(tables: Sequence[RunTables], arm: Arm, nodes: int) -> list[Mapping[str, Any]]:
-    """What happened in the first batch of an arm and size, times in periods.
+def _list_fault_steps(tables: Sequence[RunTables], arm: Arm, nodes: int) -> list[Mapping[str, Any]]:
+    """Returns the steps of the fault timeline in the first batch of an arm and size, each with its
+    time in rounds as `at`.
 
     Faults that waited for a share of the nodes are left out, since the manifest has no time for
     them.
@@ -115,7 +116,7 @@ def _steps(tables: Sequence[RunTables], arm: Arm, nodes: int) -> list[Mapping[st
     return []
 
 
-def _mark(
+def _draw_faults(
     axes: Axes, steps: Sequence[Mapping[str, Any]], nodes: int, end: float
 ) -> list[tuple[Any, str]]:
     """Draws when the network was parted and how many nodes were up. Returns their entries of the

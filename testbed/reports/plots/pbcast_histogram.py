@@ -36,7 +36,7 @@ ARM = ("evidence", "variant", "nodes", "buffer_rounds", "loss_ratio", "send_loss
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    every = _cells(tables)
+    every = _collect_histograms(tables)
     cells = every[:SHOWN]
     if not cells:
         return None
@@ -44,22 +44,25 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     panels = axes if isinstance(axes, list) else [axes]
     floor = 0.3 / max(cell["runs"] for cell in cells)
     for panel, cell in zip(panels, cells, strict=True):
-        _panel(panel, cell, floor)
+        _draw_panel(panel, cell, floor)
         if where := _style.evidence_label(cell["evidence"], (each["evidence"] for each in cells)):
             panel.set_title(panel.get_title() + where)
     panels[0].set_ylabel("share of the multicasts\n(log scale)")
     _style.title(figure, "pbcast", TITLE)
 
-    def said(name: str, form: str = "") -> str:
+    def join_values(name: str, form: str = "") -> str:
         return _style.either(format(cell[name], form) for cell in cells)
 
     _style.footnote(
         figure,
-        f"n = {said('runs')} multicasts a panel. Bars: {LEVEL:.0%} interval [Clopper-Pearson]; "
+        f"n = {join_values('runs')} multicasts a panel. "
+        f"Bars: {LEVEL:.0%} interval [Clopper-Pearson]; "
         "numbers of hosts that no run has shown have none. p: G-test of all counts against the "
-        f"exact distribution. Conditions: {said('evidence')}, {said('topology')}, N = "
-        f"{said('nodes')}, fan-out b = {said('fan_out')}, loss {said('loss_ratio', '.0%')} at the "
-        f"receiver and {said('send_loss_ratio', '.0%')} at the sender."
+        f"exact distribution. Conditions: {join_values('evidence')}, {join_values('topology')}, "
+        "N = "
+        f"{join_values('nodes')}, fan-out b = {join_values('fan_out')}, "
+        f"loss {join_values('loss_ratio', '.0%')} at the "
+        f"receiver and {join_values('send_loss_ratio', '.0%')} at the sender."
         f"{_style.left_out(len(every) - len(cells))}",
     )
     _captions.legend(figure, panels, _style.labelled(panels[0], ()))
@@ -67,8 +70,8 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
 
 
 def table(tables: Sequence[RunTables]) -> pd.DataFrame:
-    """One row for each cell and number of nodes: how many multicasts reached exactly that many
-    nodes, and how many were expected to."""
+    """Returns one row for each cell and number of nodes: how many multicasts reached exactly that
+    many nodes, and how many were expected to."""
     rows = [
         {
             **{name: cell[name] for name in ARM},
@@ -76,15 +79,15 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
             "multicasts": int(cell["counts"][number]),
             "predicted": cell["runs"] * cell["exact"][number],
         }
-        for cell in _cells(tables)
+        for cell in _collect_histograms(tables)
         for number in range(1, cell["nodes"] + 1)
     ]
     return pd.DataFrame(rows)
 
 
-def _cells(tables: Sequence[RunTables]) -> list[dict[str, Any]]:
-    """The cells to which the exact distribution applies, with this distribution and the measured
-    counts."""
+def _collect_histograms(tables: Sequence[RunTables]) -> list[dict[str, Any]]:
+    """Returns the cells to which the exact distribution applies, with this distribution and the
+    measured counts."""
     every = [bimodal.histograms(one) for one in tables]
     if not any(every):
         return []
@@ -111,7 +114,7 @@ def _cells(tables: Sequence[RunTables]) -> list[dict[str, Any]]:
     ]
 
 
-def _panel(panel: Axes, cell: dict[str, Any], floor: float) -> None:
+def _draw_panel(panel: Axes, cell: dict[str, Any], floor: float) -> None:
     counts, exact, runs = cell["counts"], cell["exact"], cell["runs"]
     style = _style.protocol_style("pbcast")
     numbers = np.arange(1, cell["nodes"] + 1)
@@ -121,7 +124,7 @@ def _panel(panel: Axes, cell: dict[str, Any], floor: float) -> None:
     panel.errorbar(
         seen,
         shares,
-        yerr=_ends(counts[seen], runs, shares),
+        yerr=_compute_error_bars(counts[seen], runs, shares),
         fmt="none",
         ecolor=_style.INK,
         elinewidth=0.9,
@@ -147,7 +150,7 @@ def _panel(panel: Axes, cell: dict[str, Any], floor: float) -> None:
     panel.set_title("\n".join(map(rename, filter(None, (cell["variant"], name)))))
 
 
-def _ends(counts: NDArray[np.int64], runs: int, shares: NDArray[np.float64]) -> Any:
-    """How far the interval of each share reaches below and above it."""
+def _compute_error_bars(counts: NDArray[np.int64], runs: int, shares: NDArray[np.float64]) -> Any:
+    """Returns how far the confidence interval of each share extends below and above it."""
     intervals = np.array([Proportion(int(count), runs).interval(LEVEL) for count in counts])
     return [(shares - intervals[:, 0]).clip(min=0), (intervals[:, 1] - shares).clip(min=0)]

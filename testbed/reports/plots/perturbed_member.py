@@ -66,24 +66,28 @@ class Cell:
     @property
     def times_s(self) -> np.ndarray[Any, Any]:
         """When each window begins."""
-        return _edges(self.cell)[:-1]
+        return _compute_window_edges(self.cell)[:-1]
 
     def windows(self, asleep: bool) -> np.ndarray[Any, Any]:
-        """Which windows lie within the sleep, or before it."""
+        """Returns a mask of the time windows that lie within the sleep if `asleep`, or else before
+        it."""
         from_s, times_s = self.fault["at_s"], self.times_s
         within = (times_s >= from_s) & (times_s + BIN_S <= from_s + self.fault["for_s"])
         return np.asarray(within if asleep else times_s + BIN_S <= from_s)
 
 
 def draw(tables: Sequence[RunTables]) -> dict[str, Figure] | None:
-    cells = _cells(tables)
+    cells = _collect_cells(tables)
     if not cells:
         return None
     styles = _style.variant_styles(list(dict.fromkeys(cell.arm for cell in cells)))
-    return {"": _against_share(tables, cells, styles), "_time": _over_time(cells, styles)}
+    return {
+        "": _draw_against_sleep_share(tables, cells, styles),
+        "_time": _draw_over_time(cells, styles),
+    }
 
 
-def _against_share(
+def _draw_against_sleep_share(
     tables: Sequence[RunTables], cells: Sequence[Cell], styles: _style.Looks
 ) -> Figure:
     numbers = table(tables)
@@ -99,16 +103,16 @@ def _against_share(
     axes.set_xlabel("share of the time that a member sleeps")
     axes.set_ylabel("deliveries per second\nat each of the others")
     _style.title(figure, "", TITLE)
-    _style.footnote(figure, f"{grey} {_footnote(cells)}".lstrip())
+    _style.footnote(figure, f"{grey} {_make_footnote(cells)}".lstrip())
     return figure
 
 
-def _over_time(cells: Sequence[Cell], styles: _style.Looks) -> Figure:
+def _draw_over_time(cells: Sequence[Cell], styles: _style.Looks) -> Figure:
     most = max(cell.asleep for cell in cells)
     shown = [cell for cell in cells if cell.asleep == most]
     lines = []
     for cell in shown:
-        delivered = np.cumsum(_mean(cell.others)) * BIN_S
+        delivered = np.cumsum(_average_by_window(cell.others)) * BIN_S
         ends_s = cell.times_s + BIN_S
         lines.append(_lines.NamedLine(cell.arm, cell.evidence, ends_s.tolist(), delivered.tolist()))
     figure, axes = _style.canvas(width=8.6)
@@ -122,11 +126,11 @@ def _over_time(cells: Sequence[Cell], styles: _style.Looks) -> Figure:
     axes.set_xlabel("seconds since the first multicast")
     axes.set_ylabel("multicasts that each of the others has")
     _style.title(figure, "", "Do the others catch up when the sleeper is awake again?")
-    _style.footnote(figure, f"{grey} {_footnote(shown)}".lstrip())
+    _style.footnote(figure, f"{grey} {_make_footnote(shown)}".lstrip())
     return figure
 
 
-def _footnote(cells: Sequence[Cell]) -> str:
+def _make_footnote(cells: Sequence[Cell]) -> str:
     periods = _style.either(f"{c.fault['period_s'] or SLOW_PERIOD_S:g}" for c in cells)
     places = _style.either(str(cell.fault["nodes"]) for cell in cells)
     drawn = [cell_conditions.from_cell(cell.cell, cell.evidence) for cell in cells]
@@ -135,23 +139,24 @@ def _footnote(cells: Sequence[Cell]) -> str:
         f"n = {_style.either(len(cell.others) for cell in cells)} runs, in windows of {BIN_S:g} "
         "s. A member is stopped once in every "
         f"{periods} s; who sleeps: nodes = {places}. "
-        f"Sources: {sources}. {_captions.conditions(drawn, in_seconds=True)}"
+        f"Sources: {sources}. {_captions.describe_conditions(drawn, in_seconds=True)}"
     )
 
 
 def table(tables: Sequence[RunTables]) -> pd.DataFrame:
-    """A row a (protocol, variant, evidence, share asleep): deliveries per second, of both sorts.
+    """Returns the deliveries per second at the sleeping members and at the others, with a row for
+    each protocol, variant, evidence and share of time asleep.
 
     Mean and variance over windows (and members, and runs); the interval of the mean is Student's
     over runs, missing for fewer than three.
     """
     rows: list[dict[str, Any]] = []
-    cells = _cells(tables)
+    cells = _collect_cells(tables)
     for line in dict.fromkeys((cell.arm, cell.evidence) for cell in cells):
         line_cells = [cell for cell in cells if (cell.arm, cell.evidence) == line]
         line_cells.sort(key=lambda cell: cell.asleep)
-        rows.append({"asleep": 0.0, **_numbers(line_cells, False)})
-        rows += [{"asleep": cell.asleep, **_numbers([cell], True)} for cell in line_cells]
+        rows.append({"asleep": 0.0, **_summarize_rates(line_cells, False)})
+        rows += [{"asleep": cell.asleep, **_summarize_rates([cell], True)} for cell in line_cells]
     return pd.DataFrame(rows)
 
 
@@ -161,15 +166,15 @@ def series(tables: Sequence[RunTables]) -> pd.DataFrame:
     frames = [
         pd.DataFrame(
             {
-                **_named(cell),
+                **_make_key_columns(cell),
                 "asleep": cell.asleep,
                 "runs": len(cell.others),
                 "time_s": cell.times_s,
-                "others": _mean(cell.others),
-                "sleeper": _mean(cell.sleepers),
+                "others": _average_by_window(cell.others),
+                "sleeper": _average_by_window(cell.sleepers),
             }
         )
-        for cell in _cells(tables)
+        for cell in _collect_cells(tables)
     ]
     return pd.concat(frames, ignore_index=True) if frames else pd.DataFrame()
 
@@ -177,11 +182,11 @@ def series(tables: Sequence[RunTables]) -> pd.DataFrame:
 FURTHER = {"_series": series}
 
 
-def _named(cell: Cell) -> dict[str, str]:
+def _make_key_columns(cell: Cell) -> dict[str, str]:
     return {**dict(zip(variant_names.VARIANT, cell.arm, strict=True)), "evidence": cell.evidence}
 
 
-def _numbers(cells: Sequence[Cell], asleep: bool) -> dict[str, Any]:
+def _summarize_rates(cells: Sequence[Cell], asleep: bool) -> dict[str, Any]:
     healthy = [each[:, cell.windows(asleep)] for cell in cells for each in cell.others]
     slow = [each[:, cell.windows(asleep)] for cell in cells for each in cell.sleepers]
     samples, slept = (np.concatenate([each.ravel() for each in some]) for some in (healthy, slow))
@@ -189,7 +194,7 @@ def _numbers(cells: Sequence[Cell], asleep: bool) -> dict[str, Any]:
     few = len(means) < 3
     low, high = (np.nan, np.nan) if few else estimates.mean(means).interval(LEVEL)
     return {
-        **_named(cells[0]),
+        **_make_key_columns(cells[0]),
         "runs": len(means),
         "others": samples.mean(),
         "others_low": low,
@@ -200,28 +205,28 @@ def _numbers(cells: Sequence[Cell], asleep: bool) -> dict[str, Any]:
     }
 
 
-def _mean(runs: Sequence[np.ndarray[Any, Any]]) -> np.ndarray[Any, Any]:
-    """The mean over members and runs, by window."""
+def _average_by_window(runs: Sequence[np.ndarray[Any, Any]]) -> np.ndarray[Any, Any]:
+    """Returns the mean over members and runs, for each time window."""
     mean: np.ndarray[Any, Any] = np.mean([each.mean(axis=0) for each in runs], axis=0)
     return mean
 
 
-def _cells(tables: Sequence[RunTables]) -> list[Cell]:
-    """The cells in which nothing goes wrong but that nodes are slow for a while, from some time on.
+def _collect_cells(tables: Sequence[RunTables]) -> list[Cell]:
+    """Returns the cells whose only fault is a timed `slow`, with their delivery rates.
 
     Runs in which a source is one of them, or nobody else is a member, are left out.
     """
-    frames = [_slept(one) for one in tables]
+    frames = [_select_slowed_streams(one) for one in tables]
     named = variant_names.named(tables, frames, beside=("slow share",))
     cells = []
     for one, runs in zip(tables, named, strict=True):
-        slow = _sleepers(one)
+        slow = _find_paused_nodes(one)
         for index, cell_runs in runs.groupby("cell"):
             cell = next(c for c in one.manifest["experiment"]["cells"] if c["index"] == index)
             arm = (str(cell_runs["protocol"].iloc[0]), str(cell_runs["variant"].iloc[0]))
             shown = Cell(arm, one.evidence, cell, [], [])
             for run in cell_runs["run"].astype(int):
-                rates, who = _rates(one, run, cell), slow.get(run, set())
+                rates, who = _compute_delivery_rates(one, run, cell), slow.get(run, set())
                 asleep = rates.index.isin(who)
                 if 0 < asleep.sum() == len(who) < len(rates):
                     shown.sleepers.append(rates[asleep].to_numpy())
@@ -231,23 +236,23 @@ def _cells(tables: Sequence[RunTables]) -> list[Cell]:
     return cells
 
 
-def _slept(tables: RunTables) -> pd.DataFrame:
-    """The healthy streams of the cells that are of use."""
+def _select_slowed_streams(tables: RunTables) -> pd.DataFrame:
+    """Returns the healthy streams of the cells whose only fault is a timed `slow`."""
     cells = tables.manifest["experiment"].get("cells", ())
     runs = streams.streams(tables)
-    runs = runs[runs["cell"].isin([cell["index"] for cell in cells if _sleeps(cell)])]
+    runs = runs[runs["cell"].isin([cell["index"] for cell in cells if _has_timed_slow_fault(cell)])]
     return runs[~runs["voided"].astype(bool)]
 
 
-def _sleeps(cell: dict[str, Any]) -> bool:
+def _has_timed_slow_fault(cell: dict[str, Any]) -> bool:
     faults = cell.get("faults", ())
     timed = len(faults) == 1 and faults[0]["kind"] == "slow"
     known = timed and None not in (faults[0]["at_s"], faults[0]["for_s"])
     return bool(known and cell["run"]["interval_s"])
 
 
-def _sleepers(tables: RunTables) -> dict[int, set[int]]:
-    """The nodes that the timeline stops, by run."""
+def _find_paused_nodes(tables: RunTables) -> dict[int, set[int]]:
+    """Returns the nodes that the fault timeline pauses, by run."""
     return {
         run: {node for step in timeline["steps"] if step["do"] == "pause" for node in step["nodes"]}
         for timeline in tables.manifest.get("timelines", ())
@@ -255,17 +260,17 @@ def _sleepers(tables: RunTables) -> dict[int, set[int]]:
     }
 
 
-def _edges(cell: dict[str, Any]) -> np.ndarray[Any, Any]:
-    """The ends of the windows, in seconds, to a little after the last multicast."""
+def _compute_window_edges(cell: dict[str, Any]) -> np.ndarray[Any, Any]:
+    """Returns the edges of the time windows in seconds, up to a little after the last multicast."""
     last_s = (cell["run"]["messages"] - 1) * cell["run"]["interval_s"]
     return np.arange(0.0, last_s + 4 * BIN_S, BIN_S)
 
 
-def _rates(tables: RunTables, run: int, cell: dict[str, Any]) -> pd.DataFrame:
-    """Deliveries per second, with a row for each member that is not a source, and a column for each
-    window."""
+def _compute_delivery_rates(tables: RunTables, run: int, cell: dict[str, Any]) -> pd.DataFrame:
+    """Returns deliveries per second, with a row for each member that is not a source, and a column
+    for each window."""
     deliveries = tables.deliveries[tables.deliveries["run"] == run]
-    edges, sources = _edges(cell), set(deliveries["origin"])
+    edges, sources = _compute_window_edges(cell), set(deliveries["origin"])
     rates = {
         node: np.histogram(deliveries.loc[deliveries["host"] == node, "time_ns"] / 1e9, edges)[0]
         / BIN_S

@@ -31,7 +31,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     arms = [arm for arm in arms if arm.healthy["reach"].notna().all()]
     for topology in dict.fromkeys(arm.cells[0].topology for arm in arms):
         alike = [arm for arm in arms if arm.cells[0].topology == topology]
-        for arm in _selection.comparable(alike, ["p", "copies"])[0]:
+        for arm in _selection.select_comparable(alike, ["p", "copies"])[0]:
             columns.setdefault((topology, arm.options["copies"]), {})[arm.options["p"]] = arm
     columns = {key: arms for key, arms in columns.items() if len(arms) > 1}
     if not columns:
@@ -40,7 +40,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     figure, panels = _style.canvas(len(columns), width=width, height=4.8)
     panels = panels if isinstance(panels, list) else [panels]
     for panel, ((topology, copies), by_p) in zip(panels, sorted(columns.items()), strict=True):
-        _draw(panel, by_p)
+        _draw_panel(panel, by_p)
         panel.set_title(rename(f"{topology}, copies = {copies}" if copies else topology))
     panels[0].set_ylabel("hosts that a run reaches")
     panels[0].yaxis.set_major_formatter(_style.percents())
@@ -50,15 +50,15 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     _style.footnote(
         figure,
         f"Bars: share of {_style.either(len(arm.healthy) for arm in every)} runs, full width for "
-        f"all. {_captions.conditions(every)}"
-        f"{_style.left_out(len(_selection.by_size(arms)) - len(every))}",
+        f"all. {_captions.describe_conditions(every)}"
+        f"{_style.left_out(len(_selection.split_by_size(arms)) - len(every))}",
     )
     _captions.legend(figure, panels, _style.labelled(panels[0], ()))
     return figure
 
 
-def _draw(panel: Axes, by_p: dict[float, Arm]) -> None:
-    """A histogram for each p, and the broadcasts for each node."""
+def _draw_panel(panel: Axes, by_p: dict[float, Arm]) -> None:
+    """Draws a histogram of the reach for each p, and a line of the mean broadcasts per node."""
     chosen = sorted(by_p)
     style, other = _style.nth_style(0), _style.nth_style(1)
     for place, p in enumerate(chosen):

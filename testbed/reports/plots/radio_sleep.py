@@ -21,8 +21,8 @@ _NOTE = (
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    cells = _selection.cells(tables, lambda cell: cell.protocol == SLEEPING)
-    if not _selection.varies(cells, "q"):
+    cells = _selection.select_cells(tables, lambda cell: cell.protocol == SLEEPING)
+    if not _selection.is_varied(cells, "q"):
         return None
-    view = _general.View(x="q", y=_selection.measured(cells, _METRICS))
+    view = _general.View(x="q", y=_selection.select_measured(cells, _METRICS))
     return _general.draw(cells, view, title=TITLE, claim="radio", note=_NOTE)

@@ -23,23 +23,24 @@ CLAIMS: tuple[str, ...] = ()
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    if not (cells := _selection.cells(tables, _stops)):
+    if not (cells := _selection.select_cells(tables, _has_round_limit)):
         return None
     limits = {(c.row["nodes"], round_limit(c.settings["c"], c.row["nodes"])) for c in cells}
     rounds = ", ".join(f"{limit} at N = {nodes}" for nodes, limit in sorted(limits))
     note = f"A host stops after this many of its own rounds: {rounds}."
-    x = "loss_ratio" if _selection.varies(cells, "loss_ratio") else ""
+    x = "loss_ratio" if _selection.is_varied(cells, "loss_ratio") else ""
     return _general.draw(
-        cells, _general.View(x=x, y=("residue",)), title=TITLE, note=note, predict=_residue
+        cells, _general.View(x=x, y=("residue",)), title=TITLE, note=note, predict=_predict_residue
     )
 
 
-def _stops(cell: Conditions) -> bool:
+def _has_round_limit(cell: Conditions) -> bool:
     return _selection.is_single_push(cell, "rounds")
 
 
-def _residue(cell: _general.PlotCell, _: str) -> float:
-    """The mean that the independent reference draws."""
+def _predict_residue(cell: _general.PlotCell, _: str) -> float:
+    """Returns the mean share of missed nodes in the reference simulation; NaN if that does not
+    cover the cell."""
     own = cell.conditions
     assumed = (assume.FREE_TIMING, assume.setting("sources", "one"), *assume.LOSS_RATIO_ONLY)
     if cell.is_users or own.nodes > MAX_NODES["reference"]:

@@ -79,24 +79,25 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     axes.set_ylabel("status messages per multicast\n(log scale)")
     entries = _style.labelled(axes, ())
     _style.title(figure, "C15", TITLE)
-    arm, *others = _arms(tables)
-    often = _reports(arm)
+    arm, *others = _select_arms(tables)
+    often = _count_reports_per_multicast(arm)
     _style.footnote(
         figure,
         f"Bars: {LEVEL:.0%} interval of the mean, n = {_style.either(numbers['runs'])} runs a "
         f"point. Each host reports {'once' if often == 1 else f'{often:g} times'} for each "
-        f"multicast. {_captions.conditions([arm])}{_style.left_out(len(others))}",
+        f"multicast. {_captions.describe_conditions([arm])}{_style.left_out(len(others))}",
     )
     _captions.legend(figure, axes, entries)
     return figure
 
 
 def table(tables: Sequence[RunTables]) -> pd.DataFrame:
-    """One row for each size: means with intervals, and the number that follows from the tree."""
+    """Returns a row for each size, with the mean status messages, their intervals and the
+    predictions."""
     rows = []
-    for arm in _arms(tables)[:1]:
+    for arm in _select_arms(tables)[:1]:
         subnets, loss = int(arm.conditions["subnets"]), float(arm.conditions["loss_ratio"])
-        often = _reports(arm) if arm.meets(*_COUNTED) else math.nan
+        often = _count_reports_per_multicast(arm) if arm.meets(*_COUNTED) else math.nan
         for nodes in arm.sizes:
             row: dict[str, Any] = {"nodes": nodes, "runs": len(arm.values("nodes", nodes))}
             if row["runs"] < 2:
@@ -110,13 +111,13 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
     return pd.DataFrame(rows, columns=None if rows else ["nodes"])
 
 
-def _reports(arm: selection.Arm) -> float:
-    """How often a node reports for each multicast."""
+def _count_reports_per_multicast(arm: selection.Arm) -> float:
+    """Returns how many status messages a node sends for each multicast."""
     period_s = arm.options.get("t_ack_s")
     return float(arm.healthy["interval_s"].iloc[0]) / period_s if period_s else 1.0
 
 
-def _arms(tables: Sequence[RunTables]) -> list[selection.Arm]:
+def _select_arms(tables: Sequence[RunTables]) -> list[selection.Arm]:
     frames = [selection.arm_rows(metrics.per_run(t), t, i) for i, t in enumerate(tables)]
     selected = [f[f["status_per_message"].notna() & (f["subnets"] > 1)] for f in frames]
     return selection.arms(selected, rmtp_statuses.PROTOCOL)

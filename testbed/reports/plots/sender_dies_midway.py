@@ -58,13 +58,13 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     for place, share in enumerate(numbers["last"]):
         axes.text(1.02, place, f"last: {share:.0%}", va="center")
     _style.title(figure, "", TITLE)
-    runs = pd.concat(_runs(tables), ignore_index=True)
+    runs = pd.concat(_select_runs(tables), ignore_index=True)
     _style.footnote(
         figure,
         f"{_style.either(numbers['runs'])} streams a bar, "
         f"{numbers['multicasts'].sum() / numbers['runs'].sum():.1f} multicasts sent in each before "
         "the sender was killed; last: the share of the survivors that deliver the last of these. "
-        f"{_captions.conditions(runs['conditions'])}",
+        f"{_captions.describe_conditions(runs['conditions'])}",
     )
     _captions.legend(
         figure,
@@ -75,11 +75,12 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
 
 
 def table(tables: Sequence[RunTables]) -> pd.DataFrame:
-    """One row for each `ARM`: the shares of the multicasts that reached all, some or none of the
-    survivors. `last` is the mean share of the survivors that have the last multicast before the
-    kill.
-    """
-    frames = [_sent(*each) for each in zip(tables, _runs(tables), strict=True)]
+    """Returns a row for each arm, with the shares of the multicasts that reached all, some or none
+    of the survivors. `last` is the mean share of the survivors that have the last multicast before
+    the kill."""
+    frames = [
+        _tabulate_multicasts(*each) for each in zip(tables, _select_runs(tables), strict=True)
+    ]
     sent = pd.concat([frame.assign(place=place) for place, frame in enumerate(frames)])
     names = list(dict.fromkeys(sent[ARM[:-1]].itertuples(index=False, name=None)))
     rows = []
@@ -101,18 +102,20 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
     return pd.DataFrame(rows)
 
 
-def _sent(tables: RunTables, runs: pd.DataFrame) -> pd.DataFrame:
-    """One row for each multicast of these runs, with `ARM`, who was to get it, and how many did."""
+def _tabulate_multicasts(tables: RunTables, runs: pd.DataFrame) -> pd.DataFrame:
+    """Returns a row for each multicast of these runs, with its arm, the number of hosts that should
+    get it, and the number that did."""
     sent = streams.wanted(tables).set_index(streams.NAME)
     reached = streams.pairs(tables).groupby(streams.NAME).size()
     sent["reached"] = reached.reindex(sent.index, fill_value=0)
     return sent.reset_index().merge(runs[["run", *ARM]], on="run")
 
 
-def _runs(tables: Sequence[RunTables]) -> list[pd.DataFrame]:
-    """Healthy streams of each directory in which the source is killed, with `ARM`."""
+def _select_runs(tables: Sequence[RunTables]) -> list[pd.DataFrame]:
+    """Returns, for each directory, the healthy streams in which the source is killed, with the
+    columns in `ARM`."""
     frames = []
     for one in tables:
-        runs = _selection.with_conditions(streams.streams(one), one)
+        runs = _selection.add_conditions(streams.streams(one), one)
         frames.append(runs[cut_off_nodes.of_source(one, runs) & ~runs["voided"].astype(bool)])
     return variant_names.named(tables, frames, beside=("nodes",))

@@ -40,7 +40,7 @@ class Question(NamedTuple):
     title: str
     label: str
     about: tuple[str, ...]
-    """Keys of `_not_alike`: the differences between protocols that matter for this question."""
+    """Keys of `_describe_protocol_differences` that matter for this question."""
 
 
 GROWTH = {
@@ -73,12 +73,12 @@ GROWTH = {
 
 
 def fits(tables: Sequence[RunTables]) -> bool:
-    """Growth needs several sizes."""
+    """Returns whether the runs have several sizes, which a plot of growth needs."""
     return len({nodes for each in tables for nodes in each.runs["nodes"].unique()}) > 1
 
 
 def draw(tables: Sequence[RunTables]) -> dict[str, Figure] | None:
-    shown = _shown(tables)
+    shown = _select_experiments(tables)
     numbers = protocol_costs.table(shown)
     if numbers.empty or numbers["protocol"].nunique() < 2:
         return None
@@ -91,35 +91,35 @@ def draw(tables: Sequence[RunTables]) -> dict[str, Figure] | None:
     # have given up.
     loss = losses[len(losses) // 2]
     at_loss = numbers[numbers["loss_ratio"] == loss]
-    labels = _labels(shown)
+    labels = _collect_footnote_sentences(shown)
     figures = {}
     for ending, asked in GROWTH.items():
         figure, axes = _style.canvas(width=8.6)
         lines = _lines.split_table(
             at_loss[at_loss[asked.column] > 0], "protocol", "nodes", asked.column
         )
-        _size_axes(axes, at_loss, asked.column)
+        _set_up_log_axes(axes, at_loss, asked.column)
         grey = _lines.draw(axes, lines, styles)
         if zeros := at_loss.loc[at_loss[asked.column] == 0, "protocol"].tolist():
             grey = f"{grey} Points at 0 are not drawn: {_style.either(zeros, 'and')}.".lstrip()
         axes.set_ylabel(f"{asked.label}\n(log scale)")
         _style.title(figure, "", asked.title)
-        _style.footnote(figure, _footnote(shown, at_loss, grey, labels, asked.about))
+        _style.footnote(figure, _make_footnote(shown, at_loss, grey, labels, asked.about))
         figures[ending] = figure
     if len(losses) > 1:
         at_largest = numbers[numbers["nodes"] == largest]
-        figures["_arrival"] = _arrival(shown, at_largest, losses, styles, labels)
+        figures["_arrival"] = _draw_delivery_ratio(shown, at_largest, losses, styles, labels)
     return figures
 
 
-def _arrival(
+def _draw_delivery_ratio(
     tables: Sequence[RunTables],
     rows: pd.DataFrame,
     losses: Sequence[float],
     styles: _style.Looks,
     labels: Mapping[str, str],
 ) -> Figure:
-    """The share of the stream that arrives in the largest group, against the loss."""
+    """Draws the delivered share of the stream in the largest group against the loss."""
     figure, axes = _style.canvas(width=8.6)
     axes.set_ylim(min(0.9, rows["delivery_ratio"].min() - 0.02), 1.005)
     axes.set_xlim(losses[0] - 0.01, losses[-1] + 0.01)
@@ -134,12 +134,12 @@ def _arrival(
     _style.title(
         figure, "", f"How much arrives when packets are lost? N = {int(rows['nodes'].max())}"
     )
-    _style.footnote(figure, _footnote(tables, rows, grey, labels, ()))
+    _style.footnote(figure, _make_footnote(tables, rows, grey, labels, ()))
     return figure
 
 
-def _size_axes(axes: Axes, rows: pd.DataFrame, column: str) -> None:
-    """Both axes are logarithmic: growth is a slope."""
+def _set_up_log_axes(axes: Axes, rows: pd.DataFrame, column: str) -> None:
+    """Makes both axes logarithmic, so that the order of growth is a slope."""
     _style.size_axis(axes, sorted(set(rows["nodes"])))
     values = rows.loc[rows[column] > 0, column]
     low, high = (values.min(), values.max()) if len(values) else (1.0, 10.0)
@@ -152,26 +152,27 @@ def _size_axes(axes: Axes, rows: pd.DataFrame, column: str) -> None:
 
 
 def table(tables: Sequence[RunTables]) -> pd.DataFrame:
-    """`protocol_costs.table` of the runs that are drawn."""
-    return protocol_costs.table(_shown(tables))
+    """Returns the costs of each protocol in the drawn runs, as `protocol_costs.table` gives
+    them."""
+    return protocol_costs.table(_select_experiments(tables))
 
 
 def types(tables: Sequence[RunTables]) -> pd.DataFrame:
-    """`protocol_costs.types` of the runs that are drawn: packets at the core and at the sender, by
-    message type."""
-    return protocol_costs.types(_shown(tables))
+    """Returns the packets at the core and at the sender in the drawn runs, by message type."""
+    return protocol_costs.types(_select_experiments(tables))
 
 
 FURTHER = {"_types": types}
 
 
-def _shown(tables: Sequence[RunTables]) -> list[RunTables]:
-    """Leaves out experiments with a plot of their own, because they compare something else."""
+def _select_experiments(tables: Sequence[RunTables]) -> list[RunTables]:
+    """Returns the tables without those of experiments that have a plot of their own, because these
+    compare something else."""
     own = set(plots.names()) - {NAME}
     return [one for one in tables if one.manifest["experiment"]["name"] not in own]
 
 
-def _footnote(
+def _make_footnote(
     tables: Sequence[RunTables],
     numbers: pd.DataFrame,
     grey: str,
@@ -185,53 +186,57 @@ def _footnote(
         for c in cell_conditions.of(one).values()
         if (c.protocol, c.nodes, c.loss_ratio) in drawn
     ]
-    points = f"n = {_style.either(numbers['runs'])} streams a point. {_captions.conditions(cells)}"
+    points = (
+        f"n = {_style.either(numbers['runs'])} streams a point. "
+        f"{_captions.describe_conditions(cells)}"
+    )
     further = [labels[name] for name in ("all", *about, "unjudged") if name in labels]
     return " ".join(filter(None, [grey, points, *further]))
 
 
-def _labels(tables: Sequence[RunTables]) -> dict[str, str]:
-    """Sentences for the footnotes, by subject: the common conditions, and differences between
-    protocols."""
+def _collect_footnote_sentences(tables: Sequence[RunTables]) -> dict[str, str]:
+    """Returns sentences for the footnotes, by subject: the common conditions, and differences
+    between protocols."""
     runs = pd.concat(protocol_costs.streams_of(tables), ignore_index=True)
     first = runs.iloc[0]
     return {
         "all": f"{first['messages']:g} multicasts every {first['interval_s']:g} s.",
-        **_not_alike(runs),
-        **_never_quiet(tables),
-        **_terms(tables),
-        "unjudged": _unjudged(tables),
+        **_describe_protocol_differences(runs),
+        **_describe_program_counts(tables),
+        **_describe_measurement(tables),
+        "unjudged": _describe_void_cells(tables),
     }
 
 
-def _not_alike(runs: pd.DataFrame) -> dict[str, str]:
-    """Sentences about differences between the protocols. Without them the figures would mislead."""
+def _describe_protocol_differences(runs: pd.DataFrame) -> dict[str, str]:
+    """Returns sentences, by subject, on differences between the protocols that would make the
+    figures mislead, such as pacing."""
     chosen = [
         (protocol, json.loads(options))
         for protocol, options in dict.fromkeys(zip(runs["protocol"], runs["options"], strict=True))
     ]
 
-    def values(protocol: str, option: str) -> str:
-        """The values of an option except 0, which switches it off."""
+    def join_option_values(protocol: str, option: str) -> str:
+        """Joins a protocol's values of an option, except 0, which switches it off."""
         distinct = {options.get(option) for owner, options in chosen if owner == protocol}
         return _style.either(f"{value:g}" for value in distinct - {None, 0})
 
     notes = {}
-    if mbit := values("centralized", "rate_mbit"):
+    if mbit := join_option_values("centralized", "rate_mbit"):
         notes["pace"] = f"Only centralized is paced, at {mbit} Mbit/s."
-    if t_ack_s := values("rmtp", "t_ack_s"):
+    if t_ack_s := join_option_values("rmtp", "t_ack_s"):
         notes["reports"] = f"RMTP reports every {t_ack_s} s."
-    if kbit := values("srm", "session_kbit"):
+    if kbit := join_option_values("srm", "session_kbit"):
         notes["sessions"] = (
             f"SRM's session messages share {kbit} kbit/s, so large groups have fewer."
         )
-    if ordered := sorted({each for each, own in chosen if _in_order(each, own)}):
+    if ordered := sorted({each for each, own in chosen if _delivers_in_order(each, own)}):
         notes["order"] = f"In order, waiting for what is missing: {', '.join(ordered)}."
     return notes
 
 
-def _terms(tables: Sequence[RunTables]) -> dict[str, str]:
-    """Sentences on the time in which packets were counted, and on the length of a round."""
+def _describe_measurement(tables: Sequence[RunTables]) -> dict[str, str]:
+    """Returns sentences, by subject, on when packets were counted and on the length of a round."""
     rows = [cell.row for cell in _general.cells_of(tables)]
     partial = {row["protocol"] for row in rows if row["cost_until"]}
     until, rounds = (
@@ -245,14 +250,15 @@ def _terms(tables: Sequence[RunTables]) -> dict[str, str]:
     }
 
 
-def _never_quiet(tables: Sequence[RunTables]) -> dict[str, str]:
-    """A sentence about programs. Only all packets of their hosts together can be counted."""
+def _describe_program_counts(tables: Sequence[RunTables]) -> dict[str, str]:
+    """Returns a sentence that all packets of external programs count, under the key "programs";
+    empty without programs."""
     if programs := sorted({name for one in tables for name in program_runs.programs(one)}):
         return {"programs": f"All packets of {', '.join(programs)} count, probes of members too."}
     return {}
 
 
-def _in_order(protocol: str, options: Mapping[str, Any]) -> bool:
+def _delivers_in_order(protocol: str, options: Mapping[str, Any]) -> bool:
     """Whether a shipped protocol delivers the multicasts of one origin in the order in which they
     were sent."""
     if protocol not in registry.names():
@@ -264,8 +270,9 @@ def _in_order(protocol: str, options: Mapping[str, Any]) -> bool:
     return in_order
 
 
-def _unjudged(tables: Sequence[RunTables]) -> str:
-    """A text about the cells that have no point because all of their runs were voided."""
+def _describe_void_cells(tables: Sequence[RunTables]) -> str:
+    """Returns a sentence on the cells that have no point because all their runs are void; "" if
+    there are none."""
     cells = [
         f"{_settings.label(run['protocol'], run['variant'])} with {run['nodes']} hosts at "
         f"{_style.percent(run['loss_ratio'])}"

@@ -36,12 +36,12 @@ SHOWN = {
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
     tables = [each for each in tables if not is_twins_skip(each)]  # equal runs are no two samples
-    every = _selection.protocols(tables)
+    every = _selection.list_protocols(tables)
     arms = {p: [arm for arm in dissemination(tables, p) if len(arm.healthy)] for p in every}
     found = {p: several for p in every if (several := pairs_of(arms[p]))}
     if not found:
         return None
-    pairs = {protocol: _alike(mine) for protocol, mine in found.items()}
+    pairs = {protocol: _select_loss_extremes(mine) for protocol, mine in found.items()}
     width, height = 3.4 * max(len(pairs), 2) + 2.4, 3.0 * len(SHOWN) + 1.2
     figure, axes = _style.canvas(len(pairs), rows=len(SHOWN), width=width, height=height)
     sizes = sorted({n for pair in pairs.values() for arm, _ in pair for n in arm.sizes})
@@ -64,39 +64,42 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
             panel.set_ylabel("runs at or below")
     _style.title(figure, "", TITLE)
     every_pair = [pair for each in pairs.values() for pair in each]
-    losses = sorted({_loss(arm) for arm, _ in every_pair})
+    losses = sorted({_get_loss_ratio(arm) for arm, _ in every_pair})
     _style.footnote(
         figure,
-        f"n = {_counts([arm for arm, _ in every_pair])} runs a curve on hosts, "
-        f"{_counts([twin for _, twin in every_pair])} simulated; no interval is drawn. Loss: "
+        f"n = {_format_run_counts([arm for arm, _ in every_pair])} runs a curve on hosts, "
+        f"{_format_run_counts([twin for _, twin in every_pair])} simulated; no interval is drawn. "
+        "Loss: "
         f"{_style.percent(losses[0])} solid"
         f"{f', {_style.percent(losses[-1])} dashed' if len(losses) > 1 else ''}. "
-        f"{_captions.conditions(arm for pair in every_pair for arm in pair)}"
+        f"{_captions.describe_conditions(arm for pair in every_pair for arm in pair)}"
         f"{_style.left_out(sum(map(len, found.values())) - len(every_pair))}",
     )
     _captions.legend(figure, axes, [(line, name) for name, line in entries.items()])
     return figure
 
 
-def _counts(arms: Sequence[Arm]) -> str:
-    """The number of healthy runs per size, from the fewest to the most."""
+def _format_run_counts(arms: Sequence[Arm]) -> str:
+    """Formats the range of the numbers of healthy runs per size."""
     return _style.span(int(n) for arm in arms for n in arm.healthy.groupby("nodes").size())
 
 
-def _alike(pairs: Sequence[tuple[Arm, Arm]]) -> list[tuple[Arm, Arm]]:
-    """The pairs with the lowest and the highest loss, among those that differ from the first pair
-    only in the loss."""
+def _select_loss_extremes(pairs: Sequence[tuple[Arm, Arm]]) -> list[tuple[Arm, Arm]]:
+    """Returns the pairs with the lowest and the highest loss, among those that differ from the
+    first pair only in the loss."""
     first, _ = pairs[0]
     alike = [
         (arm, twin)
         for arm, twin in pairs
-        if arm.matches(replace(first, conditions={**first.conditions, "loss_ratio": _loss(arm)}))
+        if arm.matches(
+            replace(first, conditions={**first.conditions, "loss_ratio": _get_loss_ratio(arm)})
+        )
     ]
-    alike.sort(key=lambda pair: _loss(pair[0]))
+    alike.sort(key=lambda pair: _get_loss_ratio(pair[0]))
     return [alike[0], alike[-1]] if len(alike) > 1 else alike
 
 
-def _loss(arm: Arm) -> float:
+def _get_loss_ratio(arm: Arm) -> float:
     return float(arm.conditions["loss_ratio"])
 
 
@@ -106,24 +109,35 @@ def _draw_pair(
     """Draws the curves of one loss. Returns the entries of the legend."""
     entries: dict[str, Any] = {}
     for nodes in arm.sizes:
-        mine, other = (_sorted(each.values(metric, nodes)) for each in (arm, twin))
+        mine, other = (_sort_finite(each.values(metric, nodes)) for each in (arm, twin))
         if not len(mine) or not len(other):
             continue
         colour = _style.nth_style(sizes.index(nodes)).colour
         (shown,) = axes.step(
-            mine, _share(mine), line, color=colour, lw=_style.scale_mark(3.2), alpha=0.6
+            mine,
+            _compute_cumulative_shares(mine),
+            line,
+            color=colour,
+            lw=_style.scale_mark(3.2),
+            alpha=0.6,
         )
         _numbers.record_clock(axes, arm.cells)
-        (thin,) = axes.step(other, _share(other), line, color=_style.INK, lw=_style.scale_mark(0.9))
+        (thin,) = axes.step(
+            other,
+            _compute_cumulative_shares(other),
+            line,
+            color=_style.INK,
+            lw=_style.scale_mark(0.9),
+        )
         _numbers.record_clock(axes, twin.cells)
         entries |= {f"N = {nodes}, on hosts": shown, "simulated": thin} if line == "-" else {}
     return entries
 
 
-def _sorted(values: NDArray[np.float64]) -> NDArray[np.float64]:
+def _sort_finite(values: NDArray[np.float64]) -> NDArray[np.float64]:
     return np.sort(values[np.isfinite(values)])
 
 
-def _share(values: NDArray[np.float64]) -> NDArray[np.float64]:
+def _compute_cumulative_shares(values: NDArray[np.float64]) -> NDArray[np.float64]:
     share: NDArray[np.float64] = np.arange(1, len(values) + 1) / len(values)
     return share

@@ -29,7 +29,8 @@ def assign_metrics(cells: Sequence[PlotCell], view: View) -> tuple[Sequence[Plot
         kind: [cell for cell in cells if _kinds.classify(cell.row) == kind] for kind in rows_by_kind
     }
     default_metrics = {
-        kind: layout.default_metrics(kind_cells)[0] for kind, kind_cells in cells_by_kind.items()
+        kind: layout.choose_default_metrics(kind_cells)[0]
+        for kind, kind_cells in cells_by_kind.items()
     }
     if default_metrics.get(_kinds.SATURATED):
         claimed = layout.list_claimed(cells_by_kind[_kinds.SATURATED])

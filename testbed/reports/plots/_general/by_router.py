@@ -48,7 +48,7 @@ def split_cells(tables: Sequence[RunTables], view: View) -> tuple[list[PlotCell]
     split_setting = "router" if "router" in user_options else "level"
     metric_names = _choose_metrics(cells, view, user_options[split_setting])
     note = _FOOTNOTES[split_setting]
-    if split_setting == "level" and any(map(_has_returns, tables)):
+    if split_setting == "level" and any(map(_has_returned_packets, tables)):
         note += " But a packet that the next router returns to the core counts once there."
     graphs = [cell.conditions.graph for cell in cells if _has_router_counts(cell)]
     is_core_only = (
@@ -83,7 +83,7 @@ def split_cells(tables: Sequence[RunTables], view: View) -> tuple[list[PlotCell]
     return router_cells, replace(view, y=metric_names), note
 
 
-def _has_returns(tables: RunTables) -> bool:
+def _has_returned_packets(tables: RunTables) -> bool:
     return "returned_packets" in tables.routers and bool(tables.routers["returned_packets"].any())
 
 
@@ -149,7 +149,8 @@ def _make_router_cells(
 
 
 def is_whole_core(cell: PlotCell) -> bool:
-    """Whether a split cell stands for level 0. A single router counts every pass of a packet."""
+    """Returns whether a split cell stands for the whole core (level 0), and not for one router. A
+    single router counts every pass of a packet."""
     return cell.routers == cell.conditions.graph.cores and "router" not in cell.settings
 
 

@@ -70,15 +70,15 @@ def cells_of(tables: Iterable[RunTables]) -> list[PlotCell]:
     tables, cells = [*tables], []
     for run_tables in tables:
         if run_tables not in _cache:
-            _cache[run_tables] = from_rows(run_tables, cell_summary.rows(run_tables))
+            _cache[run_tables] = make_cells(run_tables, cell_summary.rows(run_tables))
     for _, together in groupby(tables, _identify_question):
         cells += add_verdicts([cell for each in together for cell in _cache[each]])
     return cells
 
 
 def _identify_question(tables: RunTables) -> tuple[object, ...]:
-    """Equal for the trials of a sweep. Results with another method or other claims are judged
-    apart, as on their own screens."""
+    """Returns a key for the results whose claims are judged together, such as the trials of a
+    sweep: their evidence, engine and claims."""
     claims = tables.manifest.get("experiment", {}).get("expect")
     return tables.evidence, tables.manifest.get("engine"), claims
 
@@ -95,7 +95,7 @@ def add_verdicts(cells: Sequence[PlotCell]) -> list[PlotCell]:
     ]
 
 
-def from_rows(tables: RunTables, rows: Sequence[Row]) -> list[PlotCell]:
+def make_cells(tables: RunTables, rows: Sequence[Row]) -> list[PlotCell]:
     """Returns the cells of a run directory, given its summary rows."""
     conditions_by_cell, runs = cell_conditions.of(tables), metrics.per_run(tables)
     user_protocol_names = user_protocols.protocols([tables])
@@ -210,7 +210,7 @@ def _find_varying_fields(cells: Sequence[PlotCell], parameter: str) -> dict[str,
     return {name: numbers for name, numbers in fields.items() if len(set(numbers)) > 1}
 
 
-def distinct_values(cells: Iterable[PlotCell], setting: str) -> list[Any]:
+def list_distinct_values(cells: Iterable[PlotCell], setting: str) -> list[Any]:
     """Returns the distinct values of a setting: numbers in ascending order, and names in the
     experiment's order."""
     distinct = {cell.settings.get(setting): None for cell in cells}
@@ -224,7 +224,7 @@ def is_number(value: Any) -> bool:
 
 def is_numeric(cells: Iterable[PlotCell], setting: str) -> bool:
     """Returns whether all values of a setting are numbers, so that it can have a numeric axis."""
-    return setting != REPETITION and all(map(is_number, distinct_values(cells, setting)))
+    return setting != REPETITION and all(map(is_number, list_distinct_values(cells, setting)))
 
 
 def group_cells(
@@ -233,18 +233,18 @@ def group_cells(
     """Groups the cells by their values of some settings. The groups are sorted: numbers in
     ascending order, and names in the experiment's order."""
     ranks = [
-        {value: index for index, value in enumerate(distinct_values(cells, name))}
+        {value: index for index, value in enumerate(list_distinct_values(cells, name))}
         for name in settings
     ]
 
-    def rank(cell: PlotCell) -> list[int]:
+    def rank_cell(cell: PlotCell) -> list[int]:
         return [
             rank_of_value.get(value, -1)
             for rank_of_value, value in zip(ranks, cell.key(settings), strict=True)
         ]
 
     cells_by_key: dict[tuple[Any, ...], list[PlotCell]] = {}
-    for cell in sorted(cells, key=rank):
+    for cell in sorted(cells, key=rank_cell):
         cells_by_key.setdefault(cell.key(settings), []).append(cell)
     return cells_by_key
 

@@ -47,7 +47,8 @@ def fit_lines(cells: Sequence[PlotCell], layout: Layout) -> Iterator[LawLine]:
 
 
 def _fit_series(cells: Sequence[PlotCell], metric: str) -> Iterator[LawLine]:
-    """A series gets no line if a mean is missing, is only a lower bound, or has no error."""
+    """Yields the fitted line of each law that is claimed for a metric in one series of sizes. There
+    is none if a mean is missing, is only a lower bound, or has no standard error."""
     claims = (law for cell in cells for law in cell.row.get("laws", ()) if law["metric"] == metric)
     for law in dict.fromkeys(claim["law"] for claim in claims):
         means = {

@@ -19,8 +19,8 @@ from testbed.reports.plots._general.cells import (
     REPETITION,
     PlotCell,
     count_combinations,
-    distinct_values,
     is_number,
+    list_distinct_values,
 )
 from testbed.reports.plots._general.layout import (
     Layout,
@@ -75,7 +75,7 @@ _SELF_EXPLAINING = ("protocol", "evidence", "router")
 
 def describe_setting(name: str, cells: Sequence[PlotCell] = ()) -> tuple[str, str]:
     """Returns the label and the unit of a setting."""
-    if name == "loss_ratio" and distinct_values(cells, "loss") == ["per_link"]:
+    if name == "loss_ratio" and list_distinct_values(cells, "loss") == ["per_link"]:
         return "loss per link", "%"
     if name == "loss_ratio" and any(
         conditions.lossy_faults or conditions.uniform_loss != conditions.loss_ratio
@@ -204,16 +204,16 @@ def describe_group(
         (name, value)
         for name, value in zip(settings, cell.key(settings), strict=True)
         if value is not None and name != "protocol"
-        if not (name in options and len(distinct_values(all_cells, name)) == 1)
+        if not (name in options and len(list_distinct_values(all_cells, name)) == 1)
     ]
 
-    def join(phrases: Iterable[str]) -> str:
+    def join_phrases(phrases: Iterable[str]) -> str:
         if "protocol" in settings:
             return _settings.label(cell.conditions.protocol, ", ".join(phrases))
         return ", ".join(phrases) or ("default" if settings else "")
 
-    values = join(starmap(format_value, shown)) if bare else None
-    return rename(join(starmap(format_setting, shown)), shown_as=values)
+    values = join_phrases(starmap(format_value, shown)) if bare else None
+    return rename(join_phrases(starmap(format_setting, shown)), shown_as=values)
 
 
 def describe_subset(
@@ -258,7 +258,9 @@ def list_verdicts(claim: Claim, cells: Sequence[PlotCell]) -> Iterator[str]:
 def _name_by_one_setting(
     subset: Sequence[Mapping[str, Any]], others: Sequence[Mapping[str, Any]]
 ) -> str:
-    """As `describe_subset`, but without lists such as `push and 8 hosts`, which are ambiguous."""
+    """Describes the cells of `subset` by the values of one setting, because a list such as `push
+    and 8 hosts` is ambiguous. A single cell may be described by two settings. Returns "" if nothing
+    fits."""
     for name in subset[0]:
         sides = ([{name: each.get(name)} for each in side] for side in (subset, others))
         if text := describe_subset(*sides):
@@ -296,7 +298,7 @@ def describe_conditions(cells: Sequence[PlotCell], layout: Layout) -> str:
     shows_seconds = any(map(_equal_terms.in_seconds, layout.y)) and "round_s" not in shown_settings
     conditions = [cell.conditions for cell in cells]
     in_bytes = any(map(_equal_terms.in_bytes, layout.y))
-    footnote = _captions.conditions(
+    footnote = _captions.describe_conditions(
         conditions, in_seconds=shows_seconds, in_bytes=in_bytes, with_paired=False
     )
     if count_combinations(cells, ["protocol"]) == 1:
@@ -333,7 +335,7 @@ def describe_conditions(cells: Sequence[PlotCell], layout: Layout) -> str:
 
 
 def _describe_range(cells: Sequence[PlotCell], name: str) -> str:
-    setting_values = distinct_values(cells, name)
+    setting_values = list_distinct_values(cells, name)
     if all(map(is_number, setting_values)):
         ends = map(round_for_label, (setting_values[0], setting_values[-1]))
         return " to ".join(format_value(name, end) for end in ends)

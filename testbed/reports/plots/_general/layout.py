@@ -24,8 +24,8 @@ from testbed.reports.plots._general.cells import (
     REPETITION,
     PlotCell,
     count_combinations,
-    distinct_values,
     is_numeric,
+    list_distinct_values,
 )
 from testbed.reports.plots._view import View
 
@@ -95,7 +95,9 @@ def find_varied_settings(cells: Sequence[PlotCell]) -> list[str]:
 def find_multivalued_settings(cells: Sequence[PlotCell]) -> list[str]:
     """Returns the varied settings that have several values, and are not only missing in some
     cells."""
-    return [name for name in find_varied_settings(cells) if len(distinct_values(cells, name)) > 1]
+    return [
+        name for name in find_varied_settings(cells) if len(list_distinct_values(cells, name)) > 1
+    ]
 
 
 def choose_layout(cells: Sequence[PlotCell], view: View) -> Layout:
@@ -112,7 +114,7 @@ def choose_layout(cells: Sequence[PlotCell], view: View) -> Layout:
             )
     _check_value_count(cells, "hue", _select_legend_settings(cells, hue), MAX_LINES)
     _check_value_count(cells, "col", col, MAX_PANELS)
-    y, omitted_reach = default_metrics(cells)
+    y, omitted_reach = choose_default_metrics(cells)
     if view.y or not y:
         y = [*dict.fromkeys(resolve_metric(cells, name) for name in view.y or ["residue"])]
         omitted_reach = ""
@@ -147,7 +149,7 @@ def _select_legend_settings(cells: Sequence[PlotCell], hue: Sequence[str]) -> li
     with_many_values = [
         name
         for name in hue
-        if is_numeric(cells, name) and _share_with_setting(cells, name) == 1
+        if is_numeric(cells, name) and _compute_share_with_setting(cells, name) == 1
         if count_combinations(cells, [name]) > MAX_LEGEND_COLOURS
     ]
     return [name for name in hue if name not in with_many_values[:1]]
@@ -224,15 +226,15 @@ def _assign_roles(
 def _is_crossed(cells: Sequence[PlotCell], setting: str) -> bool:
     """Returns whether every protocol ran with every value of a setting."""
     possible_pair_count = count_combinations(cells, ["protocol"]) * len(
-        distinct_values(cells, setting)
+        list_distinct_values(cells, setting)
     )
     return setting == "protocol" or (
         count_combinations(cells, ["protocol", setting]) == possible_pair_count
-        and _share_with_setting(cells, setting) == 1
+        and _compute_share_with_setting(cells, setting) == 1
     )
 
 
-def _share_with_setting(cells: Sequence[PlotCell], setting: str) -> float:
+def _compute_share_with_setting(cells: Sequence[PlotCell], setting: str) -> float:
     """Returns the share of the cells that have a value for a setting."""
     return sum(cell.settings.get(setting) is not None for cell in cells) / len(cells)
 
@@ -244,8 +246,8 @@ def _choose_x(cells: Sequence[PlotCell], unassigned: Sequence[str]) -> list[str]
         name
         for name in unassigned
         if is_numeric(cells, name)
-        and len(distinct_values(cells, name)) > 1
-        and _share_with_setting(cells, name) > 0.7
+        and len(list_distinct_values(cells, name)) > 1
+        and _compute_share_with_setting(cells, name) > 0.7
     ]
     categorical_settings = [
         name
@@ -253,12 +255,12 @@ def _choose_x(cells: Sequence[PlotCell], unassigned: Sequence[str]) -> list[str]
         if name not in ("evidence", "engine", "protocol", REPETITION) and _is_crossed(cells, name)
     ]
 
-    def score(name: str) -> tuple[int, bool]:
+    def rate_as_x(name: str) -> tuple[int, bool]:
         # In a tie, `nodes` loses: most experiments have several sizes by default, so the other
         # setting is more likely the one that the user studies.
-        return len(distinct_values(cells, name)), name != "nodes"
+        return len(list_distinct_values(cells, name)), name != "nodes"
 
-    return [max(numeric_settings or categorical_settings, key=score, default="protocol")]
+    return [max(numeric_settings or categorical_settings, key=rate_as_x, default="protocol")]
 
 
 def _assign_scatter_roles(
@@ -275,7 +277,7 @@ def _assign_scatter_roles(
     return x or [name for name in unassigned if name not in hue] or ["protocol"], hue
 
 
-def default_metrics(cells: Sequence[PlotCell]) -> tuple[list[str], str]:
+def choose_default_metrics(cells: Sequence[PlotCell]) -> tuple[list[str], str]:
     """Returns the metrics that get a panel by default, and the value for `Layout.omitted_reach`.
 
     The metrics are those that the user has chosen for the table. Without a choice, they are the
@@ -372,7 +374,9 @@ def match_settings(cells: Sequence[PlotCell], name: str) -> list[str]:
     """Returns the settings that a name typed by the user may refer to. The name may be any key of
     `--set` or `--over`."""
     setting_names = [*dict.fromkeys(setting for cell in cells for setting in cell.settings)]
-    if name == "loss" and len(distinct_values(cells, name)) < 2:  # as the terminal's table calls it
+    if (
+        name == "loss" and len(list_distinct_values(cells, name)) < 2
+    ):  # as the terminal's table calls it
         return ["loss_ratio"]
     if name in setting_names:
         return [name]
@@ -412,7 +416,7 @@ def resolve_setting(cells: Sequence[PlotCell], role: str, name: str) -> str:
     """Returns the setting that the user means by `name`. Raises `UsageError` if none or several
     match."""
     matches = [
-        setting for setting in match_settings(cells, name) if distinct_values(cells, setting)
+        setting for setting in match_settings(cells, name) if list_distinct_values(cells, setting)
     ]
     varied_settings = find_multivalued_settings(cells)
     varied_matches = [setting for setting in matches if setting in varied_settings]
@@ -428,7 +432,7 @@ def resolve_setting(cells: Sequence[PlotCell], role: str, name: str) -> str:
     if matches:
         raise UsageError(f"{option(role, name)}: it may mean {' or '.join(matches)}; name one")
     if role == "x" and not any(setting.startswith(f"{name}_") for setting in varied_settings):
-        _refuse_course_of_run(role, name)
+        _refuse_time_series(role, name)
     setting_names = {setting for cell in cells for setting in cell.settings} | {"router", "level"}
     prefix_matches = [setting for setting in varied_settings if setting.startswith(name)]
     suggestion = (
@@ -449,7 +453,7 @@ def resolve_metric(cells: Sequence[PlotCell], name: str, role: str = "y") -> str
     ]
     if name in measured_metrics:
         return name
-    _refuse_course_of_run(role, name)
+    _refuse_time_series(role, name)
     if name not in metrics.names() and match_settings(cells, name):
         raise UsageError(
             f"{option(role, name)}: that is a setting, and no metric; for a line with each of its "
@@ -472,8 +476,8 @@ def resolve_metric(cells: Sequence[PlotCell], name: str, role: str = "y") -> str
     )
 
 
-def _refuse_course_of_run(role: str, name: str) -> None:
-    """Raises `UsageError` if an unknown name asks for the course of a run, which other plots
+def _refuse_time_series(role: str, name: str) -> None:
+    """Raises `UsageError` if an unknown name asks for the spread over time, which other plots
     show."""
     if name.casefold() in _COURSE_OF_RUN[role]:
         command = either("testbed plot RUN infection_curve", 'plot("infection_curve")')

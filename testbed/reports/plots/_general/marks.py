@@ -21,7 +21,7 @@ from matplotlib.text import Text
 from matplotlib.transforms import ScaledTranslation, Transform
 
 from testbed.reports.plots import _frame, _style
-from testbed.reports.plots._general.cells import PlotCell, distinct_values, group_cells
+from testbed.reports.plots._general.cells import PlotCell, group_cells, list_distinct_values
 from testbed.reports.plots._general.points import Point
 from testbed.reports.plots._renaming import rename
 
@@ -47,7 +47,7 @@ def choose_styles(
     Any two series differ in marker or line style, so they can be told apart in greyscale. If runs
     on hosts are shown too, simulated runs have the same style with hollow markers.
     """
-    font_size, protocols = _style.text_size(), distinct_values(cells, "protocol")
+    font_size, protocols = _style.text_size(), list_distinct_values(cells, "protocol")
     series = group_cells(cells, [name for name in settings if name != "evidence"])
     palette = [_style.nth_style(index) for index in range(_style.STYLES)]
     primary_keys = [*dict.fromkeys(key[:1] for key in series)]
@@ -58,7 +58,7 @@ def choose_styles(
     is_styled_by_protocol = "protocol" in settings[:1] or (
         primary_keys == [()] and len(protocols) == 1
     )
-    has_mixed_evidence = len(distinct_values(cells, "evidence")) > 1
+    has_mixed_evidence = len(list_distinct_values(cells, "evidence")) > 1
     primary_styles = {
         primary_key: _style.protocol_style(
             primary_key[0] if primary_key else protocols[0], protocols
@@ -96,7 +96,7 @@ def choose_styles(
     return cell_styles
 
 
-def shade(style: Style, value: float, all_values: Sequence[float]) -> Style:
+def apply_colour_scale(style: Style, value: float, all_values: Sequence[float]) -> Style:
     """Returns the style with a colour from a dark-to-light scale, by the rank of `value` in
     `all_values`."""
     rank = all_values.index(value) / (len(all_values) - 1)
@@ -145,7 +145,7 @@ class Pen:
         self._draw_predictions(positions, [point.predicted for point in points], style)
         for position, point in zip(positions, points, strict=True):
             if point.cell.cheapest and math.isfinite(point.value):
-                mark = cheapest_style(style["color"])
+                mark = make_cheapest_style(style["color"])
                 self._plot([position], [point.value], **mark, gid="cheapest")
             if not point.is_exact:
                 self._draw_inexact_point(position, point, style)
@@ -184,7 +184,7 @@ class Pen:
             self._plot(
                 positions,
                 numbers,
-                **_prediction_style(style["color"], self.sideways),
+                **_make_prediction_style(style["color"], self.sideways),
                 gid="predicted",
             )
 
@@ -203,12 +203,12 @@ class Pen:
             wider_pen._plot(
                 [position],
                 [INFINITY_POSITION],
-                **style | _infinity_style(),
+                **style | _make_infinity_style(),
                 transform=edge_transform,
                 gid="never",
             )
         else:
-            self._plot([position], [point.value], **style | _arrow_style(self.sideways))
+            self._plot([position], [point.value], **style | _make_arrow_style(self.sideways))
             pale_fill = {"mfc": _style.tint(series_style["mfc"], 0.3)}
             self._plot([position], [point.value], **style | pale_fill, gid="censored")
 
@@ -253,7 +253,7 @@ class Pen:
             if same_label := written_labels.get((point.count_label, *xy)):
                 same_label.set_color(_style.INK)
                 continue
-            half_width = 0.35 * _frame.text_width(point.count_label) + 0.1
+            half_width = 0.35 * _frame.measure_text_width(point.count_label) + 0.1
             if not (
                 label_xy := self._find_label_position(x, y, half_width, panel_size, occupied_areas)
             ):
@@ -301,7 +301,7 @@ class Pen:
         return None
 
 
-def _prediction_style(colour: str, sideways: bool) -> Style:
+def _make_prediction_style(colour: str, sideways: bool) -> Style:
     size = _style.text_size()
     return {
         "color": _style.tint(colour, 0.42),
@@ -313,27 +313,27 @@ def _prediction_style(colour: str, sideways: bool) -> Style:
     }
 
 
-def goal_style() -> Style:
+def make_goal_style() -> Style:
     return {"color": _style.INK, "ls": "--", "lw": _style.text_size() / 12}
 
 
-def bound_style() -> Style:
+def make_bound_style() -> Style:
     return {"color": _style.INK, "lw": _style.text_size() / 10, "zorder": 1.9}
 
 
-def cheapest_style(colour: str) -> Style:
+def make_cheapest_style(colour: str) -> Style:
     size = _style.text_size()
     frame = {"marker": "s", "ms": 1.25 * size, "mew": size / 9, "mfc": "none", "clip_on": False}
     return {"color": colour, "ls": "none", "zorder": 5, **frame}
 
 
-def _arrow_style(sideways: bool, shift: float = 0.0) -> Style:
+def _make_arrow_style(sideways: bool, shift: float = 0.0) -> Style:
     corners = np.array(_ARROW_VERTICES) - (0, shift)
     marker = Path(corners[:, ::-1] if sideways else corners, _ARROW_PATH_CODES)
     return {"marker": marker, "ms": 2.4 * (1 - shift) * _style.text_size(), "mfc": "none"}
 
 
-def _infinity_style() -> Style:
+def _make_infinity_style() -> Style:
     return {"marker": _style.glyph("∞"), "ms": _style.text_size(), "mew": _style.text_size() / 30}
 
 
@@ -343,20 +343,24 @@ def make_legend_entries(points: Sequence[Point], sideways: bool) -> list[tuple[L
     special_marks = (
         (
             "prediction",
-            _prediction_style(_style.INK, sideways),
+            _make_prediction_style(_style.INK, sideways),
             any(math.isfinite(point.predicted) for point in points),
         ),
         (
             "lower bound",
-            _arrow_style(sideways, shift=0.5),
+            _make_arrow_style(sideways, shift=0.5),
             any(point.unfinished and math.isfinite(point.value) for point in points),
         ),
         (
             "cheapest that keeps all bounds",
-            cheapest_style(_style.INK) | {"ms": 0.9 * _style.text_size()},
+            make_cheapest_style(_style.INK) | {"ms": 0.9 * _style.text_size()},
             any(point.cell.cheapest and math.isfinite(point.value) for point in points),
         ),
-        ("no run finished", _infinity_style(), any(math.isinf(point.value) for point in points)),
+        (
+            "no run finished",
+            _make_infinity_style(),
+            any(math.isinf(point.value) for point in points),
+        ),
         ("no value", {"marker": "x"}, any(math.isnan(point.value) for point in points)),
     )
     base_style: Style = {"color": _style.INK, "ls": "none"}

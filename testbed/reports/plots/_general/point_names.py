@@ -77,7 +77,9 @@ def _list_places(
     texts = dict.fromkeys([name.text, name.text.replace(", ", ",\n"), narrowest])
     for (step, distance), text in product(enumerate(_DISTANCES), texts):
         lines = len(text.splitlines())
-        size = SIZE * np.array([boldness * _frame.text_width(text) + 0.3, 1.2 * lines + 0.1])
+        size = SIZE * np.array(
+            [boldness * _frame.measure_text_width(text) + 0.3, 1.2 * lines + 0.1]
+        )
         for direction in np.array(_DIRECTIONS) if all(size < panel_size) else ():
             middle = centre + distance * direction + np.sign(direction) * size / 2
             middle = np.clip(middle, size / 2, np.array(panel_size) - size / 2)
@@ -96,7 +98,8 @@ def _rate_ambiguity(box: Bbox, own: np.ndarray, centres: Sequence[np.ndarray]) -
 
 
 def _write_name(axes: Axes, name: Name, corners: np.ndarray, has_line: bool) -> None:
-    """`corners` give the name's box, relative to its point."""
+    """Writes a name beside its point, with a connecting line if `has_line`. `corners` give the
+    name's box, relative to the point."""
     font_size = _style.text_size()
     style: Any = {"textcoords": "offset points", "in_layout": False, "color": name.colour}
     weight = "bold" if name.is_bold else "normal"

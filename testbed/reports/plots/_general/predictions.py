@@ -66,7 +66,9 @@ def _predict_rounds_to_all(conditions: Conditions) -> float:
         **conditions.settings,
         "subnets": len(conditions.subnet_sizes) if is_topology_aware else 2,
     }
-    return _reference_means.rounds_to_all(conditions.nodes, settings, aware=is_topology_aware)
+    return _reference_means.predict_rounds_to_all(
+        conditions.nodes, settings, aware=is_topology_aware
+    )
 
 
 def _reaches_all_in_time(conditions: Conditions) -> bool:
@@ -120,7 +122,7 @@ def _predict_load(cell: PlotCell, metric: str) -> float:
     if conditions.protocol == "push":
         # Any pair of hosts is as likely as another, however long the run takes. So each router has
         # its saturated load, times the share of the hosts that gossip in an average round.
-        mean_gossiping_hosts = _reference_means.gossiping_hosts(
+        mean_gossiping_hosts = _reference_means.predict_gossiping_hosts(
             conditions.nodes, {**conditions.settings, "subnets": 2}
         )
         saturated = network_load(conditions.graph, UNIFORM, fan_out, conditions.counting_returns)

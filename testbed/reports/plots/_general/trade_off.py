@@ -29,9 +29,9 @@ from testbed.reports.plots._general import drawing, labels, layout, marks, point
 from testbed.reports.plots._general.cells import (
     PlotCell,
     count_combinations,
-    distinct_values,
     group_cells,
     is_numeric,
+    list_distinct_values,
     make_comparable,
 )
 from testbed.reports.plots._general.drawing import Panel
@@ -48,7 +48,8 @@ HEADROOM = 0.15
 
 
 def has_metric_as_x(cells: Sequence[PlotCell], view: View) -> bool:
-    """A setting of the same name takes precedence."""
+    """Returns whether the view puts a metric on the x axis. A setting of the same name takes
+    precedence."""
     return view.x in metrics.names() and not any(view.x in cell.settings for cell in cells)
 
 
@@ -57,7 +58,7 @@ def draw(cells: Sequence[PlotCell], view: View, note: str = "") -> Figure:
     `UsageError` if the cells lack a metric or setting, or if no cell has both metrics."""
     cells = make_comparable(cells)
     x = layout.resolve_metric(cells, view.x, role="x")
-    default_y = [name for name in layout.default_metrics(cells)[0] if name != x]
+    default_y = [name for name in layout.choose_default_metrics(cells)[0] if name != x]
     is_time = metrics.load(x).UNIT in ("periods", "seconds")
     y = [name for name in view.y if name != x] or (default_y[-1:] if is_time else default_y[:1])
     if x in view.y or not y:
@@ -178,7 +179,7 @@ class TradeOffPlot(drawing.Plot):
                 bare_cells.update(curve[1:] if len(cells) <= MAX_NAMED_POINTS else ())
             self._draw_points(axes, series, x, y)
         ringed_cells = [cell for cell in cells if cell in unbeaten]
-        axes.plot(*self._list_values(ringed_cells, x, y), **_ring_style(), gid="unbeaten")
+        axes.plot(*self._list_values(ringed_cells, x, y), **_make_ring_style(), gid="unbeaten")
         named_cells = cells if len(cells) <= MAX_NAMED_POINTS else unbeaten
         names = [
             point_names.Name(
@@ -216,7 +217,8 @@ class TradeOffPlot(drawing.Plot):
     def _choose_scale(
         self, metric_points: Sequence[Point], percent: bool, limits: Sequence[float]
     ) -> scales.Scale:
-        """A linear axis begins near the lowest point, since the plot is about the points' order."""
+        """Returns the scale of a metric. A linear one begins near the lowest point, because the
+        plot is about the points' order."""
         scale = super()._choose_scale(metric_points, percent, limits)
         ends = [*limits, *(end for point in metric_points for end in (point.value, point.mean.low))]
         if not scale.log and (low := min(filter(math.isfinite, ends), default=0.0)) > 0:
@@ -224,7 +226,8 @@ class TradeOffPlot(drawing.Plot):
         return replace(scale, headroom=max(scale.headroom, HEADROOM))
 
     def _estimate_panel_size(self, width: float, rows: int, columns: int) -> tuple[float, float]:
-        """Each name needs a line of its own if the points are crowded."""
+        """Estimates the size of a panel, which grows taller with many points so that their names
+        have room."""
         panel_width, height = super()._estimate_panel_size(width, rows, columns)
         point_count = max(len(panel.cells) for panel in self.grid.values())
         return panel_width, max(height, min(2.5 * point_count, panel_width))
@@ -236,7 +239,7 @@ class TradeOffPlot(drawing.Plot):
             axes.tick_params(labelleft=False)
 
     def _make_legend(self) -> _frame.Entries:
-        ring = (Line2D([], [], **_ring_style()), "no rival beats it")
+        ring = (Line2D([], [], **_make_ring_style()), "no rival beats it")
         entries = super()._make_legend()
         return [*entries, ring] if any(self.unbeaten.values()) else entries
 
@@ -296,12 +299,12 @@ def _find_swept_setting(cells: Sequence[PlotCell], view: View) -> str:
     conditions = find_conditions(cells)
     return max(
         swept,
-        key=lambda name: (name not in conditions, len(distinct_values(cells, name))),
+        key=lambda name: (name not in conditions, len(list_distinct_values(cells, name))),
         default="",
     )
 
 
-def _ring_style() -> marks.Style:
+def _make_ring_style() -> marks.Style:
     size = _style.text_size()
     ring = {"ms": 2 * point_names.MARK_RADIUS * size, "mew": size / 12, "mfc": "none"}
     return {"color": _style.INK, "ls": "none", "marker": "o", "zorder": 5, **ring}

@@ -73,7 +73,8 @@ def _judge_means(rows: Sequence[Row]) -> Iterator[Verdict]:
 
 
 def _list_limits(bound: Bound) -> tuple[float, ...]:
-    """If a metric is 0 or 1 in each run, its mean is the share of the runs that a bound names."""
+    """Returns the values at which a bound's lines are drawn, in the unit of the plot. If the metric
+    is 0 or 1 in each run, that is the mean which the bound's share of runs implies."""
     if traits(bound.metric).kind == "run_share" and bound.keeps(0) != bound.keeps(1):
         return (bound.share if bound.keeps(1) else 1 - bound.share,)
     factor = figures.figure(bound.metric).factor

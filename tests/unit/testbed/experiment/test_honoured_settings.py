@@ -110,5 +110,5 @@ def test_protocols_and_programs_may_each_have_their_own_settings():
 def test_axis_and_footnote_have_the_words_of_the_setting():
     assert labels.describe_setting("check_ms") == ("time to check a message", "ms")
     slow = Conditions(run=RunSettings(check_ms=20.0))
-    assert "time to check a message 20 ms" in _captions.conditions([slow])
-    assert "check" not in _captions.conditions([slow, Conditions()])
+    assert "time to check a message 20 ms" in _captions.describe_conditions([slow])
+    assert "check" not in _captions.describe_conditions([slow, Conditions()])

@@ -205,7 +205,7 @@ def test_of_many_cells_the_terminal_has_the_largest_size_and_the_page_all() -> N
     text = " ".join(words(rows))
     assert text.count("±") == 21
     assert "21 of 42 cells; the report page has all. Means of 9 runs with 16 hosts" in text
-    (table,) = _effects_table.for_template(_answer.make_answer(rows))["effects"]
+    (table,) = _effects_table.make_template_values(_answer.make_answer(rows))["effects"]
     assert "".join(table.headings[0].columns[0].cells).count("±") == 42
 
 
@@ -314,7 +314,7 @@ def test_a_bound_on_a_metric_that_the_runs_lack_is_explained() -> None:
 
 def test_a_page_has_the_interval_of_each_factor() -> None:
     answer = _answer.make_answer(grid())
-    ((names, times, *_),) = _effects_table.for_template(answer)["all_effects"]
+    ((names, times, *_),) = _effects_table.make_template_values(answer)["all_effects"]
     assert (names.cells[0], times.cells[0]) == ("push from 0% to 50% loss", "×2.0 [1.9, 2.1]")
     assert answer.title == "The effects of the loss and the protocol"
     first = answer.effects[0]
@@ -357,7 +357,7 @@ def test_one_bound_in_several_cells_is_counted_by_cell() -> None:
     ]
     answer = _answer.make_answer(grid(), verdicts)
     assert list_titles(answer) == ["B: broken in 1 of 4 cells, kept in 2, open in 1"]
-    assert _effects_table.list_opening(answer) == []
+    assert _effects_table.list_opening_lines(answer) == []
     assert answer.headline.startswith("2 of 4 bounds are kept")
 
 

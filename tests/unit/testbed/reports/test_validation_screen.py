@@ -158,13 +158,13 @@ def test_each_decision_rule_has_the_expected_wording(predicted, margin, rule) ->
 
 
 def test_the_page_gives_the_rounds_before_the_exponent() -> None:
-    (claim,) = content._claims([verdict("C1", "form", measured=0.284)])
+    (claim,) = content._make_claim_entries([verdict("C1", "form", measured=0.284)])
     assert "2.2, 4.5 and 5.9 for 8, 64 and 256 hosts" in claim.fact and "N^" not in claim.fact
 
 
 def test_the_page_gives_a_law_and_its_means_once() -> None:
     law = verdict("C12", "load: form", shown="the core's load is constant")
-    (claim,) = content._claims([law, verdict("C12", "load: constant")])
+    (claim,) = content._make_claim_entries([law, verdict("C12", "load: constant")])
     assert claim.fact.count("load is constant") == claim.fact.count("for 8, 64 and 256 hosts") == 1
 
 
@@ -173,18 +173,20 @@ def test_the_page_quotes_the_cell_that_broke_a_bound() -> None:
         verdict(BOUND, "rounds at most 5", verdict=word, measured=share, conditions={"nodes": n})
         for word, share, n in ((INCONCLUSIVE, 1.0, 8), (REFUTED, 0.25, 64))
     ]
-    (claim,) = content._claims(rows)
+    (claim,) = content._make_claim_entries(rows)
     assert claim.standing == "is refuted" and "64" in claim.fact and "0.25" in claim.fact
 
 
 def test_the_page_names_the_parts_that_were_not_judged() -> None:
-    (claim,) = content._claims([verdict("C12", "time: form"), verdict("C12", "time: constant")])
+    (claim,) = content._make_claim_entries(
+        [verdict("C12", "time: form"), verdict("C12", "time: constant")]
+    )
     assert claim.unjudged == ["load: form", "load: constant", "load: while spreading"]
 
 
 def test_a_refuted_part_does_not_get_the_sentence_of_one_that_holds() -> None:
     row = verdict("C12", "load: constant", verdict=REFUTED, reasons=["not within 3.8..4.2"])
-    (claim,) = content._claims([row])
+    (claim,) = content._make_claim_entries([row])
     assert "whatever the size" not in claim.fact and "Not within 3.8..4.2." in claim.fact
 
 

@@ -31,7 +31,7 @@ def test_a_field_of_a_level_is_a_number_in_table_frame_and_plot(tmp_path: Path) 
     assert [*result.cells["level1.loss_ratio"]] == losses
     assert rows[2]["path_loss"][1] == pytest.approx(1 - (0.5 * 0.9) ** 2)
     drawn = cells.make_comparable(cells.cells_of([tables]))
-    assert cells.distinct_values(drawn, "level1.loss_ratio") == losses
+    assert cells.list_distinct_values(drawn, "level1.loss_ratio") == losses
     assert labels.describe_setting("level1.loss_ratio") == ("loss on the links of level 1", "%")
 
 

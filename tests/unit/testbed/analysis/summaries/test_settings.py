@@ -123,7 +123,7 @@ def test_a_footnote_names_unequal_options_and_describes_faults() -> None:
         Conditions(protocol, {"fan_out": fan_out}, faults=(kill,))
         for protocol, fan_out in (("push", 2), ("pull", 1))
     ]
-    assert _captions.conditions(cells).endswith(
+    assert _captions.describe_conditions(cells).endswith(
         "Settings: fan_out = 2 for push, 1 for pull. "
         "Faults: kill (50% of the hosts) at round 2 for 1 round."
     )

@@ -282,5 +282,5 @@ def test_a_claim_that_is_open_under_one_condition_says_where_it_holds() -> None:
     ],
 )
 def test_the_report_of_a_script_advises_no_option(more, remedy: str) -> None:
-    (claim,) = content._claims(open_claim(1.05, {"rounds": 20}, **more), of_script=True)
+    (claim,) = content._make_claim_entries(open_claim(1.05, {"rounds": 20}, **more), of_script=True)
     assert remedy in claim.facts[-1] and "--set" not in " ".join(claim.facts)

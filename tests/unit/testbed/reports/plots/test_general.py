@@ -315,13 +315,14 @@ def test_the_load_of_the_network_stays_when_hosts_are_missed(result: testbed.Res
     cells = _general.cells_of([result.tables])
     finished = [each for each in cells if not each.lower_bounds]
     loads = [
-        labels.describe_metric(layout.default_metrics(c)[0][-1], c)[0] for c in (finished, cells)
+        labels.describe_metric(layout.choose_default_metrics(c)[0][-1], c)[0]
+        for c in (finished, cells)
     ]
     assert loads[0] == "core load" and loads[1] in ("core load", "busiest link")
 
 
 def test_the_load_is_of_a_whole_multicast_if_some_died_out(cell: PlotCell) -> None:
-    metrics, _ = layout.default_metrics([measuring(cell, "died_out", 0.5, 0.1)])
+    metrics, _ = layout.choose_default_metrics([measuring(cell, "died_out", 0.5, 0.1)])
     assert metrics[-1] in ("added_core_packets", "busiest_link_packets_per_multicast")
 
 
@@ -368,7 +369,7 @@ def test_one_more_miss_never_lowers_the_upper_bound(cell: PlotCell) -> None:
 
 def test_each_line_of_fan_outs_has_its_own_answer(cell: PlotCell) -> None:
     lossy = [missing(cell, k, fan_out=b, loss_ratio=0.3) for b, k in {9: 40, 10: 4, 11: 1}.items()]
-    assert fan_out._answer([missing(cell, 0, fan_out=8), *lossy]) == (
+    assert fan_out._describe_sufficient_fan_outs([missing(cell, 0, fan_out=8), *lossy]) == (
         "Fan-outs with loss 0%: 8 enough. "
         "Fan-outs with loss 30%: 9 too small; 10 undecided (too few runs); 11 enough."
     )

@@ -224,9 +224,9 @@ def test_labels_leave_no_line_or_panel_with_the_name_of_a_protocol(
     name: str, tables: list[RunTables], simulated: dict[str, list[RunTables]]
 ) -> None:
     runs = simulated[name] or tables
-    protocols = _selection.protocols(runs)
+    protocols = _selection.list_protocols(runs)
     labels = {_renaming.Label(old, "Ours"): [old] for old in protocols}
-    with suppress(UsageError), _renaming.applying(labels):  # a plot may name no protocol
+    with suppress(UsageError), _renaming.apply_labels(labels):  # a plot may name no protocol
         figures = figures_of(name, runs)
     texts = [text.get_text() for figure in figures for text in figure.findobj(Text)]
     assert [text for text in texts if re.split(r"[,:\n]| \(", text)[0] in protocols] == []
@@ -285,8 +285,8 @@ def test_every_protocol_of_a_comparison_has_a_look_of_its_own() -> None:
 def test_unknown_protocols_get_distinct_colours_beside_all_known_ones() -> None:
     arms = [(protocol, "") for protocol in (*_style.PROTOCOL_ORDER, "serf", "mine")]
     looks = _style.variant_styles(arms)
-    bright = [looks[arm] for arm in _lines.coloured(arms)]
-    assert {("serf", ""), ("mine", "")} < {*_lines.coloured(arms)}
+    bright = [looks[arm] for arm in _lines.choose_coloured_arms(arms)]
+    assert {("serf", ""), ("mine", "")} < {*_lines.choose_coloured_arms(arms)}
     assert len({look.colour for look in bright}) == len(bright)
 
 

@@ -37,7 +37,7 @@ def read_legend(figure: Figure) -> list[str]:
     ],
 )
 def test_a_label_replaces_whole_parts_once(labels: dict[str, str], name: str, renamed: str) -> None:
-    with _renaming.applying({_renaming.Label(old, new): [old] for old, new in labels.items()}):
+    with _renaming.apply_labels({_renaming.Label(old, new): [old] for old, new in labels.items()}):
         assert _renaming.rename(name) == renamed
     assert _renaming.rename(name) == name
 

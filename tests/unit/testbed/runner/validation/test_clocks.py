@@ -120,7 +120,9 @@ def runs(tmp_path_factory):
 def test_screen_and_footnote_name_the_clock(runs):
     for tables, skips in zip(runs, (True, True, False), strict=True):
         assert bool(_clock_lines.of_runs([tables])) == skips
-        assert ("clock" in _captions.conditions(cell_conditions.of(tables).values())) == skips
+        assert (
+            "clock" in _captions.describe_conditions(cell_conditions.of(tables).values())
+        ) == skips
 
 
 @pytest.mark.parametrize(
