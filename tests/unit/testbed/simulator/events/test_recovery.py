@@ -97,7 +97,9 @@ def first_delay(found: NDArray[Any], request: Any) -> float:
 
 
 @pytest.mark.parametrize(("link", "requests"), [(1, 2), (2, 1), (4, 1), (7, 1)])
-def test_a_loss_in_a_chain_causes_one_request_and_one_repair(link: int, requests: int) -> None:
+def test_a_loss_in_a_chain_causes_one_repair_and_at_most_two_requests(
+    link: int, requests: int
+) -> None:
     """Next to the source it asks again: a repair takes 3 d there, its backoff is over in 2 d."""
     graph = chain.build(hosts=8, subnets=8, core_delay_ms=10)
     options = {**BASIC, "c1": 1.0, "c2": 0.0, "d2": 0.0}
