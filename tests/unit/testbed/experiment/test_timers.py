@@ -242,6 +242,11 @@ def test_the_planned_length_of_runs_follows_the_timers_period(
     assert _saturation.plan_runs(part, 1, in_real_time=True) == (2, real)
 
 
+@pytest.mark.parametrize(("rounds", "off_by"), [(179, 1), (180, 0), (181, 1), (160, 20)])
+def test_bias_is_measured_from_the_nearest_whole_number_of_periods(rounds, off_by) -> None:
+    assert Timer("sync", 60).compute_bias(rounds, round_s=1) == pytest.approx(off_by / rounds)
+
+
 def test_several_timers_get_a_common_multiple_if_it_is_allowed() -> None:
     timers = Timer("a", 60), Timer("b", 45)
     assert [fit_periods(100, timers, 1, most) for most in (1000, 150, 110)] == [180, 120, 100]

@@ -51,6 +51,14 @@ def test_latex_divides_a_table_that_is_wider_or_longer_than_a_page() -> None:
         assert _table_formats.format_latex([tabulate(rows)]).count(r"\toprule") == blocks
 
 
+def test_latex_has_each_row_once_across_page_breaks() -> None:
+    fan_outs = [*range(1, 51)]
+    table = tabulate([timed("push", 4, fan_out=count) for count in fan_outs])
+    text = _table_formats.format_latex([table])
+    assert text.count(r"\toprule") > 1
+    assert [*map(int, re.findall(r"& (\d+) & 4\.0", text))] == fan_outs
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("nodes", ["8", "8,16"])
 def test_files_have_the_table_and_the_faults_of_the_screen(

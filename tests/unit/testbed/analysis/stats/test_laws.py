@@ -51,6 +51,18 @@ def test_below_256_hosts_only_a_constant_is_logarithmic(curve, word):
     assert _laws.judge(make_means(curve, (8, 16, 32, 64, 128)), "O(log N)").word == word
 
 
+@pytest.mark.parametrize(
+    ("law", "curve", "error"),
+    [("O(log N)", log, 0.08), ("O(N)", lambda n: n + 500, 0.01)],
+    ids=["only the next law is ruled out", "only MAX_EXCESS is ruled out"],
+)
+def test_a_law_holds_only_if_both_limits_on_the_excess_are_ruled_out(law, curve, error):
+    """The limits are the excess of the next faster law and `MAX_EXCESS`."""
+    noisy = _laws.judge(make_means(curve, error=error), law)
+    assert (noisy.word, noisy.reason) == ("open", "a faster law is not ruled out")
+    assert _laws.judge(make_means(curve, error=error / 4), law).word == "holds"
+
+
 def test_zero_is_constant_but_a_rise_from_zero_is_open():
     assert _laws.judge(make_means(lambda n: 0), "O(1)").word == "holds"
     assert _laws.judge(make_means(lambda n: n // 200), "O(1)").word == "open"
