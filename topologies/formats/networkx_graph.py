@@ -117,19 +117,11 @@ def read(graph: nx.Graph, notes: list[str], *, measured: bool = False) -> Mesh:
         for _, _, edge in links:
             if edge.get("latency", "")[-1:].isdigit():
                 edge["latency"] += " ms"
-        direct = str(graph.graph.get("preferdirectpaths")).lower() in ("true", "yes", "1")
-        measured = nx.number_of_selfloops(graph) > 0 and (direct or _is_complete(graph))
+        measured = _prefers_direct_paths(graph)
     plane = _plane.find_plane_positions(nodes, links, notes)
     routers = _keep_largest_component(graph, _make_routers(nodes, plane, notes), notes)
     named = {router.name: nodes[key] for key, router in routers.items()}
-    if foreign := [
-        name
-        for name, node in named.items()
-        if node.get("internal") == "0" or node.get("hyperedge") == "1"
-    ]:
-        notes.append(
-            f"junctions and external nodes are routers like the others: {join_few(foreign)}"
-        )
+    _note_junctions(named, notes)
     sites, hosts = _attributes.make_sites(named)
     mesh = Mesh([*routers.values()], (), sites, hosts=hosts)
     arcs: list[_Arc] = [
@@ -150,6 +142,24 @@ def read(graph: nx.Graph, notes: list[str], *, measured: bool = False) -> Mesh:
         notes.append(f"self-loops without a delay are left out: {join_few(loops)}")
     edges = [Edge(a, b, ways[a, b], ways[b, a]) for a, b in sorted(ways) if a < b]
     return replace(mesh, edges=edges)
+
+
+def _prefers_direct_paths(graph: nx.Graph) -> bool:
+    """Returns whether a graph of Shadow 1 has regions whose packets take no detours."""
+    direct = str(graph.graph.get("preferdirectpaths")).lower() in ("true", "yes", "1")
+    return bool(nx.number_of_selfloops(graph) > 0) and (direct or _is_complete(graph))
+
+
+def _note_junctions(nodes: Mapping[str, Attributes], notes: list[str]) -> None:
+    """Adds a note on the nodes that the file marks as junctions or as external."""
+    if foreign := [
+        name
+        for name, node in nodes.items()
+        if node.get("internal") == "0" or node.get("hyperedge") == "1"
+    ]:
+        notes.append(
+            f"junctions and external nodes are routers like the others: {join_few(foreign)}"
+        )
 
 
 def _is_complete(graph: nx.Graph) -> bool:

@@ -11,7 +11,7 @@ table and remarks below it are skipped. A list may also be one of links, see `_p
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from itertools import chain, islice, takewhile, zip_longest
 
 import networkx as nx
@@ -76,9 +76,8 @@ def _parse_matrix(
     header: list[str], body: Sequence[Row], title: str, notes: list[str]
 ) -> nx.DiGraph:
     labels = {normalize_cell(row[0]) for _, row in body} - {""}
-    if normalize_cell(header[0]) in labels - {
-        *map(normalize_cell, header[1:])
-    }:  # R writes no cell in the corner
+    # R writes no cell in the corner.
+    if normalize_cell(header[0]) in labels - {*map(normalize_cell, header[1:])}:
         header = ["", *header]
     columns = [*map(normalize_cell, header[1:])]
     last = (column for column in reversed(columns) if column not in ("", *_OF_REGIONS))
@@ -112,17 +111,24 @@ def _parse_matrix(
             if region in seen:
                 raise GraphError(f"a second row {label}; leave one out")
             seen.add(region)
-            for column, cell in zip_longest(columns, cells, fillvalue=""):
-                if _headings.is_empty(cell):
-                    continue
-                if column in graph:
-                    delay_ms = _pair_lists.parse_time_ms(region, column, cell, units)
-                    graph.add_edge(region, column, delay_ms=delay_ms)
-                elif column in _OF_REGIONS:
-                    graph.nodes[region][column] = cell
-                elif not column:
-                    raise GraphError(f"{cell!r} has no column; write decimals with a point")
+            _add_matrix_row(graph, region, columns, cells, units)
     return _orient_edges(graph, header[0], notes)
+
+
+def _add_matrix_row(
+    graph: nx.DiGraph, region: str, columns: list[str], cells: list[str], units: Mapping[str, float]
+) -> None:
+    """Adds a row's times to the graph as edges, and its other cells as attributes of the region."""
+    for column, cell in zip_longest(columns, cells, fillvalue=""):
+        if _headings.is_empty(cell):
+            continue
+        if column in graph:
+            delay_ms = _pair_lists.parse_time_ms(region, column, cell, units)
+            graph.add_edge(region, column, delay_ms=delay_ms)
+        elif column in _OF_REGIONS:
+            graph.nodes[region][column] = cell
+        elif not column:
+            raise GraphError(f"{cell!r} has no column; write decimals with a point")
 
 
 def _orient_edges(graph: nx.DiGraph, corner: str, notes: list[str]) -> nx.DiGraph:

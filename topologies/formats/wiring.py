@@ -108,26 +108,8 @@ def usable(wiring: Wiring, spanning_tree: bool = True) -> tuple[Any, list[str]]:
     net = nx.Graph()
     net.add_nodes_from((name, {"kind": kind}) for name, kind in wiring.nodes.items())
     left: defaultdict[str, list[str]] = defaultdict(list)
-    live = [(place, wire) for place, wire in enumerate(wiring.wires) if wire.up]
-    loops = {live[at][0] for at in blocked(of_kind(net, "switch"), [w.nodes for _, w in live])}
-    used = {place for path in wiring.paths.values() for place in path}
-    joined = {frozenset(wiring.wires[place].nodes) for place in used}
-    for place, wire in live:
-        if place in used:
-            _add_used_link(net, wire, place)
-        elif net.has_edge(*wire.nodes) or {*wire.nodes} in joined or wire.a.node == wire.b.node:
-            left[f"parallel links {'that no route uses ' if used else ''}({{}})"].append(wire.name)
-        elif spanning_tree and place in loops:
-            remedy = "topology.loops=shortest_paths uses them"
-            left[f"links that the spanning tree blocks ({{}}: {remedy})"].append(wire.name)
-        else:
-            net.add_edge(*wire.nodes, wire=wire)
-    for wire in (wire for wire in wiring.wires if not wire.up):
-        if nx.has_path(net, *wire.nodes):
-            left["links that are down ({})"].append(wire.name)
-        else:
-            one, other = (end._replace(out=Impairment(loss_ratio=1.0)) for end in wire[:2])
-            net.add_edge(*wire.nodes, wire=Wire(one, other))
+    _add_live_links(net, wiring, spanning_tree, left)
+    _add_down_links(net, wiring, left)
     hosts = {*of_kind(net, "host")}
     parts = nx.connected_components(net)
     main: set[str] = max(parts, key=lambda part: (len(part & hosts), len(part)), default=set())
@@ -147,6 +129,39 @@ def usable(wiring: Wiring, spanning_tree: bool = True) -> tuple[Any, list[str]]:
         ]
         net = single
     return net, [words.format(listed(names)) for words, names in left.items() if names]
+
+
+def _add_live_links(
+    net: Any, wiring: Wiring, spanning_tree: bool, left: defaultdict[str, list[str]]
+) -> None:
+    """Adds the links that are up. Records unused parallel or blocked ones in `left` instead."""
+    live = [(place, wire) for place, wire in enumerate(wiring.wires) if wire.up]
+    loops = {live[at][0] for at in blocked(of_kind(net, "switch"), [w.nodes for _, w in live])}
+    used = {place for path in wiring.paths.values() for place in path}
+    joined = {frozenset(wiring.wires[place].nodes) for place in used}
+    for place, wire in live:
+        if place in used:
+            _add_used_link(net, wire, place)
+        elif net.has_edge(*wire.nodes) or {*wire.nodes} in joined or wire.a.node == wire.b.node:
+            left[f"parallel links {'that no route uses ' if used else ''}({{}})"].append(wire.name)
+        elif spanning_tree and place in loops:
+            remedy = "topology.loops=shortest_paths uses them"
+            left[f"links that the spanning tree blocks ({{}}: {remedy})"].append(wire.name)
+        else:
+            net.add_edge(*wire.nodes, wire=wire)
+
+
+def _add_down_links(net: Any, wiring: Wiring, left: defaultdict[str, list[str]]) -> None:
+    """Adds each link that is down with a loss of 1, or records it in `left` if another path joins
+    its ends."""
+    import networkx as nx
+
+    for wire in (wire for wire in wiring.wires if not wire.up):
+        if nx.has_path(net, *wire.nodes):
+            left["links that are down ({})"].append(wire.name)
+        else:
+            one, other = (end._replace(out=Impairment(loss_ratio=1.0)) for end in wire[:2])
+            net.add_edge(*wire.nodes, wire=Wire(one, other))
 
 
 def of_kind(net: Any, *kinds: Kind) -> list[str]:

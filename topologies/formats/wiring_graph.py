@@ -502,7 +502,11 @@ def _describe_network(net: Any) -> Iterator[str]:
             yield f"{kinds[kind]:,} {kind if kinds[kind] == 1 else several}"
     if parallel := [f"{node} in {link}" for node, link in net.nodes(data="parallel") if link]:
         yield f"an added switch in each parallel link ({listed(parallel)})"
-    wires = [wire for *_, wire in net.edges(data="wire")]
+    yield from _describe_impairments([wire for *_, wire in net.edges(data="wire")])
+
+
+def _describe_impairments(wires: Sequence[Wire]) -> Iterator[str]:
+    """Yields a phrase for each kind of impairment, such as "30% loss on 8 links"."""
     if all(end.out.perfect for wire in wires for end in wire[:2]):
         yield "no loss or delay"
     for name, field in _effects.FIELDS.items():

@@ -47,16 +47,7 @@ def combine(layers: Iterable[Layer], added_loss: float = 0.0) -> Combined:
 
     A class of hosts that loses 0.02, with an added loss of 0.5, loses 0.51.
     """
-    values, overrides = dict(_DEFAULTS), []
-    setters: dict[str, Layer] = {}
-    for layer in layers:
-        for name, value in layer.values.items():
-            if (
-                values[name] not in (value, _DEFAULTS[name])
-                and setters[name].place != layer.refines
-            ):
-                overrides.append(_describe_override(name, layer, setters[name].place))
-            values[name], setters[name] = value, layer
+    values, setters, overrides = _merge_layers(layers)
     own_loss, setter = values["loss_ratio"], setters.get("loss_ratio")
     if added_loss and setter and not own_loss:
         if setter.spares:
@@ -81,6 +72,21 @@ def combine(layers: Iterable[Layer], added_loss: float = 0.0) -> Combined:
     ]
     values |= {name: _DEFAULTS[name] for name in general}
     return Combined(_add_loss(values, added_loss), overrides)
+
+
+def _merge_layers(layers: Iterable[Layer]) -> tuple[dict[str, Any], dict[str, Layer], list[str]]:
+    """Returns each field's last value, the layer that set it, and a line for each override."""
+    values, overrides = dict(_DEFAULTS), []
+    setters: dict[str, Layer] = {}
+    for layer in layers:
+        for name, value in layer.values.items():
+            if (
+                values[name] not in (value, _DEFAULTS[name])
+                and setters[name].place != layer.refines
+            ):
+                overrides.append(_describe_override(name, layer, setters[name].place))
+            values[name], setters[name] = value, layer
+    return values, setters, overrides
 
 
 def _describe_override(field: str, winner: Layer, loser: str) -> str:
