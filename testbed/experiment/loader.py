@@ -18,6 +18,7 @@ from typing import Any
 
 from agents.api import Protocol
 from agents.options import OptionError, OptionInfo, describe, make
+from agents.registry import Plugin
 from testbed.errors import Notice, PluginWarning, UsageError
 from testbed.experiment import (
     _claim_defaults,
@@ -48,7 +49,7 @@ from testbed.experiment.programs.description import check_commands
 from testbed.experiment.settings import Grid, RunSettings, check_type, make_settings
 from topologies import catalog
 from topologies.formats import manifest_json
-from topologies.graph import GraphError
+from topologies.graph import Graph, GraphError
 from topologies.parts._core import only_names
 from topologies.parts._lists import takes_list_as_one_value
 
@@ -120,31 +121,10 @@ def load(
             raise UsageError(f"{name}: [run] repeats: 0 for every protocol and size; raise one")
         if repeats is None and _defaults.is_left_to_default(document, "repeats", document.run):
             cells = _claim_defaults.raise_repeats(cells, document.expect)
-        if network:
-            cells = _claim_defaults.resolve_auto_round(cells, document.expect)
-            has_bounds = bool(document.expect)
-            cells = tuple(_protocol_traits.with_timers(c, has_bounds=has_bounds) for c in cells)
-        if "rounds" in document.run and not document.is_default("rounds"):
-            cells = _saturation.limit_run_rounds(cells)
-        if network and "warmup_rounds" not in document.run:
-            cells = _saturation.extend_warm_up(cells)
-        if network and document.is_default("rounds"):
-            cells = _saturation.extend_rounds(cells)
+        cells = _fit_run_lengths(document, cells, network)
         _check_protocol_names(cells)
         _check_topology_names(document.names("topology"))
-        _warnings.warn_of_unused_run_settings(document.name, cells, user_settings)
-        user_grid = {
-            key: value for key, value in document.grid.items() if not document.is_default(key)
-        }
-        _engines.check_experiment(cells, user_settings)
-        _program_settings.warn_of_unused_settings(cells, user_settings | user_grid)
-        _warnings.warn_of_group_messages(cells)
-        if network:
-            _warnings.warn_of_unused_times(document.name, cells, user_settings)
-            topologies = {each: _shorten_topology_name(each) for each in document.names("topology")}
-            _warnings.warn_of_unused_impairments(cells, topologies)
-            link_state.warn(cells)
-            _warnings.warn_of_large_payloads(cells)
+        _check_settings_take_effect(document, cells, user_settings, network)
     except (OptionError, GraphError) as error:
         hint = _explain_decimal_comma(document, settings, error)
         problem = document.explain_mistake() or f"{error}{hint}"
@@ -165,6 +145,40 @@ def load(
             map(_shorten_topology_name, filter(_defaults.has_own_size, document.names("topology")))
         ),
     )
+
+
+def _fit_run_lengths(
+    document: Document, cells: tuple[Cell, ...], network: bool
+) -> tuple[Cell, ...]:
+    """Returns the cells with their timers, and with a fitting round, warm-up and length."""
+    if network:
+        cells = _claim_defaults.resolve_auto_round(cells, document.expect)
+        has_bounds = bool(document.expect)
+        cells = tuple(_protocol_traits.with_timers(c, has_bounds=has_bounds) for c in cells)
+    if "rounds" in document.run and not document.is_default("rounds"):
+        cells = _saturation.limit_run_rounds(cells)
+    if network and "warmup_rounds" not in document.run:
+        cells = _saturation.extend_warm_up(cells)
+    if network and document.is_default("rounds"):
+        cells = _saturation.extend_rounds(cells)
+    return cells
+
+
+def _check_settings_take_effect(
+    document: Document, cells: Sequence[Cell], user_settings: dict[str, Any], network: bool
+) -> None:
+    """Refuses the settings that no engine honours, and warns of unused or surprising ones."""
+    _warnings.warn_of_unused_run_settings(document.name, cells, user_settings)
+    user_grid = {key: value for key, value in document.grid.items() if not document.is_default(key)}
+    _engines.check_experiment(cells, user_settings)
+    _program_settings.warn_of_unused_settings(cells, user_settings | user_grid)
+    _warnings.warn_of_group_messages(cells)
+    if network:
+        _warnings.warn_of_unused_times(document.name, cells, user_settings)
+        topologies = {each: _shorten_topology_name(each) for each in document.names("topology")}
+        _warnings.warn_of_unused_impairments(cells, topologies)
+        link_state.warn(cells)
+        _warnings.warn_of_large_payloads(cells)
 
 
 def _parse_setting(document: Document, setting: str) -> tuple[str, Any]:
@@ -513,24 +527,7 @@ def _make_cell(
     plugin.protocol.check(filled_options, grid.nodes)
     is_shipped = grid.protocol in programs.known()
     source = str(plugin.path) if program is None else program.source
-    is_program = program is not None
-    run_values = {
-        key: experiment_file.resolve(document, key, plugin.name, grid.nodes, program=is_program)
-        for key in document.run
-        if not experiment_file.has_default_horizon(document, key, plugin.name, program=is_program)
-    }
-    can_hold = plugin.protocol.hold is not Protocol.hold
-    if run_values.get("kind") == "saturated":
-        if document.is_default("sources") and run_values.get("sources") != "all":
-            run_values.pop("sources", None)  # this shipped value is meant for another kind of run
-        run_values.setdefault("sources", "all" if can_hold else "one")
-    settings = make_settings(RunSettings, run_values)
-    if settings.kind == "saturated" and "repeats" not in run_values:
-        settings = replace(settings, repeats=_saturation.AUTO_REPEATS)
-    has_too_many_sources = settings.sources.isdecimal() and int(settings.sources) > grid.nodes
-    if has_too_many_sources and document.is_default("sources"):
-        _defaults.warn_of_lowering("sources", int(settings.sources), grid.nodes, grid)
-        settings = replace(settings, sources=str(grid.nodes))
+    settings = _make_run_settings(document, grid, plugin, is_program=program is not None)
     if program is not None:
         program.check_group_size(grid.nodes)
         settings = _program_settings.fit_settings_to_program(program, settings, faults)
@@ -568,28 +565,7 @@ def _make_cell(
     )
     cell.run.check(cell.nodes)
     _defaults.warn_of_misfits(plugin.name, plugin.protocol, options, cell.run.planned_round_s)
-    if cell.overlay and not plugin.protocol.OVERLAY:
-        raise UsageError(
-            f"{plugin.name} does not support a fixed overlay; set it only for protocols that "
-            f'do, as in overlay = {{ gossipsub = "{settings.overlay}", default = "" }}'
-        )
-    if cell.run.held and not can_hold:
-        raise UsageError(
-            f"protocol {plugin.name}: no method hold(id, payload, now); define it, because with "
-            'sources = "all" every node has a multicast from the start; or set sources = "one" '
-            "and enough warmup_rounds"
-        )
-    if any(fault.kind == "flip" for fault in faults) and plugin.protocol.flip is Protocol.flip:
-        raise UsageError(
-            f"protocol {plugin.name}: no method flip(bit); define it, or leave out the fault of "
-            'the kind "flip"'
-        )
-    if plugin.protocol.GROUPS and any(fault.reroute_s is not None for fault in faults):
-        message = "reroute_s changes unicast routes only; IP multicast stays on the spanning tree"
-        warnings.warn(f"warning: protocol {plugin.name}: {message}", Notice, stacklevel=2)
-    if plugin.protocol.GROUPS and is_file and cell.graph().static_paths:
-        remark = f"IP multicast follows a spanning tree, and not the routes of {cell.topology}"
-        warnings.warn(f"warning: protocol {plugin.name}: {remark}", Notice, stacklevel=2)
+    _check_protocol_support(cell, plugin, is_file)
     if check_network:  # fails if there are too many hosts for the addresses
         graph = (
             build_graph(topology, *nodes_and_loss, tuple(filled_parameters.items()))
@@ -597,22 +573,79 @@ def _make_cell(
             else cell.graph()
         )
         cell = replace(cell, left_out=graph.left_out)
-        for override in graph.overrides:
-            warnings.warn(f"{cell.topology}: {override}", Notice, stacklevel=1)
-        with _dead_hosts.name_setting_in_errors(cell.faults, cell.dead_ratio):
-            sampling.check(
-                cell.faults,
-                cell.graph(),
-                kind=cell.run.kind,
-                round_s=cell.run.round_s,
-                horizon_rounds=cell.run.sending_s() / cell.run.planned_round_s
-                + cell.run.horizon_rounds,
-                concurrent=cell.run.concurrent,
-                length_key="duration_s" if cell.run.duration_s else "horizon_rounds",
-                dead_hosts=_dead_hosts.find(faults) if dead_ratio else None,
-            )
-        _warnings.warn_of_moved_nodes(cell, graph)
+        _check_network(cell, graph)
     return cell
+
+
+def _make_run_settings(
+    document: Document, grid: Grid, plugin: Plugin, *, is_program: bool
+) -> RunSettings:
+    """Returns the settings of `[run]` for one cell, with the defaults of its kind of run."""
+    run_values = {
+        key: experiment_file.resolve(document, key, plugin.name, grid.nodes, program=is_program)
+        for key in document.run
+        if not experiment_file.has_default_horizon(document, key, plugin.name, program=is_program)
+    }
+    can_hold = plugin.protocol.hold is not Protocol.hold
+    if run_values.get("kind") == "saturated":
+        if document.is_default("sources") and run_values.get("sources") != "all":
+            run_values.pop("sources", None)  # this shipped value is meant for another kind of run
+        run_values.setdefault("sources", "all" if can_hold else "one")
+    settings = make_settings(RunSettings, run_values)
+    if settings.kind == "saturated" and "repeats" not in run_values:
+        settings = replace(settings, repeats=_saturation.AUTO_REPEATS)
+    has_too_many_sources = settings.sources.isdecimal() and int(settings.sources) > grid.nodes
+    if has_too_many_sources and document.is_default("sources"):
+        _defaults.warn_of_lowering("sources", int(settings.sources), grid.nodes, grid)
+        settings = replace(settings, sources=str(grid.nodes))
+    return settings
+
+
+def _check_protocol_support(cell: Cell, plugin: Plugin, is_file: bool) -> None:
+    """Raises `UsageError` if the protocol lacks a feature that the cell needs, and warns if its IP
+    multicast ignores the routes. `is_file` says whether the topology is a user's file."""
+    if cell.overlay and not plugin.protocol.OVERLAY:
+        raise UsageError(
+            f"{plugin.name} does not support a fixed overlay; set it only for protocols that "
+            f'do, as in overlay = {{ gossipsub = "{cell.run.overlay}", default = "" }}'
+        )
+    if cell.run.held and plugin.protocol.hold is Protocol.hold:
+        raise UsageError(
+            f"protocol {plugin.name}: no method hold(id, payload, now); define it, because with "
+            'sources = "all" every node has a multicast from the start; or set sources = "one" '
+            "and enough warmup_rounds"
+        )
+    if any(fault.kind == "flip" for fault in cell.faults) and plugin.protocol.flip is Protocol.flip:
+        raise UsageError(
+            f"protocol {plugin.name}: no method flip(bit); define it, or leave out the fault of "
+            'the kind "flip"'
+        )
+    if plugin.protocol.GROUPS and any(fault.reroute_s is not None for fault in cell.faults):
+        message = "reroute_s changes unicast routes only; IP multicast stays on the spanning tree"
+        warnings.warn(f"warning: protocol {plugin.name}: {message}", Notice, stacklevel=3)
+    if plugin.protocol.GROUPS and is_file and cell.graph().static_paths:
+        remark = f"IP multicast follows a spanning tree, and not the routes of {cell.topology}"
+        warnings.warn(f"warning: protocol {plugin.name}: {remark}", Notice, stacklevel=3)
+
+
+def _check_network(cell: Cell, graph: Graph) -> None:
+    """Checks a cell's faults against its network, and warns of overridden impairments and
+    renumbered nodes. `graph` must be newly built, because a stored one lacks these two."""
+    for override in graph.overrides:
+        warnings.warn(f"{cell.topology}: {override}", Notice, stacklevel=1)
+    with _dead_hosts.name_setting_in_errors(cell.faults, cell.dead_ratio):
+        sampling.check(
+            cell.faults,
+            cell.graph(),
+            kind=cell.run.kind,
+            round_s=cell.run.round_s,
+            horizon_rounds=cell.run.sending_s() / cell.run.planned_round_s
+            + cell.run.horizon_rounds,
+            concurrent=cell.run.concurrent,
+            length_key="duration_s" if cell.run.duration_s else "horizon_rounds",
+            dead_hosts=_dead_hosts.find(cell.faults) if cell.dead_ratio else None,
+        )
+    _warnings.warn_of_moved_nodes(cell, graph)
 
 
 def _read_overlay(path: Path, nodes: int) -> str:

@@ -306,12 +306,8 @@ def check(
     a fault that never happens."""
     if not faults:
         return
-    unfit = [fault for fault in faults if fault.link is None or not _is_permanent(fault)]
-    if kind == "saturated" and unfit:
-        raise UsageError(
-            f"faults {unfit[0]}: no faults in runs of kind {kind}; choose dissemination or "
-            "stream. Only a `link` may be down, from at_s = 0 and with reroute_s = 0 or none"
-        )
+    if kind == "saturated":
+        _check_saturated_faults(faults)
     if round_s is None:
         if timed := [fault for fault in faults if not _is_permanent(fault)]:
             raise UsageError(
@@ -319,22 +315,7 @@ def check(
             )
         round_s = 1.0  # any length gives the same timeline
     for fault in faults:
-        if kind == "stream" and fault.at_infected is not None:
-            raise UsageError(
-                f"fault {fault}: at_infected does not work with a stream of multicasts; give at_s"
-            )
-        alone = fault.at_infected is not None or fault.follows_source
-        if alone and concurrent != 1:
-            what = "at_infected" if fault.at_infected is not None else "its choice of nodes"
-            raise UsageError(
-                f"fault {fault}: {what} refers to a single multicast; set run.concurrent = 1"
-            )
-        if (
-            graph.lan != "routed"
-            and "down" in fault.record.steps
-            and not (fault.router or fault.link)
-        ):
-            raise UsageError(f'fault {fault}: links of hosts need lan = "routed"')
+        _check_fault_fits_run(fault, graph, kind, concurrent)
     profiles = {place: fault.profile for place, fault in enumerate(faults, 1) if fault.profile}
     weather.check(graph, profiles)
     drawing = FaultSampler(faults, graph, round_s, horizon_rounds, dead_hosts)
@@ -354,21 +335,8 @@ def check(
             )
         if fault.reroute_s is not None and place in happening:
             _check_detour(fault, graph, in_time=place in rerouted or fault.by_chance)
-        between_routers = fault.record.of_links and (fault.link or fault.router)
-        if between_routers and graph.static_paths and not graph.has_cycles:
-            warnings.warn(
-                f"warning: fault {fault}: hosts that are still linked count as reachable, even if "
-                f"the routes of {graph.name} lead over the broken link",
-                Notice,
-                stacklevel=2,
-            )
-        if fault.within is not None and not any(map(_is_drawn, fault.sets or [fault.nodes])):
-            warnings.warn(
-                f"warning: fault {fault}: within has no effect on nodes that are named; leave it "
-                'out, or give a fraction, a number of nodes or "all"',
-                Notice,
-                stacklevel=2,
-            )
+        _warn_of_static_routes(fault, graph)
+        _warn_of_unused_within(fault)
         if place not in happening and (
             not fault.by_chance or drawing.begin_s(fault) >= drawing.horizon_s
         ):
@@ -379,6 +347,54 @@ def check(
                 Notice,
                 stacklevel=2,
             )
+
+
+def _check_saturated_faults(faults: Sequence[Fault]) -> None:
+    """Raises `UsageError` for any fault but a link that is down for the whole run."""
+    unfit = [fault for fault in faults if fault.link is None or not _is_permanent(fault)]
+    if unfit:
+        raise UsageError(
+            f"faults {unfit[0]}: no faults in runs of kind saturated; choose dissemination or "
+            "stream. Only a `link` may be down, from at_s = 0 and with reroute_s = 0 or none"
+        )
+
+
+def _check_fault_fits_run(fault: Fault, graph: Graph, kind: str, concurrent: int | None) -> None:
+    """Raises `UsageError` if the kind of run, its concurrency or the LAN rules a fault out."""
+    if kind == "stream" and fault.at_infected is not None:
+        raise UsageError(
+            f"fault {fault}: at_infected does not work with a stream of multicasts; give at_s"
+        )
+    alone = fault.at_infected is not None or fault.follows_source
+    if alone and concurrent != 1:
+        what = "at_infected" if fault.at_infected is not None else "its choice of nodes"
+        raise UsageError(
+            f"fault {fault}: {what} refers to a single multicast; set run.concurrent = 1"
+        )
+    if graph.lan != "routed" and "down" in fault.record.steps and not (fault.router or fault.link):
+        raise UsageError(f'fault {fault}: links of hosts need lan = "routed"')
+
+
+def _warn_of_static_routes(fault: Fault, graph: Graph) -> None:
+    """Warns if a fault breaks a link between routers in a tree that has static paths."""
+    between_routers = fault.record.of_links and (fault.link or fault.router)
+    if between_routers and graph.static_paths and not graph.has_cycles:
+        warnings.warn(
+            f"warning: fault {fault}: hosts that are still linked count as reachable, even if "
+            f"the routes of {graph.name} lead over the broken link",
+            Notice,
+            stacklevel=3,
+        )
+
+
+def _warn_of_unused_within(fault: Fault) -> None:
+    if fault.within is not None and not any(map(_is_drawn, fault.sets or [fault.nodes])):
+        warnings.warn(
+            f"warning: fault {fault}: within has no effect on nodes that are named; leave it "
+            'out, or give a fraction, a number of nodes or "all"',
+            Notice,
+            stacklevel=3,
+        )
 
 
 def _check_detour(fault: Fault, graph: Graph, *, in_time: bool) -> None:

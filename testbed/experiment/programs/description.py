@@ -444,17 +444,7 @@ def read(path: Path, source: str = "") -> Program:
     """Reads and checks a description. Errors refer to it as `source`. Raises `UsageError`."""
     source = source or str(path)
     tables = _read_toml(path, source)
-    for key, value in tables.items():
-        if key not in KINDS:
-            raise UsageError(f"{source}: unknown key {key}; {suggest_names(key, KINDS)}")
-        _check_value_type(source, key, value)
-    if not tables.get("start"):
-        raise UsageError(f"{source}: no start; write {KINDS['start'][1]}")
-    ways = [key for key in ("speaks", "multicast", "tell") if key in tables]
-    if len(ways) > 1:
-        raise UsageError(
-            f"{source}: {' and '.join(ways)} cannot be combined; keep only one of them"
-        )
+    _check_keys(source, tables)
     values = {key: _convert_lists_to_tuples(value) for key, value in tables.items()}
     if "base_port" in values:
         values.setdefault("ports", ())
@@ -467,6 +457,34 @@ def read(path: Path, source: str = "") -> Program:
     for info in _DOMAINS:
         if (value := getattr(program, info.name)) not in (None, info.default):
             _check_domain(source, info, value)
+    _check_patterns(source, program)
+    excluded = [key for key in _NOT_WITH_SPEAKS if tables.get(key)]
+    if program.speaks and (excluded or "sent" in program.patterns):
+        key = excluded[0] if excluded else "[patterns] sent"
+        raise UsageError(f"{source}: the keys speaks and {key} cannot be combined; remove one")
+    _check_events_and_counts(source, program)
+    _check_hosts(source, program)
+    _check_hostnames(source, program)
+    _check_ports_signal_and_files(source, program)
+    return program
+
+
+def _check_keys(source: str, tables: Mapping[str, Any]) -> None:
+    """Raises `UsageError` for an unknown, mistyped or missing key, or two ways to multicast."""
+    for key, value in tables.items():
+        if key not in KINDS:
+            raise UsageError(f"{source}: unknown key {key}; {suggest_names(key, KINDS)}")
+        _check_value_type(source, key, value)
+    if not tables.get("start"):
+        raise UsageError(f"{source}: no start; write {KINDS['start'][1]}")
+    ways = [key for key in ("speaks", "multicast", "tell") if key in tables]
+    if len(ways) > 1:
+        raise UsageError(
+            f"{source}: {' and '.join(ways)} cannot be combined; keep only one of them"
+        )
+
+
+def _check_patterns(source: str, program: Program) -> None:
     for key in program.patterns:
         if key not in GROUPS:
             raise UsageError(
@@ -474,10 +492,9 @@ def read(path: Path, source: str = "") -> Program:
             )
     for key, pattern in program.patterns.items():
         _check_pattern(source, f"[patterns] {key}", pattern, GROUPS[key])
-    excluded = [key for key in _NOT_WITH_SPEAKS if tables.get(key)]
-    if program.speaks and (excluded or "sent" in program.patterns):
-        key = excluded[0] if excluded else "[patterns] sent"
-        raise UsageError(f"{source}: the keys speaks and {key} cannot be combined; remove one")
+
+
+def _check_events_and_counts(source: str, program: Program) -> None:
     for key, pattern in program.events.items():
         if key in GROUPS or not 0 < len(key.encode()) <= LONGEST_NAME:
             raise UsageError(
@@ -487,10 +504,6 @@ def read(path: Path, source: str = "") -> Program:
     for key, pattern in program.counts.items():
         group = "more" if "(?P<more>" in pattern else "count"
         _check_pattern(source, f"[counts] {key}", pattern, group)
-    _check_hosts(source, program)
-    _check_hostnames(source, program)
-    _check_ports_signal_and_files(source, program)
-    return program
 
 
 def check_commands(program: Program) -> None:
