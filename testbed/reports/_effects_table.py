@@ -156,9 +156,7 @@ def tabulate(
         keys = [key for key in keys if key in (inner, *table.grid.numeric, *_settings.IN_COLUMNS)]
     names = dict(zip(cells, table.grid.names(cells, but=keys), strict=True))
     rows = [*_arrange_rows(table, names, keys, inner)]
-    baseline = dict(table.baseline)
-    protocol, variant = baseline.pop("protocol", ""), _settings.phrases(baseline)
-    base = _settings.label(protocol, variant) if protocol else variant or "first"
+    base = _name_baseline(table)
     versus = f"vs {base}" if len(base) <= _LONGEST_BASELINE else "factor"
     headings = [*_make_headings(table, rows, versus)]
     labels = _make_label_columns(rows, names, keys)
@@ -174,16 +172,28 @@ def tabulate(
         *_marks.explain_signs([entry for column in columns for entry in column.entries]),
         *(mark for column in columns for mark in column.marks),
     ]
-    signs = {_caveat.PARENTHESES: "( )", _caveat.PARTIAL_COSTS: "*"}
-    measures = [measure for _, measure in _order_measures(table, [cell.row for cell in cells])]
-    if {c for c in cells if any(_explain_missing_mean(m, c.row) for m in measures)} == {
-        *table.failed
-    }:
-        signs[_caveat.GAPS] = "-"
+    signs = _choose_caveat_signs(table, cells)
     headings, footnotes, unplaced = _footnotes.add_footnotes(headings, legend, table.caveats, signs)
     lines, details = (sentences(_caveat.select(unplaced, p)) for p in (Place.LINE, Place.DETAILS))
     changes = [at for at, row in enumerate(rows) if isinstance(row, Change)]
     return Texts(labels, headings, [caption, *footnotes, *lines], details, changes)
+
+
+def _name_baseline(table: Table) -> str:
+    baseline = dict(table.baseline)
+    protocol, variant = baseline.pop("protocol", ""), _settings.phrases(baseline)
+    return _settings.label(protocol, variant) if protocol else variant or "first"
+
+
+def _choose_caveat_signs(table: Table, cells: Sequence[TableCell]) -> dict[str, str]:
+    """Returns the sign for each subject of caveats that is no column. Gaps get "-" only if the
+    cells that lack a mean are exactly the failed ones."""
+    signs = {_caveat.PARENTHESES: "( )", _caveat.PARTIAL_COSTS: "*"}
+    measures = [measure for _, measure in _order_measures(table, [cell.row for cell in cells])]
+    with_gaps = {c for c in cells if any(_explain_missing_mean(m, c.row) for m in measures)}
+    if with_gaps == {*table.failed}:
+        signs[_caveat.GAPS] = "-"
+    return signs
 
 
 def _write_caption(
@@ -201,6 +211,19 @@ def _write_caption(
     yield ", ".join(filter(None, parts))
     if len(base) > _LONGEST_BASELINE and any(each.has_factors for each in headings):
         yield f"factors are against {base}"
+    yield from _describe_workload_and_loss(table, rows)
+    subjects = {subject for text in table.caveats for subject in _caveat.as_caveat(text).about}
+    if _caveat.ROUND_LENGTH in subjects or any(column.needs_round for column in columns):
+        yield _equal_terms.rounds_of(rows)
+    if hidden := [cell.row for cell in table.failed if cell not in cells]:
+        coverage = table.measures[0].shown.share(hidden[0]) if table.measures else 0
+        lowest = f"{figures.part_of(100 * coverage, 100)}%"
+        yield f"{len(hidden):,} of the cells that are not shown fell short, down to {lowest}"
+
+
+def _describe_workload_and_loss(table: Table, rows: Sequence[Row]) -> Iterator[str]:
+    """Yields the notes on the length of streams, on settings that are paired with the size, and on
+    further packet loss."""
     counts = [row.get("messages") or 0 for row in rows]
     if all(_row.is_stream(row) and not row.get("live") for row in rows) and min(counts) > 1:
         yield f"a source sends {figures.span(counts, max(counts))} multicasts a run"
@@ -209,13 +232,6 @@ def _write_caption(
     kinds = (KINDS[kind] for row in rows for kind in row.get("fault_kinds", ()))
     if not any(kind.of_network or "drop" in kind.steps for kind in kinds):  # see `faults:`
         yield loss.note
-    subjects = {subject for text in table.caveats for subject in _caveat.as_caveat(text).about}
-    if _caveat.ROUND_LENGTH in subjects or any(column.needs_round for column in columns):
-        yield _equal_terms.rounds_of(rows)
-    if hidden := [cell.row for cell in table.failed if cell not in cells]:
-        coverage = table.measures[0].shown.share(hidden[0]) if table.measures else 0
-        lowest = f"{figures.part_of(100 * coverage, 100)}%"
-        yield f"{len(hidden):,} of the cells that are not shown fell short, down to {lowest}"
 
 
 def _explain_parentheses(table: Table, rows: Rows) -> list[tuple[str, str]]:

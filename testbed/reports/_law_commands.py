@@ -44,16 +44,7 @@ def write_command(
         return f"{change.action}: {_spelling.either(command, call)}"
     words = ["testbed", verb, name]
     settings = with_all_sizes(change, rows, always=len(steps) > 1) | results
-    if steps[0]["variant"] != "default":
-        words.append(f"--{steps[0]['variant']}")
-    for protocol in _collect_arguments(steps, "protocols"):
-        words += ["--protocol", _resolve_placeholder(protocol, run_dir, manifest)]
-    replaced = {*settings, *(_OF_SATURATED_RUNS if change.experiment == "latency" else ())}
-    for setting in _collect_arguments(steps, "settings"):
-        if setting.partition("=")[0].removeprefix("run.") not in replaced:
-            words += ["--set", _resolve_placeholder(setting, run_dir, manifest)]
-    for metric in () if change.experiment else _collect_arguments(steps, "metrics"):
-        words += ["--metric", metric]
+    words += _repeat_options(run_dir, manifest, change, settings)
     claims = [change.claim] if change.experiment else _collect_arguments(steps, "expect")
     if change.replaces:
         claims = [
@@ -71,6 +62,25 @@ def write_command(
         return describe(change, rows)
     command = f"{change.action}: {shlex.join([*words, *_spelling.format_options(settings)])}"
     return _spelling.either(command, describe(change, rows))
+
+
+def _repeat_options(
+    run_dir: Path, manifest: Mapping[str, Any], change: Change, settings: Mapping[str, Any]
+) -> list[str]:
+    """Returns the options of the stored command that still apply after a change: its variant,
+    protocols, settings and metrics. `settings` are those that the new command replaces."""
+    steps, words = manifest["arguments"], list[str]()
+    if steps[0]["variant"] != "default":
+        words.append(f"--{steps[0]['variant']}")
+    for protocol in _collect_arguments(steps, "protocols"):
+        words += ["--protocol", _resolve_placeholder(protocol, run_dir, manifest)]
+    replaced = {*settings, *(_OF_SATURATED_RUNS if change.experiment == "latency" else ())}
+    for setting in _collect_arguments(steps, "settings"):
+        if setting.partition("=")[0].removeprefix("run.") not in replaced:
+            words += ["--set", _resolve_placeholder(setting, run_dir, manifest)]
+    for metric in () if change.experiment else _collect_arguments(steps, "metrics"):
+        words += ["--metric", metric]
+    return words
 
 
 def _states_bound(text: str, name: str, manifest: Mapping[str, Any]) -> bool:

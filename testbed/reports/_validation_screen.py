@@ -60,21 +60,15 @@ def make_screen_lines(
     standings = _registry.standings(verdicts)
     failed = [each for each in standings if each.failed]
     passed = [each for each in standings if each.held and not each.failed]
-    modelled = [each for each in passed if _select_shown_verdicts(each)[0].from_model]
+    modelled = _select_modelled(passed)
     in_part = [each for each in passed if not each.holds]
     in_model = [each for each in modelled if each.holds]
     held = [each for each in passed if each.holds and each not in modelled]
     on_hosts = [each for each in held if wording.on_hosts(each.held)]
-    clocks = {row.clock for each in on_hosts for row in wording.on_hosts(each.held)}
-    where = _SKIPPING if clocks == {"skip"} else _ON_HOSTS
+    where = _describe_hosts(on_hosts)
     simulated = [each for each in held if each not in on_hosts]
-    not_run = [each for each in standings if each.word == _standing.WAS_NOT_RUN]
     is_short = len(standings) <= wording.NAMED
-    last = [
-        *_describe_unjudged_findings(standings),
-        *map(ScreenLine, describe_unmet_assumptions(verdicts)),
-        *_describe_claims_not_run(not_run, explain=explain_not_run or is_short),
-    ]
+    last = _describe_unjudged_claims(verdicts, standings, explain=explain_not_run or is_short)
     for only_named in range(4):
         screen = [
             *_make_group_heading(where, on_hosts, counted=not is_short),
@@ -93,6 +87,31 @@ def make_screen_lines(
         if not failed or sum(map(_count_wrapped_lines, screen)) <= room:
             break
     return screen
+
+
+def _select_modelled(passed: Sequence[Standing]) -> list[Standing]:
+    """Returns the claims whose lines report the figures of a model."""
+    return [each for each in passed if _select_shown_verdicts(each)[0].from_model]
+
+
+def _describe_hosts(on_hosts: Sequence[Standing]) -> str:
+    """Returns the heading of the claims that hold on hosts, which says if all of them skipped idle
+    time."""
+    clocks = {row.clock for each in on_hosts for row in wording.on_hosts(each.held)}
+    return _SKIPPING if clocks == {"skip"} else _ON_HOSTS
+
+
+def _describe_unjudged_claims(
+    verdicts: Sequence[Verdict], standings: Sequence[Standing], *, explain: bool
+) -> list[ScreenLine]:
+    """Returns the last lines of the screen: findings without a verdict, unmet assumptions, and the
+    claims that were not run."""
+    not_run = [each for each in standings if each.word == _standing.WAS_NOT_RUN]
+    return [
+        *_describe_unjudged_findings(standings),
+        *map(ScreenLine, describe_unmet_assumptions(verdicts)),
+        *_describe_claims_not_run(not_run, explain=explain),
+    ]
 
 
 def _drop_blank_lines(screen: list[ScreenLine], room: int) -> list[ScreenLine]:

@@ -210,6 +210,20 @@ class Outcome:
 
     def _show_verdict_tables(self, console: Terminal) -> None:
         shown_rows = [row for row in self._shown_verdicts if not is_law_or_comparison(row)]
+        for title, rows in self._group_by_table(shown_rows).items():
+            if rows:
+                columns = text_tables.of_verdicts(title, rows)
+                console.print(text_tables.table(columns, console.width, STYLE))
+        explained_rows = [row for row in shown_rows if self.brief or row.claim == BOUND]
+        for text in _verdict_lines.group_reasons(explained_rows, shown_rows, _list_reasons):
+            console.say(text)
+        for line in () if self.brief else _validation_screen.describe_judged_claims(shown_rows):
+            console.say(line.text, style=line.style, indent=line.indent)
+        for text in _validation_screen.describe_unmet_assumptions(shown_rows):
+            console.say(text)
+
+    def _group_by_table(self, shown_rows: Sequence[Verdict]) -> dict[str, list[Verdict]]:
+        """Returns the verdicts that get a row, by the title of their table."""
         open_claims = [] if self.brief or self.shows_open else wording.undecided_claims(shown_rows)
         decided_rows = [
             row for row in shown_rows if row.claim == BOUND or row.claim not in open_claims
@@ -223,17 +237,7 @@ class Outcome:
             rows_by_title[BOUNDS if row.claim == BOUND else of_claim].append(row)
         if len(self.summary) > _effects_table.MAX_CELLS and not self.brief:
             del rows_by_title[BOUNDS]  # it would list all the cells that the answer has left out
-        for title, rows in rows_by_title.items():
-            if rows:
-                columns = text_tables.of_verdicts(title, rows)
-                console.print(text_tables.table(columns, console.width, STYLE))
-        explained_rows = [row for row in shown_rows if self.brief or row.claim == BOUND]
-        for text in _verdict_lines.group_reasons(explained_rows, shown_rows, _list_reasons):
-            console.say(text)
-        for line in () if self.brief else _validation_screen.describe_judged_claims(shown_rows):
-            console.say(line.text, style=line.style, indent=line.indent)
-        for text in _validation_screen.describe_unmet_assumptions(shown_rows):
-            console.say(text)
+        return rows_by_title
 
 
 def _list_reasons(row: Verdict) -> Sequence[str]:

@@ -97,6 +97,10 @@ def _describe_shared_settings(cells: Sequence[Conditions], but: Collection[str])
         if info.words and not others and info.name not in (*but, *_LEFT_TO_PLOTS):
             amount = f"{value:g}" if isinstance(value, float) else value
             yield f"{info.words} {amount} {info.unit}".strip()
+    yield from _describe_clock(cells)
+
+
+def _describe_clock(cells: Sequence[Conditions]) -> Iterator[str]:
     if any(skipping := [cell.skips_idle_time for cell in cells if cell.evidence == "emulated"]):
         yield f"idle time skipped{'' if all(skipping) else ' in some cells'} (clock = skip)"
     if any(cell.skips_idle_time and cell.has_queues for cell in cells):

@@ -44,16 +44,7 @@ FORMULAS = 2
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
     protocols = _selection.list_protocols(tables)
-    brought = {name for t in tables for name in program_runs.programs(t)}
-    brought.update(user_protocols.protocols(tables))
-    arms = [
-        arm
-        for p in protocols
-        for arm in dissemination(tables, p)
-        if (arm.conditions["retention"] == "forever" or p in brought)
-        and len(arm.sizes) >= LEAST_SIZES
-        and any(len(_select_finite_times(arm, nodes)) for nodes in arm.sizes)
-    ]
+    arms = _select_arms(tables, protocols)
     if not arms:
         return None
     if len(arms) > _lines.MOST or not any(map(_has_scatter, arms)):
@@ -76,6 +67,31 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         entries.append((predicted[0], "predicted mean (independent reference)"))
     _style.size_axis(axes, sorted({n for arm in arms for n in arm.sizes}))
     axes.set_ylim(bottom=0)
+    _label_figure(figure, axes, arms)
+    left_out = [p for p in protocols if all(arm.protocol != p for arm in arms)]
+    not_drawn = f" Not drawn: {', '.join(left_out)}." if left_out else ""
+    _style.footnote(figure, _make_footnote(arms) + not_drawn)
+    _captions.legend(figure, axes, entries)
+    return figure
+
+
+def _select_arms(tables: Sequence[RunTables], protocols: Sequence[str]) -> list[Arm]:
+    """Returns the arms with enough sizes and a finished run. Of shipped protocols, only those that
+    gossip forever count."""
+    brought = {name for t in tables for name in program_runs.programs(t)}
+    brought.update(user_protocols.protocols(tables))
+    return [
+        arm
+        for p in protocols
+        for arm in dissemination(tables, p)
+        if (arm.conditions["retention"] == "forever" or p in brought)
+        and len(arm.sizes) >= LEAST_SIZES
+        and any(len(_select_finite_times(arm, nodes)) for nodes in arm.sizes)
+    ]
+
+
+def _label_figure(figure: Figure, axes: Axes, arms: Sequence[Arm]) -> None:
+    """Sets the label of the y axis and the title."""
     some_dead = any((arm.healthy["survivors"] < arm.healthy["nodes"]).any() for arm in arms)
     words = f"time to reach all {'reachable ' if some_dead else ''}hosts"
     axes.set_ylabel(_style.with_unit(words, "rounds_to_all"))
@@ -83,11 +99,6 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     _style.title(
         figure, _captions.name_claims(calm, {"push": "C1", "topology_aware": "C12"}), TITLE
     )
-    left_out = [p for p in protocols if all(arm.protocol != p for arm in arms)]
-    not_drawn = f" Not drawn: {', '.join(left_out)}." if left_out else ""
-    _style.footnote(figure, _make_footnote(arms) + not_drawn)
-    _captions.legend(figure, axes, entries)
-    return figure
 
 
 def _has_scatter(arm: Arm) -> bool:

@@ -73,15 +73,7 @@ def draw(tables: Sequence[RunTables], view: View | None = None) -> Figure | None
     hue, protocols = view.hue if view else "", _selection.list_protocols(tables)
     every = [arm for p in protocols for arm in dissemination(tables, p)]
     largest = max((n for arm in every for n in arm.sizes), default=0)
-    series = [
-        _Series(arm, arm.cell(n), curves, _style.protocol_style(arm.protocol, protocols))
-        for arm in every
-        for n in arm.sizes
-        if n == largest or hue == "nodes"
-        # No run that counts, or an engine that keeps no events: a panel would show predictions
-        # only. Without delays and rounds, all nodes have the multicast at once.
-        if (np.isfinite(curves := curves_of(tables, arm, n)) & (curves > 0)).any()
-    ]
+    series = _collect_series(tables, every, protocols, largest, hue)
     if not series:
         return None
     groups = (
@@ -89,7 +81,7 @@ def draw(tables: Sequence[RunTables], view: View | None = None) -> Figure | None
     )
     groups = groups[: 2 * PANELS]
     series = [each for _, own in groups for each in own]
-    arms, cells = [each.arm for each in series], [each.cell for each in series]
+    arms = [each.arm for each in series]
     rows = math.ceil(len(groups) / PANELS)
     across = math.ceil(len(groups) / rows)
     figure, axes = _style.canvas(
@@ -98,7 +90,48 @@ def draw(tables: Sequence[RunTables], view: View | None = None) -> Figure | None
     panels = axes if isinstance(axes, list) else [axes]
     if len(panels) > len(groups):
         panels.pop().set_visible(False)
-    finite = [each.curves[np.isfinite(each.curves)] for each in series]
+    entries = _draw_panels(tables, panels, groups)
+    some_dead = _has_absent_hosts(series)
+    # A restarted host may have forgotten the multicast.
+    had = "had " if any(arm.faults for arm in arms) else ""
+    for panel in panels[::across]:
+        panel.set_ylabel(f"{'reachable ' if some_dead else ''}hosts that have {had}it")
+    calm = [arm for arm in arms if arm.meets(assume.KEEP_GOSSIPING, NO_FAULTS, *LOSS_RATIO_ONLY)]
+    claims = _captions.name_claims(calm, {"push": "C1", "topology_aware": "C12"})
+    if _MODEL in entries:
+        claims += ", C21"
+    _style.title(figure, claims, TITLE if hue == "nodes" else f"{TITLE}, N = {largest}")
+    footnote = _make_footnote(tables, series, hue, has_prediction=_PREDICTED in entries)
+    _style.footnote(figure, footnote)
+    _captions.legend(figure, panels, [(artist, label) for label, artist in entries.items()])
+    return figure
+
+
+def _collect_series(
+    tables: Sequence[RunTables],
+    every: Sequence[Arm],
+    protocols: Sequence[str],
+    largest: int,
+    hue: str,
+) -> list[_Series]:
+    """Returns a series for each cell of the largest size, or of every size if `hue` is "nodes"."""
+    return [
+        _Series(arm, arm.cell(n), curves, _style.protocol_style(arm.protocol, protocols))
+        for arm in every
+        for n in arm.sizes
+        if n == largest or hue == "nodes"
+        # No run that counts, or an engine that keeps no events: a panel would show predictions
+        # only. Without delays and rounds, all nodes have the multicast at once.
+        if (np.isfinite(curves := curves_of(tables, arm, n)) & (curves > 0)).any()
+    ]
+
+
+def _draw_panels(
+    tables: Sequence[RunTables], panels: Sequence[Axes], groups: Sequence[tuple[str, list[_Series]]]
+) -> dict[str, Any]:
+    """Draws each group of series into its panel, all up to the same time. Returns the entries of
+    the legend, by label."""
+    finite = [each.curves[np.isfinite(each.curves)] for _, own in groups for each in own]
     end = 1.1 * max(float(np.quantile(c, 0.999)) for c in finite) or 1.0
     entries: dict[str, Any] = {}
     for panel, (name, own) in zip(panels, groups, strict=True):
@@ -114,19 +147,21 @@ def draw(tables: Sequence[RunTables], view: View | None = None) -> Figure | None
             entries |= _partitions.mark_healing(panel, tables, [e.cell for e in own], rounds_s[0])
         panel.set_title(_style.wrap(name, 36))
         panel.yaxis.set_major_formatter(_style.percents())
-    some_dead = any(np.isnan(each.curves).any() for each in series)
-    # A restarted host may have forgotten the multicast.
-    had = "had " if any(arm.faults for arm in arms) else ""
-    for panel in panels[::across]:
-        panel.set_ylabel(f"{'reachable ' if some_dead else ''}hosts that have {had}it")
-    calm = [arm for arm in arms if arm.meets(assume.KEEP_GOSSIPING, NO_FAULTS, *LOSS_RATIO_ONLY)]
-    claims = _captions.name_claims(calm, {"push": "C1", "topology_aware": "C12"})
-    if _MODEL in entries:
-        claims += ", C21"
-    _style.title(figure, claims, TITLE if hue == "nodes" else f"{TITLE}, N = {largest}")
+    return entries
+
+
+def _has_absent_hosts(series: Sequence[_Series]) -> bool:
+    """Returns whether some run ended with hosts that were dead or cut off."""
+    return any(np.isnan(each.curves).any() for each in series)
+
+
+def _make_footnote(
+    tables: Sequence[RunTables], series: Sequence[_Series], hue: str, *, has_prediction: bool
+) -> str:
+    cells = [each.cell for each in series]
     counts = " and ".join(dict.fromkeys(str(len(each.curves)) for each in series))
     absences, unit = "", "curve" if hue else "panel"
-    if some_dead:
+    if _has_absent_hosts(series):
         absent = [int(n) for each in series for n in np.isnan(each.curves).sum(axis=1)]
         absences = f"Left out: {_style.span(absent)} hosts a run that are dead or cut off. "
     shown = (
@@ -137,14 +172,11 @@ def draw(tables: Sequence[RunTables], view: View | None = None) -> Figure | None
     )
     if counts == "1":
         shown = f"A single run a {unit}: a multicast from one host."
-    _style.footnote(
-        figure,
-        f"{shown} {'Predicted: the independent reference. ' if _PREDICTED in entries else ''}"
+    return (
+        f"{shown} {'Predicted: the independent reference. ' if has_prediction else ''}"
         f"{absences}{_captions.describe_conditions(cells)}"
-        f"{_selection.describe_omitted_cells(tables, cells)}",
+        f"{_selection.describe_omitted_cells(tables, cells)}"
     )
-    _captions.legend(figure, panels, [(artist, label) for label, artist in entries.items()])
-    return figure
 
 
 def _assign_own_panels(series: Sequence[_Series]) -> list[tuple[str, list[_Series]]]:

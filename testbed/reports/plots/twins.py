@@ -7,7 +7,7 @@ the two agree.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -63,20 +63,23 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         if place % len(pairs) == 0:
             panel.set_ylabel("runs at or below")
     _style.title(figure, "", TITLE)
-    every_pair = [pair for each in pairs.values() for pair in each]
-    losses = sorted({_get_loss_ratio(arm) for arm, _ in every_pair})
-    _style.footnote(
-        figure,
-        f"n = {_format_run_counts([arm for arm, _ in every_pair])} runs a curve on hosts, "
-        f"{_format_run_counts([twin for _, twin in every_pair])} simulated; no interval is drawn. "
-        "Loss: "
-        f"{_style.percent(losses[0])} solid"
-        f"{f', {_style.percent(losses[-1])} dashed' if len(losses) > 1 else ''}. "
-        f"{_captions.describe_conditions(arm for pair in every_pair for arm in pair)}"
-        f"{_style.left_out(sum(map(len, found.values())) - len(every_pair))}",
-    )
+    _style.footnote(figure, _make_footnote(pairs, sum(map(len, found.values()))))
     _captions.legend(figure, axes, [(line, name) for name, line in entries.items()])
     return figure
+
+
+def _make_footnote(pairs: Mapping[str, Sequence[tuple[Arm, Arm]]], pair_count: int) -> str:
+    """Returns the footnote on the drawn `pairs`. `pair_count` also counts those not drawn."""
+    every_pair = [pair for each in pairs.values() for pair in each]
+    losses = sorted({_get_loss_ratio(arm) for arm, _ in every_pair})
+    return (
+        f"n = {_format_run_counts([arm for arm, _ in every_pair])} runs a curve on hosts, "
+        f"{_format_run_counts([twin for _, twin in every_pair])} simulated; no interval is drawn. "
+        f"Loss: {_style.percent(losses[0])} solid"
+        f"{f', {_style.percent(losses[-1])} dashed' if len(losses) > 1 else ''}. "
+        f"{_captions.describe_conditions(arm for pair in every_pair for arm in pair)}"
+        f"{_style.left_out(pair_count - len(every_pair))}"
+    )
 
 
 def _format_run_counts(arms: Sequence[Arm]) -> str:

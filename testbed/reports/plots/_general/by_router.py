@@ -47,9 +47,7 @@ def split_cells(tables: Sequence[RunTables], view: View) -> tuple[list[PlotCell]
         return cells, view, ""
     split_setting = "router" if "router" in user_options else "level"
     metric_names = _choose_metrics(cells, view, user_options[split_setting])
-    note = _FOOTNOTES[split_setting]
-    if split_setting == "level" and any(map(_has_returned_packets, tables)):
-        note += " But a packet that the next router returns to the core counts once there."
+    note = _explain_split(split_setting, tables)
     graphs = [cell.conditions.graph for cell in cells if _has_router_counts(cell)]
     is_core_only = (
         split_setting == "router"
@@ -81,6 +79,14 @@ def split_cells(tables: Sequence[RunTables], view: View) -> tuple[list[PlotCell]
             f" Not drawn: {omitted_count} of {len(cells)} cells, which have no counts of routers."
         )
     return router_cells, replace(view, y=metric_names), note
+
+
+def _explain_split(split_setting: str, tables: Sequence[RunTables]) -> str:
+    """Returns the footnote that says what the load of a router or a level includes."""
+    note = _FOOTNOTES[split_setting]
+    if split_setting == "level" and any(map(_has_returned_packets, tables)):
+        note += " But a packet that the next router returns to the core counts once there."
+    return note
 
 
 def _has_returned_packets(tables: RunTables) -> bool:

@@ -103,17 +103,7 @@ def find_multivalued_settings(cells: Sequence[PlotCell]) -> list[str]:
 def choose_layout(cells: Sequence[PlotCell], view: View) -> Layout:
     """Chooses the layout for some cells. Raises `UsageError` if the view names a setting or metric
     that the cells lack, or asks for too many lines or panels."""
-    x, hue, col = (
-        [resolve_setting(cells, role, name)] if name else []
-        for role, name in (("x", view.x), ("hue", view.hue), ("col", view.col))
-    )
-    for role, names in (("hue", hue), ("col", col)):
-        if x and names == x and is_numeric(cells, x[0]):
-            raise UsageError(
-                f"{option(role, x[0])}: that is the x axis already; name another setting"
-            )
-    _check_value_count(cells, "hue", _select_legend_settings(cells, hue), MAX_LINES)
-    _check_value_count(cells, "col", col, MAX_PANELS)
+    x, hue, col = _resolve_roles(cells, view)
     y, omitted_reach = choose_default_metrics(cells)
     if view.y or not y:
         y = [*dict.fromkeys(resolve_metric(cells, name) for name in view.y or ["residue"])]
@@ -141,6 +131,23 @@ def choose_layout(cells: Sequence[PlotCell], view: View) -> Layout:
     return Layout(
         kind, tuple(x), tuple(y), tuple(legend_settings), tuple(col), omitted_reach, shade
     )
+
+
+def _resolve_roles(cells: Sequence[PlotCell], view: View) -> tuple[list[str], list[str], list[str]]:
+    """Returns the settings that the user chose for x, hue and col, each in a list of at most one
+    name. Raises `UsageError` if the cells do not allow that choice."""
+    x, hue, col = (
+        [resolve_setting(cells, role, name)] if name else []
+        for role, name in (("x", view.x), ("hue", view.hue), ("col", view.col))
+    )
+    for role, names in (("hue", hue), ("col", col)):
+        if x and names == x and is_numeric(cells, x[0]):
+            raise UsageError(
+                f"{option(role, x[0])}: that is the x axis already; name another setting"
+            )
+    _check_value_count(cells, "hue", _select_legend_settings(cells, hue), MAX_LINES)
+    _check_value_count(cells, "col", col, MAX_PANELS)
+    return x, hue, col
 
 
 def _select_legend_settings(cells: Sequence[PlotCell], hue: Sequence[str]) -> list[str]:
@@ -307,16 +314,7 @@ def _choose_headline_metrics(rows: Sequence[Row]) -> tuple[list[str], str]:
     """Chooses the main metrics of these rows, usually one each for time, reach and load. Returns
     them, and the value for `Layout.omitted_reach`."""
     if figures.has_detection_only(rows):
-        has_unnoticed_failures = any(figures.figure("noticed").mean(row).value < 1 for row in rows)
-        detection_metrics = (
-            "seconds_to_last_notice",
-            *(["noticed"] if has_unnoticed_failures else []),
-            "pause_noticed",
-            figures._FALSE_RATE,
-            figures._BANDWIDTH,
-            "seconds_to_last",
-        )
-        return [name for name in detection_metrics if any(name in row for row in rows)], ""
+        return _choose_detection_metrics(rows), ""
     headline = figures.of(rows)
     if headline.topic is None:
         return [], ""
@@ -331,26 +329,7 @@ def _choose_headline_metrics(rows: Sequence[Row]) -> tuple[list[str], str]:
         # These hosts do not count as missed.
         shown_metrics.insert(shown_metrics.index(reach) + 1, "hosts_cut_off")
     if headline.topic is figures.SINGLE:
-        # After a multicast has died out, idle rounds would lower the mean load per round.
-        # A program without a period has no rounds at all.
-        has_idle_rounds = any(figures.figure("died_out").mean(row).value > 0 for row in rows)
-        has_idle_rounds |= not all(
-            row.get("has_period", True) for row in rows
-        ) and figures.has_programs(rows)
-        load_metrics = [
-            name for name in _LOAD_METRICS if not (has_idle_rounds and name.endswith("_per_round"))
-        ]
-        if _loads.CROSSINGS in load_metrics and not _loads.has_crossings(rows):
-            load_metrics.remove(_loads.CROSSINGS)
-        load = max(
-            load_metrics,
-            key=lambda name: (
-                sum(_covers_all_runs(row, name) for row in rows),
-                _equal_terms.is_fair_load(name, rows),
-            ),
-        )
-        if any(_covers_all_runs(row, load) for row in rows):
-            shown_metrics.append(load)
+        shown_metrics += _choose_load_metric(rows)
     elif figures.is_saturated(rows) and any(row["topology"] != "two_subnets" for row in rows):
         shown_metrics += [
             name for name in figures.BUSIEST.values() if any(name in row for row in rows)
@@ -359,6 +338,43 @@ def _choose_headline_metrics(rows: Sequence[Row]) -> tuple[list[str], str]:
     if len(names) > 1 and all(map(headline.is_whole, rows)):
         return [name for name in names if name != reach], reach
     return names, ""
+
+
+def _choose_detection_metrics(rows: Sequence[Row]) -> list[str]:
+    has_unnoticed_failures = any(figures.figure("noticed").mean(row).value < 1 for row in rows)
+    detection_metrics = (
+        "seconds_to_last_notice",
+        *(["noticed"] if has_unnoticed_failures else []),
+        "pause_noticed",
+        figures._FALSE_RATE,
+        figures._BANDWIDTH,
+        "seconds_to_last",
+    )
+    return [name for name in detection_metrics if any(name in row for row in rows)]
+
+
+def _choose_load_metric(rows: Sequence[Row]) -> list[str]:
+    """Chooses the metric of load for single multicasts, as a list of one name. The list is empty if
+    no row has that metric for all its runs."""
+    # After a multicast has died out, idle rounds would lower the mean load per round.
+    # A program without a period has no rounds at all.
+    has_idle_rounds = any(figures.figure("died_out").mean(row).value > 0 for row in rows)
+    has_idle_rounds |= not all(
+        row.get("has_period", True) for row in rows
+    ) and figures.has_programs(rows)
+    load_metrics = [
+        name for name in _LOAD_METRICS if not (has_idle_rounds and name.endswith("_per_round"))
+    ]
+    if _loads.CROSSINGS in load_metrics and not _loads.has_crossings(rows):
+        load_metrics.remove(_loads.CROSSINGS)
+    load = max(
+        load_metrics,
+        key=lambda name: (
+            sum(_covers_all_runs(row, name) for row in rows),
+            _equal_terms.is_fair_load(name, rows),
+        ),
+    )
+    return [load] if any(_covers_all_runs(row, load) for row in rows) else []
 
 
 def _covers_all_runs(row: Row, metric: str) -> bool:

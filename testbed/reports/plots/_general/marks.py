@@ -55,18 +55,8 @@ def choose_styles(
         (style.marker, _style.nth_style((index + shift) % 4).line)
         for shift, (index, style) in product(range(4), enumerate(palette))
     ]
-    is_styled_by_protocol = "protocol" in settings[:1] or (
-        primary_keys == [()] and len(protocols) == 1
-    )
     has_mixed_evidence = len(list_distinct_values(cells, "evidence")) > 1
-    primary_styles = {
-        primary_key: _style.protocol_style(
-            primary_key[0] if primary_key else protocols[0], protocols
-        )
-        if is_styled_by_protocol
-        else _style.nth_style(index)
-        for index, primary_key in enumerate(primary_keys)
-    }
+    primary_styles = _choose_primary_styles(primary_keys, settings, protocols)
     # A primary key is a value of the first setting, usually a protocol. Its first series gets its
     # primary style, so other series take these pairs of marker and line style last.
     free_pairs.sort(key=[style[1:] for style in primary_styles.values()].__contains__)
@@ -94,6 +84,23 @@ def choose_styles(
                 "mfc": "white" if is_hollow else colour,
             }
     return cell_styles
+
+
+def _choose_primary_styles(
+    primary_keys: Sequence[tuple[Any, ...]], settings: Sequence[str], protocols: Sequence[str]
+) -> dict[tuple[Any, ...], _style.SeriesStyle]:
+    """Returns a style for each value of the first setting. Protocols get their usual styles."""
+    is_styled_by_protocol = "protocol" in settings[:1] or (
+        primary_keys == [()] and len(protocols) == 1
+    )
+    return {
+        primary_key: _style.protocol_style(
+            primary_key[0] if primary_key else protocols[0], protocols
+        )
+        if is_styled_by_protocol
+        else _style.nth_style(index)
+        for index, primary_key in enumerate(primary_keys)
+    }
 
 
 def apply_colour_scale(style: Style, value: float, all_values: Sequence[float]) -> Style:

@@ -142,12 +142,7 @@ def choose_metric_scale(
     predictions = [point.predicted for point in points if math.isfinite(point.predicted)]
     if not means and not predictions:
         return Scale(0, 1, ticks=[0])
-    narrow_intervals = [point.mean for point in points if point.is_exact and not point.is_rough]
-    lows = [*means, *(mean.low for mean in narrow_intervals if math.isfinite(mean.low))]
-    highs = [*means, *(mean.high for mean in narrow_intervals if math.isfinite(mean.high))]
-    highs += [min(point.mean.high, 2 * point.value) for point in points if point.is_rough]
-    high = max([*highs, *predictions]) or 1.0
-    high = min(high, 1.0) if percent and max(means, default=0) <= 1 else high
+    lows, high = _find_extent(points, means, predictions, percent)
     headroom = HEADROOM if any(point.unfinished for point in points) else MARGIN
     linear = Scale(min([0.0, *lows]), high, percent, headroom=headroom)
     lowest_mean, lowest_end = min(means, default=0), min([*lows, *predictions])
@@ -166,6 +161,20 @@ def choose_metric_scale(
     if percent and 0.8 < lowest_mean < 1:
         return replace(linear, low=lowest_end, high=max(high, 1.0))
     return linear
+
+
+def _find_extent(
+    points: Sequence[Point], means: Sequence[float], predictions: Sequence[float], percent: bool
+) -> tuple[list[float], float]:
+    """Returns the means with the lower ends of their narrow intervals, and the highest value that
+    the axis must show."""
+    narrow_intervals = [point.mean for point in points if point.is_exact and not point.is_rough]
+    lows = [*means, *(mean.low for mean in narrow_intervals if math.isfinite(mean.low))]
+    highs = [*means, *(mean.high for mean in narrow_intervals if math.isfinite(mean.high))]
+    highs += [min(point.mean.high, 2 * point.value) for point in points if point.is_rough]
+    high = max([*highs, *predictions]) or 1.0
+    high = min(high, 1.0) if percent and max(means, default=0) <= 1 else high
+    return lows, high
 
 
 def _floor_to_power_of_ten(value: float) -> float:
