@@ -75,12 +75,12 @@ class ChangeListener:
         """By node and interface, both interfaces of its link. Those of deleted links stay."""
         self._link_up_s = -_AFTER_LINK_S
         nodes = [*net.hosts, *net.routers, *net.switches]
-        _allow_descriptors(len(nodes))
+        _raise_open_file_limit(len(nodes))
         with ExitStack() as stack:
             self._selector = stack.enter_context(selectors.DefaultSelector())
             for node in nodes:
                 self._subscribe(node, stack)
-            self.at_start = [change for node in nodes for change in self._switched_links(node)]
+            self.at_start = [change for node in nodes for change in self._read_link_changes(node)]
             """The links that are down already."""
             self.close = stack.pop_all().close
 
@@ -95,14 +95,14 @@ class ChangeListener:
                 stack.enter_context(channel).bind((0, mask))
                 self._selector.register(channel, selectors.EVENT_READ, (node, channel))
 
-    def reported(self, *, own_queues: bool = False) -> Iterator[Change]:
-        """The kernel's reports since the last call. With `own_queues`, the testbed has just changed
-        queues itself."""
+    def read_reported_changes(self, *, own_queues: bool = False) -> Iterator[Change]:
+        """Yields the changes that the kernel has reported since the last call. With `own_queues`,
+        the testbed has just changed queues itself."""
         ready = (key.data for key, _ in self._selector.select(0))
-        reports = [(node, {*_subjects(channel)}) for node, channel in ready]
+        reports = [(node, {*_read_report_subjects(channel)}) for node, channel in ready]
         for node, subjects in reports:
             if _LINKS in subjects:
-                yield from self._switched_links(node)
+                yield from self._read_link_changes(node)
         expected = {_LINKS, _QUEUES} if own_queues else {_LINKS}
         if time.monotonic() - self._link_up_s < _AFTER_LINK_S:
             expected.add(_ROUTES)
@@ -112,8 +112,8 @@ class ChangeListener:
             for subject in sorted(subjects - expected - ({_ROUTES} if bounced else set())):
                 yield Change("", f"new {subject} at {node}")
 
-    def of_impairments(self) -> Iterator[Change]:
-        """The change of loss, delay or rate since the last call, if there is one."""
+    def read_impairment_changes(self) -> Iterator[Change]:
+        """Yields the change of loss, delay or rate since the last call, if there is one."""
         before, self._impairments = self._impairments, self._read_impairments()
         now = self._impairments.items()
         if new := {way: each for way, each in now if each != before.get(way, PERFECT)}:
@@ -125,7 +125,8 @@ class ChangeListener:
             words = f"loss {100 * max(losses):g}%" if len(losses) == 1 else "links changed"
             yield Change("weather", words, impairments=new)
 
-    def _switched_links(self, node: Any) -> Iterator[Change]:
+    def _read_link_changes(self, node: Any) -> Iterator[Change]:
+        """Yields a change for each link of a node that went down or up since the last call."""
         up: set[str] = set()
         with suppress(OSError, TestbedError), channel_of(node) as channel:  # it may be deleted
             up = {info.name for info in rtnetlink.links(channel) if info.up}
@@ -145,15 +146,16 @@ class ChangeListener:
                 yield Change(f"link_{state}", f"link {'-'.join(names)} {state}", link=names)
 
 
-def _allow_descriptors(nodes: int) -> None:
-    """Outside a lab, the limit of open files only suffices for the network itself. Each node needs
-    two sockets here, and one for partitions."""
+def _raise_open_file_limit(nodes: int) -> None:
+    """Raises the limit of open files by three for each node: two netlink sockets, and one for
+    partitions. Outside a lab, the limit only suffices for the network itself."""
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (min(hard, soft + 3 * nodes), hard))
 
 
-def _subjects(channel: socket.socket) -> Iterator[str]:
-    """Reads all waiting reports of a socket."""
+def _read_report_subjects(channel: socket.socket) -> Iterator[str]:
+    """Reads all waiting netlink reports of a socket, and yields what each is about, such as
+    "links". Skips the kernel's own routes and the testbed's own tables."""
     while True:
         try:
             message = channel.recv(1 << 16, socket.MSG_DONTWAIT)

@@ -30,27 +30,27 @@ class _Own:
     seed: int = option(0, low=0)
 
 
-def keys(protocol: str) -> list[str]:
+def list_setting_names(protocol: str) -> list[str]:
     return [*(info.name for info in describe(catalog.load(protocol).protocol.Options)), *COMMON]
 
 
-def order(protocol: str, nodes: int, settings: Mapping[str, Any]) -> Order:
-    """The order for every multicast, without its number and source. Values may be texts. Raises
-    `UsageError` or `OptionError`."""
+def make_order(protocol: str, nodes: int, settings: Mapping[str, Any]) -> Order:
+    """Checks the settings, and returns the agents' `Order` for every multicast, still without a run
+    number and a source. Values may be texts. Raises `UsageError` or `OptionError`."""
     catalog.forget_edited()
     plugin, program = catalog.load(protocol), catalog.find(protocol)
-    if key := min(settings.keys() - keys(protocol), default=""):
-        hint = suggest_names(key, keys(protocol))
+    if key := min(settings.keys() - list_setting_names(protocol), default=""):
+        hint = suggest_names(key, list_setting_names(protocol))
         if key.startswith("loss"):
             hint = "use net.set_loss, or the command `loss`"
         raise UsageError(f"{plugin.name} has no setting {key}; {hint}")
 
-    def given(*names: str) -> dict[str, Any]:
+    def select_given(*names: str) -> dict[str, Any]:
         return {name: settings[name] for name in names if name in settings}
 
     defaults = {info.name: info.default for info in describe(plugin.protocol.Options)}
-    options = given(*defaults)
-    if defaults.get("retention") == "rounds" and not given("retention", "c", "k_counter"):
+    options = select_given(*defaults)
+    if defaults.get("retention") == "rounds" and not select_given("retention", "c", "k_counter"):
         options["retention"] = "forever"
     for key in {"fan_out", "neighbours"} & defaults.keys() - options.keys():
         if isinstance(defaults[key], int) and defaults[key] >= nodes:
@@ -61,19 +61,19 @@ def order(protocol: str, nodes: int, settings: Mapping[str, Any]) -> Order:
     plugin.protocol.check(checked, nodes)
     round_s = max(_ROUND_S, _ROUND_A_HOST_S * nodes)
     own = make(
-        _Own, {"round_s": round_s, "seed": random.getrandbits(32)} | given("round_s", "seed")
+        _Own, {"round_s": round_s, "seed": random.getrandbits(32)} | select_given("round_s", "seed")
     )
-    run = make(RunSettings, given("payload_bytes"))
+    run = make(RunSettings, select_given("payload_bytes"))
     round_s, source = own.round_s, str(plugin.path)
     warn_of_misfits(plugin.name, plugin.protocol, options, round_s)
     if program is not None:
         check_commands(program)
-        if given("round_s", "timing"):
+        if select_given("round_s", "timing"):
             raise UsageError(
                 f"program {program.name}: has its own rounds; leave round_s and timing out"
             )
         program.check_payload(run.payload_bytes)
-        unused = program.unused_payload(run.payload_bytes) if given("payload_bytes") else ()
+        unused = program.unused_payload(run.payload_bytes) if select_given("payload_bytes") else ()
         for remark in (*unused, *program.unused_options(asdict(checked))):
             warnings.warn(f"program {program.name}: {remark}", Notice, stacklevel=4)
         round_s, source = program.period_s or catalog.SECOND, program.source
@@ -82,7 +82,7 @@ def order(protocol: str, nodes: int, settings: Mapping[str, Any]) -> Order:
         seed=own.seed,
         protocol=protocol if protocol in catalog.known() else source,
         options=asdict(checked),
-        timing=make(Grid, given("timing")).timing,
+        timing=make(Grid, select_given("timing")).timing,
         round_s=round_s,
         sources=[],
         payload_bytes=run.payload_bytes,

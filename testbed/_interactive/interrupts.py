@@ -9,19 +9,19 @@ from contextlib import contextmanager
 
 
 @contextmanager
-def postponed() -> Iterator[None]:
-    """A first Ctrl-C takes effect after the body, and a second one at once."""
+def postpone() -> Iterator[None]:
+    """Postpones a first Ctrl-C until the body has ended. A second one takes effect at once."""
     handler = signal.getsignal(signal.SIGINT)
     if threading.current_thread() is not threading.main_thread() or not callable(handler):
         yield
         return
     pressed: list[int] = []
 
-    def note(number: int, _frame: object) -> None:
+    def record_interrupt(number: int, _frame: object) -> None:
         pressed.append(number)
         signal.signal(number, handler)
 
-    signal.signal(signal.SIGINT, note)
+    signal.signal(signal.SIGINT, record_interrupt)
     try:
         yield
     finally:

@@ -34,15 +34,17 @@ class Layout(NamedTuple):
     group: Graph | None = None
     """The graph with the agents' numbers, subnets and groups, if that is another one."""
 
-    def numbered_as(self, group: Graph) -> Layout:
-        """`group` has the same hosts, by their names."""
+    def renumber_hosts(self, group: Graph) -> Layout:
+        """Returns this layout with the node numbers of `group`, a graph with the same host
+        names."""
         old = {host.name: node for node, host in enumerate(self.hosts)}
         nodes = [old[host.name] for host in group.hosts]
         hosts, addresses = [self.hosts[n] for n in nodes], [self.addresses[n] for n in nodes]
         return self._replace(hosts=hosts, addresses=addresses, group=group)
 
     def with_core_of(self, routed: Graph) -> Layout:
-        """Takes the core that was chosen for `routed`, which also has the network's routes."""
+        """Returns this layout with the core that was chosen automatically for `routed`, a graph
+        that has the network's routes. Any other core leaves the layout unchanged."""
         if not routed.core_is_chosen:
             return self
         core = routed.cores.intersection(self.graph.numbers)
@@ -50,7 +52,8 @@ class Layout(NamedTuple):
         return self._replace(graph=graph)
 
     def subnets(self) -> dict[str, list[int]]:
-        """The nodes of each subnet, by its name, and by that of a switch with hosts."""
+        """Returns the nodes of each subnet, by the subnet's name and by the name of each switch
+        with hosts."""
         graph = self.group or self.graph
         nodes: defaultdict[str, list[int]] = defaultdict(list)
         for host in graph.hosts:
@@ -61,7 +64,8 @@ class Layout(NamedTuple):
 
 
 def read_layout(net: Network, hosts: list[Any], core: Any) -> Layout:
-    """`hosts` are those that do not forward. Raises `UsageError` or `GraphError`."""
+    """Returns the subnets, routers and core of a running network. `hosts` are the nodes that do not
+    forward. Raises `UsageError` or `GraphError`."""
     if net.graph is not None:
         graph = net.graph
         if changed := {host.name for host in hosts} ^ {host.name for host in graph.hosts}:
@@ -90,12 +94,12 @@ def read_layout(net: Network, hosts: list[Any], core: Any) -> Layout:
     if any(each.name not in net and not each.name.endswith(".sw") for each in graph.routers):
         raise UsageError("a router or switch cannot be counted; begin its name with a letter")
     routers = [net[router.name] for router in graph.routers if router.name in net]
-    sides = {router.name: _sides(net, graph, router, members) for router in routers}
-    return Layout(graph, members, [*map(_address, members)], sides)
+    sides = {router.name: _map_interface_sides(net, graph, router, members) for router in routers}
+    return Layout(graph, members, [*map(_read_address, members)], sides)
 
 
-def routers_among(net: Network, forwarding: Collection[str]) -> set[str]:
-    """The names of the forwarding nodes that join networks. The others are hosts."""
+def select_routers(net: Network, forwarding: Collection[str]) -> set[str]:
+    """Returns the names of the forwarding nodes that join networks. The others are hosts."""
     kinds = dict.fromkeys(net, "host") | dict.fromkeys(forwarding, "router")
     kinds |= {switch.name: "switch" for switch in net.switches}
     links = {intf.link for node in net.values() for intf in node.intfList() if intf.link}
@@ -103,8 +107,9 @@ def routers_among(net: Network, forwarding: Collection[str]) -> set[str]:
     return {*forwarding} - forwarding_hosts(kinds, (e for e in ends if kinds.keys() >= {*e}))
 
 
-def _address(host: Any) -> str:
-    """Asks the kernel, because scripts also set addresses by commands."""
+def _read_address(host: Any) -> str:
+    """Returns a host's IPv4 address. It asks the kernel, because scripts also set addresses by
+    commands."""
     with channel_of(host) as channel:
         addresses = rtnetlink.addresses(channel)
     addresses.pop(rtnetlink.LOOPBACK, None)
@@ -114,32 +119,38 @@ def _address(host: Any) -> str:
     return str(host.IP()) if host.IP() in own else own[0]
 
 
-def _sides(net: Network, graph: Graph, router: Any, hosts: list[Any]) -> dict[str, str]:
+def _map_interface_sides(
+    net: Network, graph: Graph, router: Any, hosts: list[Any]
+) -> dict[str, str]:
+    """Returns the name of the subnet or link that each interface of a router leads to."""
     sides = {node.name: host.subnet for node, host in zip(hosts, graph.hosts, strict=True)}
     sides |= {name: link.side(router.name) for name, link in graph.adjacent(router.name).items()}
 
-    def side(intf: Any) -> str:
-        behind = [peer(intf)]
+    def find_side(intf: Any) -> str:
+        behind = [get_peer_node(intf)]
         for node in behind:  # it grows by the neighbours of switches
             if node.name in sides:
                 return sides[node.name]
             if node in net.switches:
-                behind += {peer(each) for each in node.intfList() if each.link} - {*behind, router}
+                behind += {get_peer_node(each) for each in node.intfList() if each.link} - {
+                    *behind,
+                    router,
+                }
         return str(intf.name)
 
-    return {intf.name: side(intf) for intf in router.intfList() if intf.link}
+    return {intf.name: find_side(intf) for intf in router.intfList() if intf.link}
 
 
-def peer(intf: Any) -> Any:
+def get_peer_node(intf: Any) -> Any:
     return (intf.link.intf2 if intf.link.intf1 is intf else intf.link.intf1).node
 
 
-def flat(nodes: tuple[Any, ...]) -> list[Any]:
-    """Arguments that are nodes, or lists of nodes."""
+def flatten_nodes(nodes: tuple[Any, ...]) -> list[Any]:
+    """Returns one list of nodes for arguments that are nodes or collections of nodes."""
     lists = (each if isinstance(each, list | tuple | set) else [each] for each in nodes)
     return [node for each in lists for node in each]
 
 
-def natural(name: str) -> list[Any]:
-    """A key that sorts h2 before h10."""
+def natural_sort_key(name: str) -> list[Any]:
+    """Returns a key that sorts h2 before h10."""
     return [int(part) if part.isdecimal() else part for part in re.split(r"(\d+)", name)]

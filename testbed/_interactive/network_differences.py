@@ -13,7 +13,7 @@ from dataclasses import asdict
 from functools import lru_cache
 from typing import Any
 
-from testbed._interactive.layout import natural
+from testbed._interactive.layout import natural_sort_key
 from testbed.experiment.faults import weather
 from topologies.graph import PERFECT, Graph
 
@@ -24,46 +24,53 @@ _Fields = dict[tuple[str, str], Any]
 def name_differences(
     graphs: Sequence[Graph], groups: Sequence[Hashable], taken: Collection[str] = ()
 ) -> dict[str, list[Any]]:
-    """Properties that tell apart the different networks of each group, with their value for each
-    graph. The core is no such property, and no name is among those `taken`.
+    """Returns properties that tell apart the different networks of each group, with their value for
+    each graph. The core is no such property, and no name is among those `taken`.
 
     A property with few values is preferred, because one that grows with the size would make a
     series of its own of each size.
     """
     chosen: dict[str, list[Any]] = {}
 
-    def count(*columns: Sequence[Any]) -> int:
+    def count_distinct(*columns: Sequence[Any]) -> int:
         return len({*zip(groups, *chosen.values(), *columns, strict=True)})
 
-    wanted = count([*map(_without_core, graphs)])
-    if wanted == count():
+    wanted = count_distinct([*map(_make_key_without_core, graphs)])
+    if wanted == count_distinct():
         return chosen
-    candidates = _describe(graphs, groups)
+    candidates = _list_candidate_properties(graphs, groups)
     candidates = {name: values for name, values in candidates.items() if name not in taken}
-    while candidates and count() < wanted:
-        name = max(candidates, key=lambda n: (count(candidates[n]), -len({*candidates[n]})))
-        if count(candidates[name]) == count():
+    while candidates and count_distinct() < wanted:
+        name = max(
+            candidates, key=lambda n: (count_distinct(candidates[n]), -len({*candidates[n]}))
+        )
+        if count_distinct(candidates[name]) == count_distinct():
             break
         chosen[name] = candidates.pop(name)
     return chosen
 
 
-def digest(text: str) -> str:
-    """For networks that differ in something without a name."""
+def make_digest(text: str) -> str:
+    """Returns a short checksum of a text, to label networks whose difference has no name."""
     return f"#{zlib.crc32(text.encode()):08x}"
 
 
 @lru_cache(maxsize=256)
-def _without_core(graph: Graph) -> Hashable:
-    """Equal for one network with two cores, although the core may change its spanning tree."""
-    fields = frozenset(_impairment_fields(graph).items())
-    return _wires(graph), fields, graph.lan, graph.routing, graph.near, graph.static_paths
+def _make_key_without_core(graph: Graph) -> Hashable:
+    """Returns a key that is equal for graphs that differ only in their core, although the core may
+    change the spanning tree."""
+    fields = frozenset(_collect_impairment_fields(graph).items())
+    return _list_link_names(graph), fields, graph.lan, graph.routing, graph.near, graph.static_paths
 
 
-def _describe(graphs: Sequence[Graph], groups: Sequence[Hashable]) -> dict[str, list[Any]]:
-    fields, wires = [*map(_impairment_fields, graphs)], [*map(_wires, graphs)]
-    changed = {key for key, _ in _not_shared([{*each.items()} for each in fields], groups)}
-    rewired = _not_shared(wires, groups)
+def _list_candidate_properties(
+    graphs: Sequence[Graph], groups: Sequence[Hashable]
+) -> dict[str, list[Any]]:
+    fields, wires = [*map(_collect_impairment_fields, graphs)], [*map(_list_link_names, graphs)]
+    changed = {
+        key for key, _ in _find_unshared_elements([{*each.items()} for each in fields], groups)
+    }
+    rewired = _find_unshared_elements(wires, groups)
     sizes = [[len(graph.span(subnet.name)) for subnet in graph.subnets] for graph in graphs]
     return {
         "subnets": [len(graph.subnets) for graph in graphs],
@@ -73,35 +80,40 @@ def _describe(graphs: Sequence[Graph], groups: Sequence[Hashable]) -> dict[str, 
         "lan": [graph.lan for graph in graphs],
         "routing": [graph.routing for graph in graphs],
         "impaired_links": [
-            _word_impairments(graph, {key: own[key] for key in own.keys() & changed})
+            _format_impairments(graph, {key: own[key] for key in own.keys() & changed})
             for graph, own in zip(graphs, fields, strict=True)
         ],
-        "own_links": [",".join(sorted(own & rewired, key=natural)) or "none" for own in wires],
+        "own_links": [
+            ",".join(sorted(own & rewired, key=natural_sort_key)) or "none" for own in wires
+        ],
     }
 
 
-def _not_shared(sets: Sequence[Collection[Any]], groups: Sequence[Hashable]) -> set[Any]:
-    """The elements that some set of a group has, and another one lacks."""
+def _find_unshared_elements(
+    sets: Sequence[Collection[Any]], groups: Sequence[Hashable]
+) -> set[Any]:
+    """Returns the elements that some set of a group has, and another one lacks."""
     by_group: defaultdict[Hashable, list[set[Any]]] = defaultdict(list)
     for group, own in zip(groups, sets, strict=True):
         by_group[group].append({*own})
     return {x for each in by_group.values() for x in set.union(*each) - set.intersection(*each)}
 
 
-def _wires(graph: Graph) -> frozenset[str]:
+def _list_link_names(graph: Graph) -> frozenset[str]:
     of_hosts = (f"{host.name}-{graph.router_of(host).name}" for host in graph.hosts)
     return frozenset([*of_hosts, *(link.name for link in graph.links)])
 
 
-def _impairment_fields(graph: Graph) -> _Fields:
+def _collect_impairment_fields(graph: Graph) -> _Fields:
     defaults = asdict(PERFECT).items()
     ports = weather.ports(graph)
     own = {way: asdict(way).items() - defaults for way in {*ports.values()}}
     return {(port, name): value for port, way in ports.items() for name, value in own[way]}
 
 
-def _word_impairments(graph: Graph, fields: _Fields) -> str:
-    """Such as `r0-r1 loss_ratio=0.3; s2 delay_ms=5`, with the names of a weather's links."""
+def _format_impairments(graph: Graph, fields: _Fields) -> str:
+    """Returns a text such as `r0-r1 loss_ratio=0.3; s2 delay_ms=5`. Links are named as in the fault
+    `weather`."""
     by_value: defaultdict[str, set[str]] = defaultdict(set)
     for (port, name), value in fields.items():
         by_value[f"{name}={value:g}" if isinstance(value, float) else f"{name}={value}"].add(port)
@@ -112,5 +124,8 @@ def _word_impairments(graph: Graph, fields: _Fields) -> str:
             if parts <= ports:
                 ports.difference_update(parts)
                 ports.add(name)
-    texts = (f"{','.join(sorted(by_value[each], key=natural))} {each}" for each in sorted(by_value))
+    texts = (
+        f"{','.join(sorted(by_value[each], key=natural_sort_key))} {each}"
+        for each in sorted(by_value)
+    )
     return "; ".join(texts) or "none"

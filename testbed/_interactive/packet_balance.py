@@ -22,9 +22,9 @@ from typing import Any, NamedTuple
 from agents._large_messages import MAX_SMALL
 from agents.runtime.udp_driver import LARGE_BUFFER_BYTES
 from testbed._interactive.changes import Change
-from testbed._interactive.layout import natural, peer
+from testbed._interactive.layout import get_peer_node, natural_sort_key
 from testbed._interactive.monitor import Monitor
-from testbed._interactive.recorded_faults import in_force
+from testbed._interactive.recorded_faults import select_in_force
 from testbed._interactive.segments import Segments
 from testbed.emulator.hosts import _kernel_counts
 from testbed.emulator.kernel import _queue_counts, namespaces
@@ -51,7 +51,8 @@ _EXCUSES = _LOST, _CUT, _NO_AGENT, _UNDER_WAY
 
 
 class Check(NamedTuple):
-    """The result for a stretch of time. Both texts are empty if all datagrams are accounted for."""
+    """The result of the packet balance for one interval. Both texts are empty if all datagrams are
+    accounted for."""
 
     since_ns: int
     until_ns: int
@@ -78,7 +79,8 @@ class _Reading:
 
 
 class PacketBalance:
-    """Call `begin` before runs start, and `check` after them."""
+    """Accounts for every datagram of the agents. Call `begin` before runs start, and `check` after
+    them."""
 
     def __init__(self, net: Any, monitor: Monitor, order: Order) -> None:
         self._net, self._monitor, self._session = net, monitor, monitor.session
@@ -96,19 +98,22 @@ class PacketBalance:
         """Starts a new accounting period, so that earlier losses and changes do not count against
         new runs."""
         if not self._monitor.running:
-            self._restart(None)
-        elif self._list_changes() or (self._first and self._first.shapers != self._net._shapers()):
+            self._restart_period(None)
+        elif self._list_changes() or (
+            self._first and self._first.shapers != self._net._list_shapers()
+        ):
             self.check()
 
     def check(self) -> None:
-        """Draws the balance. That takes a second if it is wrong.
+        """Compares sent, received and lost datagrams, and stores the result for `get_result`. That
+        takes a second if they differ.
 
         While agents send, a few lost datagrams hide among those under way. So the count then goes
         on, and a later check may find them.
         """
         since_ns, last = self._since_ns, None
         try:
-            complaint, not_checked, last = self._compare()
+            complaint, not_checked, last = self._compute_balance()
         except (TestbedError, OSError) as error:
             complaint, not_checked = f"the links' losses cannot be counted: {error}", ""
         changes = self._list_changes()
@@ -116,17 +121,18 @@ class PacketBalance:
             since_ns = max(since_ns, self._checks[-1].until_ns)
         self._checks.append(Check(since_ns, time.monotonic_ns(), complaint, not_checked))
         if complaint or not_checked or changes or not self._monitor.running:
-            self._restart(last)
+            self._restart_period(last)
 
     def discard(self) -> None:
         """Forgets the losses since the count began, because its runs were late and are repeated.
         A loss that goes on still voids the earlier runs, in which it may have been hidden."""
         since_ns = self._since_ns
-        self._restart(None)
+        self._restart_period(None)
         self._since_ns = since_ns
 
-    def of_run(self, start_ns: int, stop_ns: int) -> Check:
-        """The first complaint, and the first obstacle, of the checks that overlap a run."""
+    def get_result(self, start_ns: int, stop_ns: int) -> Check:
+        """Returns the first `complaint` and the first `not_checked` among the checks that overlap
+        an interval."""
         own = [
             each for each in self._checks if each.since_ns < stop_ns and each.until_ns > start_ns
         ]
@@ -135,15 +141,16 @@ class PacketBalance:
         return Check(start_ns, stop_ns, complaint, not_checked)
 
     def _list_changes(self) -> list[Change]:
-        """The user's changes since the count began."""
+        """Returns the user's changes of the network since the accounting period began."""
         self._monitor.notice_changes()
         since_ns = self._monitor.datagrams.since_ns
         return [each for each in [*self._monitor.changes] if each.time_ns > since_ns]
 
-    def _restart(self, reading: _Reading | None) -> None:
-        """Only sends after the reading count from now on, so it has none of their losses."""
+    def _restart_period(self, reading: _Reading | None) -> None:
+        """Starts a new accounting period from a reading, or from a new one. Only later sends count,
+        so the reading has none of their losses."""
         try:
-            self._first = None if self._session.program else reading or self._read()
+            self._first = None if self._session.program else reading or self._read_kernel_counts()
         except (TestbedError, OSError):  # the next check reads again, and reports the error
             self._first = None
         idle = not self._monitor.running
@@ -152,71 +159,77 @@ class PacketBalance:
             self._monitor.datagrams.restart()
         self._since_ns = self._monitor.datagrams.since_ns
 
-    def _compare(self) -> tuple[str, str, _Reading | None]:
-        """The complaint, why there can be none, and the last reading."""
+    def _compute_balance(self) -> tuple[str, str, _Reading | None]:
+        """Returns the error that the balance shows, why it could not be checked, and the last
+        reading. Either text may be empty."""
         monitor = self._monitor
         if self._session.program:
-            return *self._without_balance("a program does not record its packets"), None
+            return *self._report_unchecked("a program does not record its packets"), None
         for _ in range(_READINGS):
             # In the order of a datagram's way, so that one which moves on is not missed.
             monitor.read_traces()
             sent = monitor.datagrams.sent.tolist()
-            last = self._read()
+            last = self._read_kernel_counts()
             monitor.read_traces()
             if monitor.datagrams.has_multicasts:
                 why = "nothing counts the copies of IP multicasts and broadcasts"
-                return *self._without_balance(why), last
+                return *self._report_unchecked(why), last
             if monitor.failure or self._first is None:
                 return "", "agents or counters had failed", last
             if not (complaint := self._find_difference(self._first, last, sent)):
                 return self._find_wrong_loss(last), "", last
             if obstacle := self._find_obstacle(last):
-                return *self._without_balance(obstacle), last
+                return *self._report_unchecked(obstacle), last
             time.sleep(_PAUSE_S)
         return complaint, "", last
 
-    def _without_balance(self, why: str) -> tuple[str, str]:
-        """A complaint about firewall rules, whose drops nobody would notice, and `why`."""
+    def _report_unchecked(self, why: str) -> tuple[str, str]:
+        """Returns the two texts for a period that cannot be balanced: an error if firewall rules
+        could have dropped packets unnoticed, and the reason `why`."""
         guarded = self._nodes_with_firewalls
         return guarded and f"firewall rules may have dropped packets at {guarded}", why
 
     @cached_property
     def _nodes_with_firewalls(self) -> str:
-        """Later rules, and those in a `Topo`, void runs already: no experiment describes them."""
+        """The names of the nodes with firewall rules, as one text. Rules that are added later, and
+        those in a `Topo`, void runs already: no experiment describes them."""
         nodes = [*self._net.hosts, *self._net.routers] if self._net.graph else []
         return listed(node.name for node in nodes if _has_firewall(node))
 
     def _find_obstacle(self, last: _Reading) -> str:
-        """Why links may have lost datagrams as declared, but without counting them."""
+        """Returns why links may have lost datagrams as declared, but without counting them;
+        otherwise ""."""
         assert self._first is not None
-        kinds = self._fault_kinds()
+        kinds = self._collect_fault_kinds()
         if "link_down" in kinds:
             return "a link was down"
         if "weather" in kinds or last.shapers != self._first.shapers:
             return "the links' loss or delay was changed meanwhile"
         return ""
 
-    def _fault_kinds(self) -> set[str]:
-        """The kinds of the changes that were in force at some time since the count began."""
+    def _collect_fault_kinds(self) -> set[str]:
+        """Returns the kinds of the changes that were in force at some time in this accounting
+        period."""
         later = self._list_changes()
-        earlier = in_force([each for each in [*self._monitor.changes] if each not in later])
+        earlier = select_in_force([each for each in [*self._monitor.changes] if each not in later])
         return {each.kind for each in (*earlier, *later)}
 
     def _find_difference(self, first: _Reading, last: _Reading, sent: list[int]) -> str:
-        """The complaint, if the whole network's balance is wrong."""
+        """Returns an error text if datagrams vanished or came from nowhere between two readings;
+        otherwise ""."""
         tally, terms = self._monitor.datagrams, (last.terms - first.terms) + last.under_way
         undelivered = last.undelivered - first.undelivered
         for host, own, received in zip(self._hosts, sent, tally.received.tolist(), strict=True):
-            terms[self._segments.of_host(host.name), _SENT] += own
-            terms[self._segments.of_host(host.name), _RECEIVED] += received
-        if self._net.graph is None and "partition" in self._fault_kinds():
+            terms[self._segments.get_host_segment(host.name), _SENT] += own
+            terms[self._segments.get_host_segment(host.name), _RECEIVED] += received
+        if self._net.graph is None and "partition" in self._collect_fault_kinds():
             for name, packets in undelivered.items():  # such partitions are rules at the hosts
-                terms[self._segments.of_host(name), _CUT] += packets
+                terms[self._segments.get_host_segment(name), _CUT] += packets
             undelivered.clear()
         for change in self._list_changes():
             for node in change.nodes if change.kind == "kill" else ():
                 # When a socket is closed, the kernel drops its queue without counting it.
-                segment = self._segments.of_host(self._hosts[node].name)
+                segment = self._segments.get_host_segment(self._hosts[node].name)
                 terms[segment, _NO_AGENT] += self._socket_capacity
         totals: Counter[str] = Counter()
         by_segment: defaultdict[str, Counter[str]] = defaultdict(Counter)
@@ -231,7 +244,7 @@ class PacketBalance:
         if whole.missing <= last.overflows - first.overflows:
             return f"{whole.missing} datagrams found the socket of their agent full"
         if whole.missing <= undelivered.total():
-            places = f"{listed(sorted(undelivered, key=natural))}, arriving"
+            places = f"{listed(sorted(undelivered, key=natural_sort_key))}, arriving"
         else:
             balances = (_make_balance(*each) for each in by_segment.items())
             worst = sorted(balances, key=lambda each: -each.missing)
@@ -242,18 +255,20 @@ class PacketBalance:
         )
 
     def _find_surplus(self, totals: Counter[str]) -> str:
-        """The complaint, if agents received more than was sent. That only shows at rest."""
+        """Returns an error text if agents received more datagrams than were sent; otherwise "". A
+        surplus only shows while the network is at rest."""
         # A late agent may have sent for the last run just before the count began.
         surplus = min(totals[_RECEIVED] - totals[_SENT], self._monitor.datagrams.surplus)
-        kills = "kill" in self._fault_kinds()  # a killed agent may not have recorded a send
-        links = {*self._session.graph.impairments(), *self._net._impairments().values()}
+        kills = "kill" in self._collect_fault_kinds()  # a killed agent may not have recorded a send
+        links = {*self._session.graph.impairments(), *self._net._read_impairments().values()}
         copies = totals[_COPIED] or any(way.duplicate_ratio for way in links)
         if surplus <= 0 or kills or copies or self._monitor.running or not self._began_at_rest:
             return ""
         return f"{surplus} datagrams came from nowhere; does another program send to the agents?"
 
     def _find_wrong_loss(self, last: _Reading) -> str:
-        """The complaint, if links have lost another share of their packets than was asked."""
+        """Returns an error text if links lost another share of their packets than was configured;
+        otherwise ""."""
         by_ratio: dict[float, tuple[int, int]] = {}
         for shaper in () if self._monitor.running else last.shapers:
             for ratio, (dropped, offered) in shaper.by_ratio(independent=True).items():
@@ -261,14 +276,14 @@ class PacketBalance:
                 by_ratio[ratio] = before[0] + dropped, before[1] + offered
         return next(iter(achieved_loss.complaints(by_ratio)), "")
 
-    def _read(self) -> _Reading:
-        segments, reading = self._segments, _Reading(self._net._shapers())
+    def _read_kernel_counts(self) -> _Reading:
+        segments, reading = self._segments, _Reading(self._net._list_shapers())
         terms, under_way = reading.terms, reading.under_way
         for sender, receiver, dropped, waiting in self._read_queues():
-            terms[segments.of_link(sender, receiver), _LOST] += dropped
-            under_way[segments.of_link(sender, receiver), _UNDER_WAY] += waiting
+            terms[segments.get_link_segment(sender, receiver), _LOST] += dropped
+            under_way[segments.get_link_segment(sender, receiver), _UNDER_WAY] += waiting
         for sender, receiver, shaped in self._net._count_links():
-            segment = segments.of_link(sender, receiver)
+            segment = segments.get_link_segment(sender, receiver)
             lost = shaped.dropped if shaped.dropped_udp is None else shaped.dropped_udp
             terms[segment, _LOST] += lost + shaped.full_udp + shaped.stranded_udp + shaped.doubtful
             terms[segment, _COPIED] += shaped.copies_udp
@@ -277,12 +292,12 @@ class PacketBalance:
             cuts = self._session.count_cuts()
             counts = [c for r in self._session.routers for c in self._session.counters.read(r)]
         for (sender, receiver), packets in cuts.items():
-            terms[segments.of_link(sender, receiver), _CUT] += packets
+            terms[segments.get_link_segment(sender, receiver), _CUT] += packets
         for count in counts:
-            terms[segments.before(count), _FORWARDED_ON] += count.packets
-            terms[segments.after(count), _FORWARDED_IN] += count.packets
+            terms[segments.get_input_segment(count), _FORWARDED_ON] += count.packets
+            terms[segments.get_output_segment(count), _FORWARDED_IN] += count.packets
         for name, own in self._session.read_hosts().items():
-            segment, udp, ip = segments.of_host(name), own.snmp["Udp"], own.snmp["Ip"]
+            segment, udp, ip = segments.get_host_segment(name), own.snmp["Udp"], own.snmp["Ip"]
             terms[segment, _NO_AGENT] += udp["NoPorts"]
             terms[segment, _LOST] += udp["InCsumErrors"]  # a link has damaged them
             under_way[segment, _UNDER_WAY] += own.waiting_bytes // _kernel_counts.SMALLEST_BYTES
@@ -292,15 +307,15 @@ class PacketBalance:
         return reading
 
     def _read_queues(self) -> Iterator[tuple[str, str, int, int]]:
-        """The sender, the receiver, and the packets dropped and waiting, of each interface of a
-        `Topo` that has a queue, as for `bw`. The shaper counts those of other networks."""
+        """Yields the sender, the receiver, and the packets dropped and waiting, of each interface
+        of a `Topo` that has a queue, as for `bw`. The shaper counts those of other networks."""
         net = self._net
         for node in (*net.hosts, *net.routers, *net.switches) if net.graph is None else ():
             with channel_of(node) as channel:
                 queues = _queue_counts.read(channel)
             for intf in node.intfList() if queues else ():
                 if intf.link and intf.name in queues:
-                    yield node.name, peer(intf).name, *queues[intf.name]
+                    yield node.name, get_peer_node(intf).name, *queues[intf.name]
 
 
 def _make_balance(place: str, terms: dict[str, int]) -> Balance:

@@ -41,9 +41,9 @@ class _PendingResult(Result):
     def __getattribute__(self, name: str) -> Any:
         fields = object.__getattribute__(self, "__dict__")
         if "_is_unjudged" in fields:
-            with _arguments.worded():
+            with _arguments.reword_errors():
                 outcome = _finish.judge_tables(fields["run_dir"], fields["tables"])
-            _store(replace(outcome, run_dir=fields["_place"]), fields["tables"])
+            _store_verdicts(replace(outcome, run_dir=fields["_place"]), fields["tables"])
             fields |= {name: getattr(outcome, name) for name in ("verdicts", "summary", "notes")}
             del fields["_is_unjudged"]
         place = fields.pop("_place")
@@ -53,32 +53,34 @@ class _PendingResult(Result):
         return getattr(self, name)
 
 
-def remember(result: Result) -> Result:
-    """Returns the result of a save. If a later save is put off, using this result judges it."""
+def register_result(result: Result) -> Result:
+    """Registers and returns the result of a save. If the judging of a later save is deferred, using
+    this result triggers it."""
     _results.setdefault(result.run_dir.absolute(), WeakValueDictionary())[id(result)] = result
     return result
 
 
-def defer(run_dir: Path, tables: RunTables) -> Result:
-    """The result of a save whose `tables` are stored in `run_dir`, but not judged."""
-    result, place = remember(Result(run_dir, tables, (), [])), run_dir.absolute()
+def defer_judging(run_dir: Path, tables: RunTables) -> Result:
+    """Returns a result for the `tables` in `run_dir` that is judged at its first use, or when the
+    program ends."""
+    result, place = register_result(Result(run_dir, tables, (), [])), run_dir.absolute()
     vars(result)["_is_unjudged"] = True
     for each in _results[place].values():
         object.__getattribute__(each, "__dict__")["_place"] = place
         object.__setattr__(each, "__class__", _PendingResult)
-    cancel(run_dir)
+    cancel_judging(run_dir)
     _at_exit[place] = partial(getattr, result, "verdicts")
     atexit.register(_at_exit[place])
     return result
 
 
-def cancel(run_dir: Path) -> None:
-    """Leaves an earlier save unjudged at the program's end, because a later one replaces it."""
+def cancel_judging(run_dir: Path) -> None:
+    """Cancels the deferred judging of an earlier save, because a later one replaces it."""
     if judge := _at_exit.pop(run_dir.absolute(), None):
         atexit.unregister(judge)
 
 
-def _store(outcome: Outcome, tables: RunTables) -> None:
+def _store_verdicts(outcome: Outcome, tables: RunTables) -> None:
     """Writes verdicts and headline, unless the run directory is gone or has a later save. Readers
     do without these files, so a failure is no error."""
     manifest = outcome.run_dir / run_directory.MANIFEST

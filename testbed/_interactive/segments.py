@@ -10,14 +10,14 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable
 from typing import Any
 
-from testbed._interactive.layout import Layout, natural, peer
+from testbed._interactive.layout import Layout, get_peer_node, natural_sort_key
 from testbed.records.fidelity.packet_counts import Count
 from topologies.formats.wiring import listed
 
 
 class Segments:
     def __init__(self, net: Any, layout: Layout, routers: Collection[str]) -> None:
-        """`routers` are those that count the agents' datagrams."""
+        """Finds the segments between `routers`, the nodes that count the agents' datagrams."""
         graph = layout.graph
         self._neighbours: dict[tuple[str, str], str] = {}
         """By router and side, a node on that side."""
@@ -33,31 +33,31 @@ class Segments:
         else:
             for name in routers:
                 for intf in filter(lambda each: each.link, net[name].intfList()):
-                    self._neighbours[name, layout.sides[name][intf.name]] = peer(intf).name
+                    self._neighbours[name, layout.sides[name][intf.name]] = get_peer_node(intf).name
             links = [(link.intf1.node.name, link.intf2.node.name) for link in net.links]
         self._lans = _name_lans(links, routers, {host.name for host in layout.hosts})
 
-    def of_host(self, host: str) -> str:
+    def get_host_segment(self, host: str) -> str:
         return self._lans.get(host, host)
 
-    def of_link(self, sender: str, receiver: str) -> str:
+    def get_link_segment(self, sender: str, receiver: str) -> str:
         return self._lans.get(sender) or self._lans.get(receiver) or f"{sender} to {receiver}"
 
-    def before(self, count: Count) -> str:
-        """The segment from which a router got these datagrams."""
+    def get_input_segment(self, count: Count) -> str:
+        """Returns the segment from which a router got these datagrams."""
         sender = self._neighbours.get((count.router, count.input), count.input)
-        return self.of_link(sender, count.router)
+        return self.get_link_segment(sender, count.router)
 
-    def after(self, count: Count) -> str:
-        """The segment into which a router forwarded these datagrams."""
+    def get_output_segment(self, count: Count) -> str:
+        """Returns the segment into which a router forwarded these datagrams."""
         receiver = self._neighbours.get((count.router, count.output), count.output)
-        return self.of_link(count.router, receiver)
+        return self.get_link_segment(count.router, receiver)
 
 
 def _name_lans(
     links: Iterable[tuple[str, str]], routers: Collection[str], hosts: Collection[str]
 ) -> dict[str, str]:
-    """The segment of each node that is no router."""
+    """Returns the name of the segment of each node that is no router."""
     adjacent: defaultdict[str, set[str]] = defaultdict(set)
     for one, other in links:
         adjacent[one].add(other)
@@ -70,8 +70,10 @@ def _name_lans(
         for node in inside:  # it grows
             inside += adjacent[node].difference(reached, routers)
             reached |= adjacent[node]
-        ends = sorted(reached.difference(inside), key=natural)
-        members = listed(sorted([node for node in inside if node in hosts] or inside, key=natural))
+        ends = sorted(reached.difference(inside), key=natural_sort_key)
+        members = listed(
+            sorted([node for node in inside if node in hosts] or inside, key=natural_sort_key)
+        )
         name = f"between {listed(ends)} and {members}" if ends else f"among {members}"
         names |= dict.fromkeys(inside, name)
     return names

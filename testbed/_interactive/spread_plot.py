@@ -35,7 +35,8 @@ def _select_panels(series: SpreadSeries) -> list[str]:
 
 
 def draw(gossips: Sequence[HasSeries]) -> Figure:
-    """Takes objects of `testbed.Gossip` that have runs."""
+    """Draws the spread, the convictions and the core's load of `testbed.Gossip` objects that have
+    runs."""
     series = [each for gossip in gossips for each in gossip._describe_series()]
     names = [name for name in _PANELS if any(name in _select_panels(each) for each in series)]
     figure, _ = _style.canvas(len(names), width=4.8 + 2.6 * len(names), shared=False)
@@ -45,7 +46,7 @@ def draw(gossips: Sequence[HasSeries]) -> Figure:
     marks: dict[str, list[tuple[float, str, str]]] = {name: [] for name in names}
     with _style.style_context():
         for place, each in enumerate(series):
-            name = _name(each, series)
+            name = _name_series(each, series)
             if len(series) <= _NAMED:
                 name = f"{place + 1}. {name}" + (f" from {each.source}" if each.source else "")
             label = ", ".join([name, *each.remarks])
@@ -62,7 +63,7 @@ def draw(gossips: Sequence[HasSeries]) -> Figure:
             axes.set(xlabel=f"rounds since {since}", ylabel=label, xlim=0)
             axes.set_ylim(0, max(1.0, axes.get_ylim()[1]))
             axes.yaxis.set_major_locator(MaxNLocator(6, integer=True))
-            _label(axes, marks[label])
+            _label_changes(axes, marks[label])
         says = "How each rumor spread" if _REACH in names else "The failure detector's convictions"
         _style.title(figure, "", says + (", and the core's load" if _LOAD in names else ""))
         _captions.legend(figure, figure.axes, [(line, label) for label, line in lines.items()])
@@ -73,7 +74,7 @@ def draw(gossips: Sequence[HasSeries]) -> Figure:
 def _draw_series(
     series: SpreadSeries, panels: Mapping[str, Any], last_round: float, looks: Any
 ) -> None:
-    def visible(curve: Points) -> Any:
+    def clip_to_last_round(curve: Points) -> Any:
         points = np.array(curve)
         return points[points[:, 0] <= last_round].T
 
@@ -81,13 +82,13 @@ def _draw_series(
         rounds, hosts = np.array(series.reach).T
         panels[_REACH].step(np.minimum(rounds, last_round), hosts, where="post", **looks)
     if series.convictions is not None:
-        panels[_CONVICTIONS].step(*visible(series.convictions), where="post", **looks)
+        panels[_CONVICTIONS].step(*clip_to_last_round(series.convictions), where="post", **looks)
     if series.core_packets is not None:
-        edges, packets = visible(series.core_packets)
+        edges, packets = clip_to_last_round(series.core_packets)
         panels[_LOAD].plot(edges, [0, *np.diff(packets) / np.diff(edges)], marker=".", **looks)
 
 
-def _label(axes: Any, marks: Sequence[tuple[float, str, str]]) -> None:
+def _label_changes(axes: Any, marks: Sequence[tuple[float, str, str]]) -> None:
     groups: list[list[tuple[float, str, str]]] = []
     for mark in sorted(marks):
         if not groups or mark[0] - groups[-1][0][0] > axes.get_xlim()[1] / _MARKS:
@@ -110,8 +111,8 @@ def _label(axes: Any, marks: Sequence[tuple[float, str, str]]) -> None:
         )
 
 
-def _name(series: SpreadSeries, others: Sequence[SpreadSeries]) -> str:
-    """The protocol, with the options in which other gossips of that protocol differ."""
+def _name_series(series: SpreadSeries, others: Sequence[SpreadSeries]) -> str:
+    """Returns the protocol's name, with the options in which its other series differ."""
     alike = [other.options for other in others if other.protocol == series.protocol]
     options = series.options.items()
     own = {key: value for key, value in options if any(o.get(key) != value for o in alike)}

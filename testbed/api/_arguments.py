@@ -66,8 +66,8 @@ _NO_SETTINGS = {
 """Keywords that users may take for settings, each with its remedy."""
 
 _LATER_KEYWORDS: dict[str, Callable[[Any], Any]] = {
-    "metrics": lambda value: _metric_names.check(texts("metrics", value)),
-    "expect": lambda value: texts("expect", value),
+    "metrics": lambda value: _metric_names.check(check_strings("metrics", value)),
+    "expect": lambda value: check_strings("expect", value),
 }
 """Keywords that the first version lacked, so a user's option may have their name. Each has the
 function that converts its value for `loader.load`."""
@@ -76,15 +76,17 @@ _LAST_KEYWORDS = ("extend", "metrics")
 the call, because the order of the axes decides the cells' seeds."""
 
 
-def in_python_terms(message: str) -> str:
-    """Replaces `_PHRASES`, and names a class in place of the file that was written for it."""
+def reword_for_python(message: str) -> str:
+    """Returns a message with Python's spelling of `_PHRASES`, and with the name of a class in place
+    of the file that was written for it."""
     for phrase, words in _PHRASES.items():
         message = message.replace(phrase, words)
-    return _CLASS_FILE.sub(_class_for_file, message)
+    return _CLASS_FILE.sub(_replace_file_by_class, message)
 
 
-def _class_for_file(found: re.Match[str]) -> str:
-    """A path may have spaces, so only the disk tells where it begins."""
+def _replace_file_by_class(found: re.Match[str]) -> str:
+    """Returns the matched text with the class's name in place of its file's path. A path may have
+    spaces, so only the disk tells where it begins."""
     words = found[0]
     for slash in re.finditer("/", words):
         if os.path.isfile(words[slash.start() :]):
@@ -93,7 +95,7 @@ def _class_for_file(found: re.Match[str]) -> str:
 
 
 def _import_rich() -> None:
-    """Its import draws from `random`, which would change the caller's next draws."""
+    """Imports rich, and restores the state of `random`, from which that import draws."""
     state = random.getstate()
     importlib.import_module("rich.style")
     random.setstate(state)
@@ -103,18 +105,18 @@ _import_rich()
 
 
 @contextmanager
-def worded() -> Iterator[None]:
-    """Words the errors and warnings of the body for Python. An error that the user can correct
-    loses its traceback, which is long and says nothing."""
+def reword_errors() -> Iterator[None]:
+    """Rewords the body's errors and warnings for a caller in Python. An error that the user can
+    correct loses its traceback, which is long and says nothing."""
     show = warnings.showwarning
 
-    def reworded(message: Warning | str, category: type[Warning], *place: Any) -> None:
+    def show_reworded(message: Warning | str, category: type[Warning], *place: Any) -> None:
         if category.__module__ == TestbedError.__module__:
-            words = in_python_terms(str(message)).removeprefix("warning: ")
+            words = reword_for_python(str(message)).removeprefix("warning: ")
             message, place = category(words), ("testbed", 0, None, "")
         show(message, category, *place)
 
-    warnings.showwarning = reworded  # type: ignore[assignment]
+    warnings.showwarning = show_reworded  # type: ignore[assignment]
     try:
         with _spelling.in_python(), _plugin_exit.as_error(), _lost_interrupts.raise_again():
             yield
@@ -123,74 +125,79 @@ def worded() -> Iterator[None]:
         # A new object, because contextlib would give the old one its traceback back.
         ours = isinstance(error, TestbedError | KeyboardInterrupt)
         new = copy.copy(error) if ours else UsageError(str(error))
-        new.args = tuple(in_python_terms(str(each)) for each in new.args)
-        new.__notes__ = [*map(in_python_terms, notes)]
+        new.args = tuple(reword_for_python(str(each)) for each in new.args)
+        new.__notes__ = [*map(reword_for_python, notes)]
         raise new from None
     finally:
         warnings.showwarning = show
 
 
-def wrong(name: str, value: Any, remedy: str) -> UsageError:
-    """The error for an argument of the wrong kind."""
+def make_argument_error(name: str, value: Any, remedy: str) -> UsageError:
+    """Returns the `UsageError` for an argument with a wrong type or value."""
     shown = " ".join(repr(value).split())
     if len(shown) > 60:
         shown = f"<a {type(value).__name__}>"
     return UsageError(f"{name}={shown}: {remedy}")
 
 
-def flag(name: str, value: Any) -> bool:
-    value = _plain(value)
+def check_flag(name: str, value: Any) -> bool:
+    value = _to_builtin(value)
     if not isinstance(value, bool | Integral):
-        raise wrong(name, value, "give True or False")
+        raise make_argument_error(name, value, "give True or False")
     return bool(value)
 
 
-def whole(name: str, value: Any, low: int | None = None) -> int | None:
-    """A whole number from `low`, or None."""
+def check_integer(name: str, value: Any, low: int | None = None) -> int | None:
+    """Returns the value as an int, or None for None. Raises `UsageError` unless it is a whole
+    number of at least `low`."""
     if value is None:
         return None
     number = isinstance(value, Integral) and not isinstance(value, bool)
     if not number or (low is not None and int(value) < low):
-        raise wrong(name, value, f"give a whole number{'' if low is None else f' from {low}'}")
+        raise make_argument_error(
+            name, value, f"give a whole number{'' if low is None else f' from {low}'}"
+        )
     return int(value)
 
 
-def choice(name: str, value: Any, known: Iterable[str]) -> str:
+def check_choice(name: str, value: Any, known: Iterable[str]) -> str:
     if not isinstance(value, str) or value not in known:
-        raise wrong(name, value, suggest_names(str(value), known))
+        raise make_argument_error(name, value, suggest_names(str(value), known))
     return value
 
 
-def path(name: str, value: Any) -> Path:
+def check_path(name: str, value: Any) -> Path:
     if not isinstance(value, str | os.PathLike) or "\0" in str(value):
-        raise wrong(name, value, "give a path")
+        raise make_argument_error(name, value, "give a path")
     return text.user_path(Path(value))
 
 
-def name_or_path(name: str, value: Any, remedy: str = "give a name or a path") -> str:
-    """In the form of the command line, where `mine` is a name and `./mine` a path."""
+def check_name_or_path(name: str, value: Any, remedy: str = "give a name or a path") -> str:
+    """Returns a name or a path as the command line writes it: `mine` is a name, and `./mine` a
+    path."""
     if isinstance(value, os.PathLike):
-        return os.path.join(".", path(name, value))
+        return os.path.join(".", check_path(name, value))
     if not isinstance(value, str) or "\0" in value:
-        raise wrong(name, value, remedy)
+        raise make_argument_error(name, value, remedy)
     return value
 
 
-def several(value: Any) -> list[Any]:
-    """A list, where one value stands for a list of one."""
-    value = _plain(value)
+def to_list(value: Any) -> list[Any]:
+    """Returns a list for a collection, a list of one for a single value, and [] for None."""
+    value = _to_builtin(value)
     return [] if value is None else value if isinstance(value, list) else [value]
 
 
-def texts(name: str, value: Any) -> list[str]:
-    values = several(value)
+def check_strings(name: str, value: Any) -> list[str]:
+    values = to_list(value)
     if not all(isinstance(each, str) for each in values):
-        raise wrong(name, value, "give a string, or a list of strings")
+        raise make_argument_error(name, value, "give a string, or a list of strings")
     return values
 
 
-def _plain(value: Any) -> Any:
-    """NumPy's values as Python's, and tuples, ranges, arrays and generators as lists."""
+def _to_builtin(value: Any) -> Any:
+    """Converts NumPy's values to Python's, and sets, tuples, ranges, arrays and generators to
+    lists."""
     if isinstance(value, type):
         return value
     if hasattr(value, "tolist"):
@@ -223,15 +230,15 @@ class Arguments:
     def __init__(
         self, results: Any, seed: int | None = None, *, resume: bool = False, extend: Any = None
     ) -> None:
-        self.results = path("results", results)
+        self.results = check_path("results", results)
         self.extend: str | None = None
-        self._unknown_run = _plain(extend)
+        self._unknown_run = _to_builtin(extend)
         """A value of `extend` that names no stored run, so it may be meant for a user's option."""
         with suppress(UsageError):
-            if stored := self.stored_run("extend", extend):
+            if stored := self.convert_stored_run("extend", extend):
                 run_directory.find(stored, self.results)
                 self.extend, self._unknown_run = stored, None
-        self.seed = choose_seed(seed, continues=flag("resume", resume) or bool(self.extend))
+        self.seed = choose_seed(seed, continues=check_flag("resume", resume) or bool(self.extend))
         """It is chosen here, because the class of a Topo may draw from it."""
         self._classes: dict[str, str] = {}
         """The file of each class, by its name."""
@@ -242,7 +249,7 @@ class Arguments:
         self._places: dict[str, int] = {}
         """For each keyword of the call, the number of settings that come before it."""
 
-    def experiment(
+    def convert_experiment(
         self,
         name: Any,
         variant: Any,
@@ -251,44 +258,48 @@ class Arguments:
         repeats: Any,
         keywords: Mapping[str, Any],
     ) -> dict[str, Any]:
-        """The arguments of `testbed.experiment.load`."""
-        name = name_or_path("experiment", name, 'give a name such as "latency", or a TOML file')
-        variant = choice("variant", variant, experiment_file.VARIANTS)
+        """Converts a call's arguments into those of `testbed.experiment.load`."""
+        name = check_name_or_path(
+            "experiment", name, 'give a name such as "latency", or a TOML file'
+        )
+        variant = check_choice("variant", variant, experiment_file.VARIANTS)
         keywords = dict(keywords)
         order = keywords.pop("_order", ())
         if "protocol" in keywords:
-            if several(protocols):
+            if to_list(protocols):
                 raise UsageError("protocol and protocols: give only one of them")
             protocols = keywords.pop("protocol")
-        if not isinstance(_plain(repeats), int | None):  # one for each size or protocol
+        if not isinstance(_to_builtin(repeats), int | None):  # one for each size or protocol
             keywords["repeats"], repeats = repeats, None
-        files = [self.protocol(each, "protocols") for each in several(protocols)]
-        lines = self.settings(settings, keywords)
+        files = [self.convert_protocol(each, "protocols") for each in to_list(protocols)]
+        lines = self.convert_settings(settings, keywords)
         for index, keyword in enumerate(order):
             later = {key: keywords[key] for key in keywords if key not in order[:index]}
-            self._places[keyword] = len(lines) - sum(not _kind(key) for key, _ in _flat(later))
+            self._places[keyword] = len(lines) - sum(
+                not _get_plugin_kind(key) for key, _ in _flatten_settings(later)
+            )
         return {
             "name": name,
             "variant": variant,
             "protocols": [*dict.fromkeys(files)],
             "settings": lines,
-            "repeats": whole("repeats", repeats),
+            "repeats": check_integer("repeats", repeats),
         }
 
-    def with_keywords(
+    def add_later_keywords(
         self, asked: dict[str, Any], over: Sequence[str] = (), **keywords: Any
     ) -> dict[str, Any]:
-        """Adds `_LATER_KEYWORDS` to the arguments from `experiment`. Each becomes a setting instead
-        if it means an option of the user, and so does an `extend` that names no stored run.
-        `over` are the axes of a sweep."""
+        """Returns `asked`, the result of `convert_experiment`, with the `_LATER_KEYWORDS`. Each
+        becomes a setting instead if it means an option of the user, and so does an `extend` that
+        names no stored run. `over` are the axes of a sweep."""
         if self._unknown_run is not None:
             if own := self._with_users_option(asked, over, "extend", self._unknown_run):
                 asked = own
             else:  # the extension says what is wrong with the run
-                self.extend = self.stored_run("extend", self._unknown_run)
+                self.extend = self.convert_stored_run("extend", self._unknown_run)
         for name, value in keywords.items():
-            value = _plain(value)
-            own = self._with_users_option(asked, over, name, value) if several(value) else None
+            value = _to_builtin(value)
+            own = self._with_users_option(asked, over, name, value) if to_list(value) else None
             asked = own or asked | {name: _LATER_KEYWORDS[name](value)}
         return asked
 
@@ -309,7 +320,7 @@ class Arguments:
             )
             tables.grid["protocol"] = asked["protocols"] or tables.names("protocol")
             if name in (names := tables.find_users_names(settings)):
-                line = self._line(name, value)
+                line = self._format_setting(name, value)
                 error = _find_load_error(asked, [*settings, line])
                 if error and error != _find_load_error(asked, settings):
                     return None
@@ -319,11 +330,11 @@ class Arguments:
                 return asked | {"settings": lines}
         return None
 
-    def stored_run(self, argument: str, value: Any) -> str | None:
+    def convert_stored_run(self, argument: str, value: Any) -> str | None:
         if value is None:
             return None
         run_dir = getattr(value, "run_dir", value)  # a `Result` has one
-        return name_or_path(argument, run_dir, 'give a run directory, or "latest"')
+        return check_name_or_path(argument, run_dir, 'give a run directory, or "latest"')
 
     def _find_network_seed(self) -> int | None:
         if self.extend is not None:
@@ -332,65 +343,78 @@ class Arguments:
                 return schema_checks.document(run_dir / run_directory.MANIFEST).get("seed")
         return self.seed
 
-    def protocol(self, value: Any, argument: str = "protocol") -> str:
+    def convert_protocol(self, value: Any, argument: str = "protocol") -> str:
         if isinstance(value, Protocol):
-            raise wrong(argument, value, f"give the class {type(value).__name__}, not an instance")
+            raise make_argument_error(
+                argument, value, f"give the class {type(value).__name__}, not an instance"
+            )
         if not (isinstance(value, type) and issubclass(value, Protocol)) or value is Protocol:
             remedy = "give a name, a path, or a subclass of agents.api.Protocol"
-            return name_or_path(argument, value, remedy)
+            return check_name_or_path(argument, value, remedy)
         run_directory.check_writable(self.results)
-        file = _class_source.write(value, self.results)
+        file = _class_source.write_class(value, self.results)
         if self._classes.setdefault(value.__name__, file) != file:
             raise UsageError(f"{argument}: two classes are called {value.__name__}; rename one")
         return file
 
-    def settings(self, given: Any, keywords: Mapping[str, Any]) -> list[str]:
-        """Texts `key=value` for the argument `settings` and for further keywords."""
+    def convert_settings(self, given: Any, keywords: Mapping[str, Any]) -> list[str]:
+        """Returns texts `key=value` for the argument `settings` and for further keywords."""
         if isinstance(given, Mapping):
-            lines, pairs = [], [*_flat(given), *_flat(keywords)]
+            lines, pairs = [], [*_flatten_settings(given), *_flatten_settings(keywords)]
         else:
-            lines, pairs = several(given), [*_flat(keywords)]
+            lines, pairs = to_list(given), [*_flatten_settings(keywords)]
         for line in lines:
             if not isinstance(line, str) or not re.match(r"[^=]*[^=\s][^=]*=", line):
-                raise wrong("settings", given, 'give a dict such as {"nodes": [16, 64]}')
+                raise make_argument_error(
+                    "settings", given, 'give a dict such as {"nodes": [16, 64]}'
+                )
         keys = [line.partition("=")[0].strip() for line in lines] + [key for key, _ in pairs]
         for key, value in pairs:
             if keys.count(key) > 1:
                 raise UsageError(f"{key}: given twice, in settings and as a keyword; leave one out")
             if key in _NO_SETTINGS:
-                raise wrong(key, value, _NO_SETTINGS[key])
+                raise make_argument_error(key, value, _NO_SETTINGS[key])
         self._keys = keys
         # The protocol and the topology decide which other keys exist.
-        first = [self._line(*pair) for pair in pairs if _kind(pair[0])]
-        return [*first, *lines, *(self._line(*pair) for pair in pairs if not _kind(pair[0]))]
+        first = [self._format_setting(*pair) for pair in pairs if _get_plugin_kind(pair[0])]
+        return [
+            *first,
+            *lines,
+            *(self._format_setting(*pair) for pair in pairs if not _get_plugin_kind(pair[0])),
+        ]
 
-    def axes(self, over: Any) -> list[str]:
-        """The axes of a sweep. A text is a range or a list as on the command line."""
+    def convert_axes(self, over: Any) -> list[str]:
+        """Returns the axes of a sweep as texts `key=values`. A string is a range or a list as on
+        the command line."""
         if not isinstance(over, Mapping):
-            lines = several(over)
+            lines = to_list(over)
             if not all(isinstance(line, str) and re.match(r"[^=]+=.", line) for line in lines):
-                raise wrong("over", over, 'give a dict such as {"fan_out": [1, 2, 4]}')
+                raise make_argument_error(
+                    "over", over, 'give a dict such as {"fan_out": [1, 2, 4]}'
+                )
             return lines
-        pairs = [*_flat(over)]
+        pairs = [*_flatten_settings(over)]
         for key, values in pairs:
             if key in self._keys:
                 raise UsageError(f"{key}: given twice, in over and as a setting; leave one out")
             if isinstance(values, str | list | tuple) and not values:
-                raise wrong(f'over["{key}"]', values, "give at least one value")
+                raise make_argument_error(f'over["{key}"]', values, "give at least one value")
         return [
-            f"{self._key(key)}={values}" if isinstance(values, str) else self._line(key, values)
+            f"{self._resolve_key(key)}={values}"
+            if isinstance(values, str)
+            else self._format_setting(key, values)
             for key, values in pairs
         ]
 
-    def _line(self, key: str, value: Any) -> str:
-        if (kind := _kind(key)) and value is not None:
+    def _format_setting(self, key: str, value: Any) -> str:
+        if (kind := _get_plugin_kind(key)) and value is not None:
             value = [
-                self.protocol(each) if kind == "protocol" else self.topology(each)
-                for each in several(value)
+                self.convert_protocol(each) if kind == "protocol" else self.convert_topology(each)
+                for each in to_list(value)
             ]
-        return f"{self._key(key)}={_toml(key, value)}"
+        return f"{self._resolve_key(key)}={_format_toml(key, value)}"
 
-    def topology(self, value: Any) -> str:
+    def convert_topology(self, value: Any) -> str:
         if catalog.is_networkx(value):
             from testbed.experiment.files import networks
             from topologies.formats import networkx_graph
@@ -399,7 +423,7 @@ class Arguments:
             name, content = networks.name_of(value), networkx_graph.to_graphml(value).encode()
             if self._graphs.setdefault(name, content) != content:
                 raise UsageError(f'topology: two graphs are called {name}; set graph.name = "mine"')
-            return _class_source.store(f"{name}.graphml", content, self.results)
+            return _class_source.store_file(f"{name}.graphml", content, self.results)
         if not isinstance(value, str | os.PathLike):
             from testbed.emulator import topology_files
 
@@ -410,51 +434,54 @@ class Arguments:
                 name, content = topo[0], topo[1].encode()
                 while self._graphs.setdefault(name, content) != content:  # Star(4), Star(8)
                     name = f"{name}_{len(self._graphs) + 1}"
-                return _class_source.store(f"{name}.py", content, self.results)
-        return name_or_path("topology", value)
+                return _class_source.store_file(f"{name}.py", content, self.results)
+        return check_name_or_path("topology", value)
 
-    def _key(self, key: str) -> str:
-        """`protocol.Mine.fan_out` names the class `Mine` by its file."""
+    def _resolve_key(self, key: str) -> str:
+        """Returns a key such as `protocol.Mine.fan_out` with the file of the class `Mine` in place
+        of its name. Other keys stay."""
         match key.split("."):
             case ["protocol", owner, option] if owner in self._classes:
                 return f"protocol.{self._classes[owner]}.{option}"
         return key
 
 
-def _kind(key: str) -> str:
+def _get_plugin_kind(key: str) -> str:
+    """Returns "protocol" or "topology" if the key sets one of these; otherwise ""."""
     kind = key.removeprefix("grid.")
     return kind if kind in ("protocol", "topology") else ""
 
 
-def _flat(table: Mapping[Any, Any], prefix: str = "") -> Iterator[tuple[str, Any]]:
-    """Nested dicts as keys with dots. A dict below a setting of [run] is that setting's value."""
+def _flatten_settings(table: Mapping[Any, Any], prefix: str = "") -> Iterator[tuple[str, Any]]:
+    """Yields the entries of nested dicts, with dotted keys. A dict below a setting of [run] is that
+    setting's value."""
     for key, value in table.items():
         if not isinstance(key, str) or not key.strip() or "=" in key:
             raise UsageError(f'settings: {key!r} is no key; write one such as "nodes"')
         dotted = prefix + key
         of_run = dotted.removeprefix("run.") in experiment_file.RUN
         if isinstance(value, dict) and value and not of_run:
-            yield from _flat(value, f"{dotted}.")
+            yield from _flatten_settings(value, f"{dotted}.")
         else:
             yield dotted, value
 
 
-def _toml(key: str, value: Any) -> str:
-    value = _plain(value)
+def _format_toml(key: str, value: Any) -> str:
+    value = _to_builtin(value)
     if isinstance(value, os.PathLike):
-        value = name_or_path(key, value)
+        value = check_name_or_path(key, value)
     if isinstance(value, bool | str):
         return json.dumps(value, ensure_ascii=False)
     if isinstance(value, Real):
         return repr(int(value) if isinstance(value, Integral) else float(value))
     if isinstance(value, list):
-        return f"[{', '.join(_toml(key, each) for each in value)}]"
+        return f"[{', '.join(_format_toml(key, each) for each in value)}]"
     if isinstance(value, Mapping):
-        names = (_toml(key, getattr(name, "__name__", str(name))) for name in value)
+        names = (_format_toml(key, getattr(name, "__name__", str(name))) for name in value)
         pairs = zip(names, value.values(), strict=True)
-        return f"{{{', '.join(f'{name} = {_toml(key, each)}' for name, each in pairs)}}}"
+        return f"{{{', '.join(f'{name} = {_format_toml(key, each)}' for name, each in pairs)}}}"
     remedy = "leave it out" if value is None else "give a number, a string or a list of them"
-    raise wrong(key, value, remedy)
+    raise make_argument_error(key, value, remedy)
 
 
 def check_for_claims(claims: list[str], **asked: Any) -> None:
@@ -474,8 +501,11 @@ def check_for_claims(claims: list[str], **asked: Any) -> None:
     raise error
 
 
-def machines(cluster: Any, remote: Any) -> dict[str, Any]:
-    """The arguments that name other machines."""
+def check_machines(cluster: Any, remote: Any) -> dict[str, Any]:
+    """Returns the checked arguments `cluster` and `remote`, as `testbed.runner.tasks` takes
+    them."""
     if not isinstance(cluster, str | None):
-        raise wrong("cluster", cluster, 'give the address of a scheduler, "tcp://HOST:8786"')
-    return {"cluster": cluster, "remote": ",".join(texts("remote", remote)) or None}
+        raise make_argument_error(
+            "cluster", cluster, 'give the address of a scheduler, "tcp://HOST:8786"'
+        )
+    return {"cluster": cluster, "remote": ",".join(check_strings("remote", remote)) or None}

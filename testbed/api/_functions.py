@@ -25,8 +25,9 @@ _Protocol: TypeAlias = "str | Path | type[Protocol]"
 _Settings: TypeAlias = "Mapping[str, Any] | str | Iterable[str]"
 
 
-def _keep_order(function: _Function) -> _Function:
-    """Adds the order of a call's keywords to them, because a named argument loses its place."""
+def _pass_keyword_order(function: _Function) -> _Function:
+    """Decorates a function so that it gets the order of a call's keywords as `_order`. A named
+    argument would lose its place."""
 
     @wraps(function)
     def call(*arguments: Any, **keywords: Any) -> Any:
@@ -35,7 +36,7 @@ def _keep_order(function: _Function) -> _Function:
     return cast(_Function, call)
 
 
-@_keep_order
+@_pass_keyword_order
 def run(
     experiment: str | Path,
     *,
@@ -71,27 +72,29 @@ def run(
     and `LabError` if no network can be made.
     """
     machine.refuse_windows()
-    from testbed.api._arguments import Arguments, flag, whole, worded
+    from testbed.api._arguments import Arguments, check_flag, check_integer, reword_errors
     from testbed.runner import tasks
 
-    with worded():
-        given = Arguments(results, whole("seed", seed), resume=resume, extend=extend)
-        shown = flag("progress", progress)
-        asked = given.experiment(experiment, variant, settings, protocols, repeats, keywords)
-        asked = given.with_keywords(asked, metrics=metrics, expect=expect)
+    with reword_errors():
+        given = Arguments(results, check_integer("seed", seed), resume=resume, extend=extend)
+        shown = check_flag("progress", progress)
+        asked = given.convert_experiment(
+            experiment, variant, settings, protocols, repeats, keywords
+        )
+        asked = given.add_later_keywords(asked, metrics=metrics, expect=expect)
         task = tasks.run(
             results=given.results,
             seed=given.seed,
-            resume=flag("resume", resume),
+            resume=check_flag("resume", resume),
             extend=given.extend,
-            pcap=flag("pcap", pcap),
-            plots=flag("plots", plots),
+            pcap=check_flag("pcap", pcap),
+            plots=check_flag("plots", plots),
             **asked,
         )
-        return _result(_carry_out(task, shown))
+        return _make_result(_run_task(task, shown))
 
 
-@_keep_order
+@_pass_keyword_order
 def simulate(
     experiment: str | Path,
     *,
@@ -116,24 +119,32 @@ def simulate(
     and "counts" are simpler models for many nodes.
     """
     machine.refuse_windows()
-    from testbed.api._arguments import Arguments, choice, flag, whole, worded
+    from testbed.api._arguments import (
+        Arguments,
+        check_choice,
+        check_flag,
+        check_integer,
+        reword_errors,
+    )
     from testbed.runner import simulation, tasks
 
-    with worded():
-        given = Arguments(results, whole("seed", seed), resume=resume, extend=extend)
-        shown = flag("progress", progress)
-        asked = given.experiment(experiment, variant, settings, protocols, repeats, keywords)
-        asked = given.with_keywords(asked, metrics=metrics, expect=expect)
+    with reword_errors():
+        given = Arguments(results, check_integer("seed", seed), resume=resume, extend=extend)
+        shown = check_flag("progress", progress)
+        asked = given.convert_experiment(
+            experiment, variant, settings, protocols, repeats, keywords
+        )
+        asked = given.add_later_keywords(asked, metrics=metrics, expect=expect)
         task = tasks.simulate(
             results=given.results,
             seed=given.seed,
-            resume=flag("resume", resume),
+            resume=check_flag("resume", resume),
             extend=given.extend,
-            engine=choice("engine", engine, simulation.ENGINES),
-            plots=flag("plots", plots),
+            engine=check_choice("engine", engine, simulation.ENGINES),
+            plots=check_flag("plots", plots),
             **asked,
         )
-        return _result(_carry_out(task, shown))
+        return _make_result(_run_task(task, shown))
 
 
 @also_a_module
@@ -164,32 +175,34 @@ def validate(
     from testbed.api import _arguments
     from testbed.api._arguments import (
         Arguments,
-        choice,
-        flag,
-        machines,
-        texts,
-        whole,
-        worded,
-        wrong,
+        check_choice,
+        check_flag,
+        check_integer,
+        check_machines,
+        check_strings,
+        make_argument_error,
+        reword_errors,
     )
     from testbed.experiment.experiment_file import VARIANTS
     from testbed.runner import tasks
     from topologies._hooks import drawing_from, reading_files_once
 
-    with worded(), reading_files_once():
-        given = Arguments(results, whole("seed", seed, 0), resume=resume)
-        shown = flag("progress", progress)
+    with reword_errors(), reading_files_once():
+        given = Arguments(results, check_integer("seed", seed, 0), resume=resume)
+        shown = check_flag("progress", progress)
         if "protocols" in keywords:
-            raise wrong("protocols", keywords["protocols"], 'write replace={"push": Mine}')
+            raise make_argument_error(
+                "protocols", keywords["protocols"], 'write replace={"push": Mine}'
+            )
         if not isinstance(replace, Mapping | None) or not all(
             isinstance(old, str) for old in replace or ()
         ):
-            raise wrong("replace", replace, 'give a dict such as {"push": Mine}')
-        named = texts("claims", claims)
+            raise make_argument_error("replace", replace, 'give a dict such as {"push": Mine}')
+        named = check_strings("claims", claims)
         asked: dict[str, Any] = {
-            "variant": choice("variant", variant, VARIANTS),
-            "stand_ins": {old: given.protocol(new) for old, new in (replace or {}).items()},
-            "settings": given.settings(settings, keywords),
+            "variant": check_choice("variant", variant, VARIANTS),
+            "stand_ins": {old: given.convert_protocol(new) for old, new in (replace or {}).items()},
+            "settings": given.convert_settings(settings, keywords),
         }
         if asked["settings"]:
             with drawing_from(given.seed):
@@ -199,21 +212,21 @@ def validate(
             **asked,
             results=given.results,
             seed=given.seed,
-            resume=flag("resume", resume),
-            hosts=None if simulate is None else not flag("simulate", simulate),
-            **machines(cluster, remote),
+            resume=check_flag("resume", resume),
+            hosts=None if simulate is None else not check_flag("simulate", simulate),
+            **check_machines(cluster, remote),
         ) as task:
             try:
-                outcome = _carry_out(task, shown)
+                outcome = _run_task(task, shown)
             except KeyboardInterrupt as stop:
                 if stop.args:
                     stop.add_note("finished experiments are kept; resume=True continues")
                 raise
-        return cast(Validation, _results.read(outcome.run_dir, outcome.notes))
+        return cast(Validation, _results.read_result(outcome.run_dir, outcome.notes))
 
 
 @also_a_module
-@_keep_order
+@_pass_keyword_order
 def sweep(
     experiment: str | Path,
     over: _Settings,
@@ -244,35 +257,46 @@ def sweep(
     refuses to begin a new one. The other arguments are those of `run` and `validate`.
     """
     machine.refuse_windows()
-    from testbed.api._arguments import Arguments, flag, machines, whole, worded, wrong
+    from testbed.api._arguments import (
+        Arguments,
+        check_flag,
+        check_integer,
+        check_machines,
+        make_argument_error,
+        reword_errors,
+    )
     from testbed.runner import tasks
 
-    with worded():
-        given = Arguments(results, whole("seed", seed, 0))
-        shown = flag("progress", progress)
+    with reword_errors():
+        given = Arguments(results, check_integer("seed", seed, 0))
+        shown = check_flag("progress", progress)
         if seed is None:
-            raise wrong("seed", seed, "give a whole number; the same call must find its sweep")
-        asked = given.experiment(experiment, variant, settings, protocols, repeats, keywords)
-        axes = given.axes(over)
-        asked = given.with_keywords(asked, axes, metrics=metrics, expect=expect)
+            raise make_argument_error(
+                "seed", seed, "give a whole number; the same call must find its sweep"
+            )
+        asked = given.convert_experiment(
+            experiment, variant, settings, protocols, repeats, keywords
+        )
+        axes = given.convert_axes(over)
+        asked = given.add_later_keywords(asked, axes, metrics=metrics, expect=expect)
         with tasks.sweep(
             **asked,
             over=axes,
-            plots=flag("plots", plots),
-            number=whole("random", random, 1),
-            simulated=flag("simulate", simulate),
-            workers=whole("workers", workers, 1),
+            plots=check_flag("plots", plots),
+            number=check_integer("random", random, 1),
+            simulated=check_flag("simulate", simulate),
+            workers=check_integer("workers", workers, 1),
             seed=given.seed,
             results=given.results,
-            resume=flag("resume", resume),
-            **machines(cluster, remote),
+            resume=check_flag("resume", resume),
+            **check_machines(cluster, remote),
         ) as task:
             try:
-                outcome = _carry_out(task, shown)
+                outcome = _run_task(task, shown)
             except KeyboardInterrupt as stop:
                 stop.__notes__ = ["finished trials are kept; the same call continues the sweep"]
                 raise
-        return cast(Sweep, _results.read(outcome.folder, outcome.notes))
+        return cast(Sweep, _results.read_result(outcome.folder, outcome.notes))
 
 
 def load(run: str | Path = "latest", *, results: str | Path = "results") -> Any:
@@ -283,12 +307,12 @@ def load(run: str | Path = "latest", *, results: str | Path = "results") -> Any:
     run, it reads the finished cells. No code of the run is executed.
     """
     machine.refuse_windows()
-    from testbed.api._arguments import name_or_path, path, worded
+    from testbed.api._arguments import check_name_or_path, check_path, reword_errors
     from testbed.records import _named_result
 
-    with worded():
-        name, folder = name_or_path("run", run), path("results", results)
-        return _results.read(_named_result.find_result(name, folder))
+    with reword_errors():
+        name, folder = check_name_or_path("run", run), check_path("results", results)
+        return _results.read_result(_named_result.find_result(name, folder))
 
 
 def compare(
@@ -306,29 +330,37 @@ def compare(
     conditions are compared. By default the `metrics` are those of a result's table.
     """
     machine.refuse_windows()
-    from testbed.api._arguments import name_or_path, path, texts, worded, wrong
+    from testbed.api._arguments import (
+        check_name_or_path,
+        check_path,
+        check_strings,
+        make_argument_error,
+        reword_errors,
+    )
     from testbed.runner import tasks
 
-    def stored(argument: str, value: Any) -> str:
+    def name_stored_result(argument: str, value: Any) -> str:
         remedy = "give a Result, a name or a path; for protocols of one run add run=..."
-        return name_or_path(argument, value.run_dir if isinstance(value, Result) else value, remedy)
+        return check_name_or_path(
+            argument, value.run_dir if isinstance(value, Result) else value, remedy
+        )
 
-    def protocol(argument: str, value: Any) -> str:
+    def name_protocol(argument: str, value: Any) -> str:
         if not isinstance(value, str | Path | type):
-            raise wrong(argument, value, "with run=, give a protocol's name or class")
+            raise make_argument_error(argument, value, "with run=, give a protocol's name or class")
         if isinstance(value, str) and "=" in value:
             return value
         return value.__name__ if isinstance(value, type) else Path(value).stem
 
-    with worded():
-        named = stored if run is None else protocol
+    with reword_errors():
+        named = name_stored_result if run is None else name_protocol
         return Comparison(
             tasks.compare(
                 named("first", first),
                 named("second", second),
-                run=None if run is None else stored("run", run),
-                metrics=texts("metrics", metrics),
-                results=path("results", results),
+                run=None if run is None else name_stored_result("run", run),
+                metrics=check_strings("metrics", metrics),
+                results=check_path("results", results),
             )
         )
 
@@ -341,11 +373,13 @@ def in_lab(function: Callable[[], _T]) -> _T:
     no such namespaces.
     """
     machine.refuse_windows()
-    from testbed.api._arguments import wrong
+    from testbed.api._arguments import make_argument_error
     from testbed.emulator import lab
 
     if not callable(function):
-        raise wrong("function", function, "give the function itself, without calling it")
+        raise make_argument_error(
+            "function", function, "give the function itself, without calling it"
+        )
     return lab.call(function)
 
 
@@ -356,13 +390,13 @@ def output_folder(path: str | Path = "results") -> Iterator[Path]:
     from testbed.api import _arguments
     from testbed.records import atomic_files
 
-    folder = _arguments.path("path", path)
+    folder = _arguments.check_path("path", path)
     atomic_files.make(folder)
     with atomic_files.handing_over(folder):
         yield folder
 
 
-def _carry_out(task: Task[_T], shown: bool) -> _T:
+def _run_task(task: Task[_T], shown: bool) -> _T:
     from testbed import progress
     from testbed.emulator import lab
 
@@ -373,7 +407,7 @@ def _carry_out(task: Task[_T], shown: bool) -> _T:
         return lab.call(lambda: task.work(bar), *steps)
 
 
-def _result(outcome: Outcome) -> Result:
+def _make_result(outcome: Outcome) -> Result:
     from testbed.records import run_directory
 
     tables = run_directory.load(outcome.run_dir)

@@ -31,12 +31,12 @@ _BRIEF = 160
 """The repr of a result has the sentences of its headline that begin within so many characters."""
 
 
-def _shorten(headline: str) -> str:
+def _shorten_headline(headline: str) -> str:
     rest, cut, _ = headline[_BRIEF:].partition(". ")
     return headline[:_BRIEF] + rest + (". ..." if cut else "")
 
 
-def _effects_frame(answer: Answer) -> pd.DataFrame:
+def _make_effects_frame(answer: Answer) -> pd.DataFrame:
     import pandas as pd
 
     from testbed.analysis.summaries._effects import FIELDS
@@ -44,20 +44,20 @@ def _effects_frame(answer: Answer) -> pd.DataFrame:
     return pd.DataFrame(answer.effects, columns=[*FIELDS])
 
 
-def _worded() -> AbstractContextManager[None]:
+def _reword_errors() -> AbstractContextManager[None]:
     from testbed.api import _arguments
 
-    return _arguments.worded()
+    return _arguments.reword_errors()
 
 
-def _in_python_terms(lines: Iterable[str]) -> list[str]:
+def _reword_for_python(lines: Iterable[str]) -> list[str]:
     from testbed.api import _arguments
 
-    return [*map(_arguments.in_python_terms, lines)]
+    return [*map(_arguments.reword_for_python, lines)]
 
 
 @cached_frame
-def _runs_with_loads(tables: RunTables) -> pd.DataFrame:
+def _tabulate_runs_with_loads(tables: RunTables) -> pd.DataFrame:
     """Returns `metrics.per_run` with the core's packets and bytes, and the metrics of batches. They
     are missing for a run that was counted together with others."""
     import pandas as pd
@@ -75,7 +75,7 @@ def _runs_with_loads(tables: RunTables) -> pd.DataFrame:
 
 
 class _Stored:
-    """What all results with a folder have."""
+    """The base class of results that have a folder: their report and plots."""
 
     run_dir: Path
 
@@ -88,9 +88,9 @@ class _Stored:
         from testbed.api import _arguments
         from testbed.reports import html
 
-        with _worded():
-            path = None if file is None else _arguments.path("file", file)
-            return html.write(self.run_dir, path, _arguments.texts("metrics", metrics))
+        with _reword_errors():
+            path = None if file is None else _arguments.check_path("file", file)
+            return html.write(self.run_dir, path, _arguments.check_strings("metrics", metrics))
 
     def _tables(self) -> list[RunTables]:
         raise NotImplementedError
@@ -103,7 +103,7 @@ class _Stored:
         """The names of the plots that these runs have data for, the main one first."""
         from testbed.reports import figures
 
-        with _worded():
+        with _reword_errors():
             return figures.names(self._tables(), self._verdicts())
 
     def plot(
@@ -133,25 +133,37 @@ class _Stored:
         from testbed.api import _arguments
         from testbed.reports import figures, plots, redraw
 
-        with _worded():
-            others = _arguments.several(beside)
+        with _reword_errors():
+            others = _arguments.to_list(beside)
             if not all(isinstance(each, Result | Sweep) for each in others):
-                raise _arguments.wrong("beside", beside, "give a Result, or a list of them")
+                raise _arguments.make_argument_error(
+                    "beside", beside, "give a Result, or a list of them"
+                )
             if not isinstance(name, str | None):
-                raise _arguments.wrong("name", name, "give the name of a plot, and axes as ax=")
+                raise _arguments.make_argument_error(
+                    "name", name, "give the name of a plot, and axes as ax="
+                )
             for role, setting in {"x": x, "hue": hue, "col": col}.items():
                 if not isinstance(setting, str | None):
-                    raise _arguments.wrong(role, setting, "give the name of one setting")
-            metrics = () if y is None else tuple(_arguments.several(y))
+                    raise _arguments.make_argument_error(
+                        role, setting, "give the name of one setting"
+                    )
+            metrics = () if y is None else tuple(_arguments.to_list(y))
             if not all(isinstance(each, str) for each in metrics):
-                raise _arguments.wrong("y", y, "give the name of a metric, or a list of names")
+                raise _arguments.make_argument_error(
+                    "y", y, "give the name of a metric, or a list of names"
+                )
             if size not in (None, "column", "page") or (size and ax is not None):
-                raise _arguments.wrong("size", size, 'give "column" or "page", and no ax')
+                raise _arguments.make_argument_error(
+                    "size", size, 'give "column" or "page", and no ax'
+                )
             labels = {} if labels is None else labels
             if not (
                 isinstance(labels, Mapping) and all(isinstance(x, str) for x in labels.values())
             ):
-                raise _arguments.wrong("labels", labels, 'give a dict such as {"push": "Baseline"}')
+                raise _arguments.make_argument_error(
+                    "labels", labels, 'give a dict such as {"push": "Baseline"}'
+                )
             pairs = tuple((str(old), new) for old, new in labels.items())
             random = redraw.random_settings([each.run_dir for each in (self, *others)])
             view = plots.View(x or "", metrics, hue or "", col or "", random, labels=pairs)
@@ -162,8 +174,8 @@ class _Stored:
             names = names or (others and figures.names(tables, self._verdicts())) or self.plots
             return figures.first(names, tables, ax, lambda: self.plots, view, size or "")
 
-    def _picture(self) -> bytes | None:
-        """The main plot as PNG."""
+    def _render_main_plot(self) -> bytes | None:
+        """Returns the main plot as PNG, or None if there is no plot."""
         from testbed.reports import figures
 
         drawn = {path.stem: path for path in (self.run_dir / "plots").glob("*.png")}
@@ -173,7 +185,7 @@ class _Stored:
 
 
 class _Judged(_Stored):
-    """What the results of an experiment and of a validation share."""
+    """The base class of results with verdicts: those of an experiment and of a validation."""
 
     verdicts: Sequence[Verdict]
 
@@ -199,7 +211,7 @@ class _Judged(_Stored):
         from testbed.reports import frames
 
         table = frames.verdicts(self.verdicts)
-        return table.assign(reasons=_in_python_terms(table["reasons"]))
+        return table.assign(reasons=_reword_for_python(table["reasons"]))
 
 
 @dataclass(frozen=True, repr=False)
@@ -229,7 +241,8 @@ class Result(_Judged):
 
     @property
     def _rows(self) -> list[Row]:
-        """`summary` has a looser type, so that users' programs may index a row by a metric."""
+        """`summary`, typed as rows. Its own type is looser, so that users' programs may index a row
+        by a metric."""
         return cast("list[Row]", self.summary)
 
     @property
@@ -241,7 +254,7 @@ class Result(_Judged):
     def effects(self) -> pd.DataFrame:
         """A row for each comparison and measure: both means, their ratio with its interval, and a
         verdict. The manual's page on JSON describes the columns."""
-        return _effects_frame(self._answer)
+        return _make_effects_frame(self._answer)
 
     @property
     def remarks(self) -> list[str]:
@@ -264,7 +277,7 @@ class Result(_Judged):
     def runs(self) -> pd.DataFrame:
         """A row for each run, including `voided` ones, with a column for each metric, and its
         `core_packets` and `core_bytes`. The runs of a program have no loads of their own."""
-        runs = _runs_with_loads(self.tables)
+        runs = _tabulate_runs_with_loads(self.tables)
         cells = self.tables.manifest.get("experiment", {}).get("cells", ())
         labels = {cell["index"]: cell["label"] for cell in cells if "label" in cell}
         return runs.assign(label=runs["cell"].map(labels)) if labels else runs
@@ -298,14 +311,16 @@ class Result(_Judged):
 
     @property
     def links(self) -> pd.DataFrame:
-        """The same for each direction, from `source` to `target`, of each link between routers."""
+        """A row for each cell and each direction, from `source` to `target`, of each link between
+        routers: its packets and bytes."""
         from testbed.analysis.queries import loads
 
         return loads.links(self.tables)
 
     @property
     def access_links(self) -> pd.DataFrame:
-        """The same for the link of each host: what the host sent, and what reached it."""
+        """A row for each cell and each direction of a host's link: what the host sent, and what
+        reached it."""
         from testbed.analysis.queries import loads
 
         return loads.access_links(self.tables)
@@ -334,34 +349,41 @@ class Result(_Judged):
             run_dir=self.run_dir,
             experiment=manifest["experiment"]["name"],
             seed=manifest["seed"],
-            health=health | {"reasons": _in_python_terms(health["reasons"])},
+            health=health | {"reasons": _reword_for_python(health["reasons"])},
             summary=self._rows,
             verdicts=verdicts,
             plots={name: drawn[name] for name in ranked},
-            notes=tuple(_in_python_terms(notes if details else _long_note.shorten(notes))),
+            notes=tuple(_reword_for_python(notes if details else _long_note.shorten(notes))),
             details=details,
             shows_open=bool(manifest.get("script", {}).get("shows_open")),
         )
         with _spelling.in_python():
             outcome.show()
 
-    def _remarks(self) -> list[str]:
+    def _collect_remarks(self) -> list[str]:
         from testbed.reports.text_tables import health_remarks
 
         reasons = (f"not healthy: {reason}" for reason in self.tables.health["reasons"])
-        return _in_python_terms([*reasons, *health_remarks(self.tables.health), *self.notes])
+        return _reword_for_python([*reasons, *health_remarks(self.tables.health), *self.notes])
 
     def __repr__(self) -> str:
-        size = f"{_count(len(self.summary), 'cell')}, {_count(len(self.tables.runs), 'run')}"
+        size = (
+            f"{_format_count(len(self.summary), 'cell')}, "
+            f"{_format_count(len(self.tables.runs), 'run')}"
+        )
         health = "" if self.tables.health["ok"] else ", not healthy"
-        answer = _shorten(self.headline)
+        answer = _shorten_headline(self.headline)
         return f"<Result {self.run_dir}: {self.tables.evidence}, {size}{health}. {answer}>"
 
     def _repr_html_(self) -> str:
         from testbed.reports.html import notebook
 
         return notebook.experiment(
-            self.headline, self._rows, self.verdicts, self._remarks(), self._picture()
+            self.headline,
+            self._rows,
+            self.verdicts,
+            self._collect_remarks(),
+            self._render_main_plot(),
         )
 
 
@@ -386,8 +408,8 @@ class Validation(_Judged):
         """The result of each experiment that was judged."""
         from testbed.reports import redraw
 
-        with _worded():
-            return [*map(_experiment, redraw.judged(self.run_dir))]
+        with _reword_errors():
+            return [*map(_read_experiment, redraw.judged(self.run_dir))]
 
     def _tables(self) -> list[RunTables]:
         return [each.tables for each in self.experiments]
@@ -398,8 +420,8 @@ class Validation(_Judged):
     def _repr_html_(self) -> str:
         from testbed.reports.html import notebook
 
-        remarks = _in_python_terms(self.notes)
-        return notebook.validation(self.headline, self.verdicts, remarks, self._picture())
+        remarks = _reword_for_python(self.notes)
+        return notebook.validation(self.headline, self.verdicts, remarks, self._render_main_plot())
 
 
 @dataclass(frozen=True, repr=False)
@@ -435,7 +457,7 @@ class Sweep(_Stored):
     @property
     def effects(self) -> pd.DataFrame:
         """As `Result.effects`, also along the varied settings."""
-        return _effects_frame(self._answer)
+        return _make_effects_frame(self._answer)
 
     @property
     def verdicts(self) -> list[Verdict]:
@@ -451,15 +473,15 @@ class Sweep(_Stored):
         return frames.cells([*self._rows()])
 
     def __repr__(self) -> str:
-        answer = _shorten(self.headline)
-        return f"<Sweep {self.run_dir}: {_count(len(self.trials), 'trial')}. {answer}>"
+        answer = _shorten_headline(self.headline)
+        return f"<Sweep {self.run_dir}: {_format_count(len(self.trials), 'trial')}. {answer}>"
 
     def _repr_html_(self) -> str:
         from testbed.reports.html import notebook
 
-        remarks = _in_python_terms(self.notes)
+        remarks = _reword_for_python(self.notes)
         return notebook.sweep(
-            self.headline, [*self._rows()], [*self.points[0]], remarks, self._picture()
+            self.headline, [*self._rows()], [*self.points[0]], remarks, self._render_main_plot()
         )
 
 
@@ -477,7 +499,7 @@ class Comparison:
     @property
     def effects(self) -> pd.DataFrame:
         """As `Result.effects`, for the second against the first."""
-        return _effects_frame(self._found._answer)
+        return _make_effects_frame(self._found._answer)
 
     @property
     def differences(self) -> pd.DataFrame:
@@ -492,11 +514,11 @@ class Comparison:
         from testbed.api import _arguments
         from testbed.reports import html
 
-        with _worded():
-            return html.write_comparison(self._found, _arguments.path("file", file))
+        with _reword_errors():
+            return html.write_comparison(self._found, _arguments.check_path("file", file))
 
     def __repr__(self) -> str:
-        return f"<Comparison: {_shorten(self.headline)}>"
+        return f"<Comparison: {_shorten_headline(self.headline)}>"
 
     def _repr_html_(self) -> str:
         from testbed.reports.html import notebook
@@ -504,27 +526,28 @@ class Comparison:
         return notebook.comparison(self._found)
 
 
-def _count(number: int, noun: str) -> str:
+def _format_count(number: int, noun: str) -> str:
     return f"{number:,} {noun}{'s' if number != 1 else ''}"
 
 
-def read(folder: Path, notes: Sequence[str] = ()) -> Result | Validation | Sweep:
-    """The result that a folder holds. Without the `notes` of the call that made it, it gets the
-    notes on its faults and clock. Raises `RunError` if the folder is damaged."""
+def read_result(folder: Path, notes: Sequence[str] = ()) -> Result | Validation | Sweep:
+    """Returns the `Result`, `Validation` or `Sweep` that a folder holds. Without the `notes` of the
+    call that made it, it gets notes on its faults and clock. Raises `RunError` if the folder is
+    damaged."""
     from testbed.records import run_directory, schema_checks
     from testbed.reports import _clock_lines, redraw
 
     if (folder / run_directory.SWEEP).is_file():
-        return _sweep(folder, notes)
+        return _read_sweep(folder, notes)
     if redraw.judged(folder) == [folder]:
-        return _experiment(folder, notes)
+        return _read_experiment(folder, notes)
     health = schema_checks.document(folder / "health.json")
     schema_checks.health(health, folder / "health.json")
     notes = notes or _clock_lines.of_validation(schema_checks.document(folder / "manifest.json"))
-    return Validation(folder, _verdicts(folder), (*_unhealthy([health]), *notes))
+    return Validation(folder, _read_verdicts(folder), (*_list_health_problems([health]), *notes))
 
 
-def _experiment(
+def _read_experiment(
     folder: Path, notes: Sequence[str] = (), metrics: Sequence[str] | None = None
 ) -> Result:
     from testbed.analysis.summaries import _chosen, _fault_line, _saves, cell_summary
@@ -538,30 +561,32 @@ def _experiment(
         *_saves.describe(tables),
         *_fault_line.describe_runs([tables]),
     )
-    return Result(folder, tables, _verdicts(folder), [*map(dict, cell_summary.rows(tables))], notes)
+    return Result(
+        folder, tables, _read_verdicts(folder), [*map(dict, cell_summary.rows(tables))], notes
+    )
 
 
-def _verdicts(folder: Path) -> list[Verdict]:
+def _read_verdicts(folder: Path) -> list[Verdict]:
     from testbed.reports._run_verdicts import read_verdicts
 
     return read_verdicts(folder)
 
 
-def _sweep(folder: Path, notes: Sequence[str]) -> Sweep:
+def _read_sweep(folder: Path, notes: Sequence[str]) -> Sweep:
     from testbed.analysis.summaries import _fault_line
     from testbed.records import run_directory
     from testbed.reports import _clock_lines, _trials
 
     planned, finished = run_directory.trials(folder)
     metrics = _trials.chosen_metrics(folder)
-    trials = [_experiment(path, metrics=metrics) for _, path in finished]
+    trials = [_read_experiment(path, metrics=metrics) for _, path in finished]
     tables = [each.tables for each in trials]
     notes = notes or [*_clock_lines.of_runs(tables), *_fault_line.describe_runs(tables)]
     if len(trials) < planned:
         notes = (f"unfinished: {len(trials)} of {planned} trials are complete", *notes)
-    unhealthy = _unhealthy(each.tables.health for each in trials)
+    unhealthy = _list_health_problems(each.tables.health for each in trials)
     return Sweep(folder, [point for point, _ in finished], trials, (*unhealthy, *notes))
 
 
-def _unhealthy(healths: Iterable[Mapping[str, Any]]) -> list[str]:
+def _list_health_problems(healths: Iterable[Mapping[str, Any]]) -> list[str]:
     return [*dict.fromkeys(f"not healthy: {why}" for each in healths for why in each["reasons"])]

@@ -158,7 +158,7 @@ def test_a_change_of_loss_is_recorded_before_its_effect(start_network, monkeypat
     net.set_loss(0)
     _, first_round, *_ = sorted(spread.wait(30).arrivals()["round"])
     (change,) = gossip._monitor.changes
-    change_round = spread._round_of(change.time_ns)
+    change_round = spread._convert_to_round(change.time_ns)
     assert change_round > 0
     if change_round >= first_round:
         raise Late(f"recorded in round {change_round}, but acted in round {first_round}", ROUND_S)

@@ -216,7 +216,7 @@ def test_a_repeated_count_forgets_only_its_own_losses(start_network, monkeypatch
             gossip._monitor.datagrams.sent[0] += 1000 * (stage == lost_in)
         return stage == "late count"
 
-    monkeypatch.setattr(pace, "to_repeat", end_stage)
+    monkeypatch.setattr(pace, "select_runs_to_repeat", end_stage)
     gossip.multicast().wait(30)
     end_stage()
     gossip.core_load(2)

@@ -144,10 +144,10 @@ def test_watch_shows_each_round_with_the_hosts_that_were_alive(start_network) ->
     gossip.partition("s1")
     spread = gossip.multicast("h1")
     # A row that is printed live may lack an arrival whose report is still under way.
-    assert [*progress_tables.of_spread(spread)]
-    before = [*progress_tables.of_spread(spread)]
+    assert [*progress_tables.format_spread_rows(spread)]
+    before = [*progress_tables.format_spread_rows(spread)]
     gossip.kill("h2")
     gossip.heal()
-    after = [*progress_tables.of_spread(spread)]
+    after = [*progress_tables.format_spread_rows(spread)]
     assert after[:2] == before[:2]
     assert after[-1].split()[1:4] == ["1/1", "2/2", "3/3"]

@@ -223,7 +223,7 @@ def test_runs_that_depend_on_each_other_are_named(start_network) -> None:
     net = start_network("two_subnets", nodes=4)
     net["h1"].intf().config(bw=1)
     gossip = net.start_gossip("push", round_s=ROUND_S, seed=1)
-    for spread in gossip._multicast([0, 1]):
+    for spread in gossip._start_rumors([0, 1]):
         spread.wait(30)
     gossip.measure_spread(2)
     assert [*save(gossip).runs["reasons"].str.contains("shared")] == [True, True, False, False]
@@ -238,7 +238,7 @@ def test_runs_that_depend_on_each_other_are_named(start_network) -> None:
 def test_simultaneous_rumors_are_void_if_they_are_large(start_network, payload_bytes, void) -> None:
     net = start_network("two_subnets", nodes=4)
     gossip = net.start_gossip("push", round_s=ROUND_S, payload_bytes=payload_bytes)
-    for spread in gossip._multicast([0, 1]):
+    for spread in gossip._start_rumors([0, 1]):
         spread.wait(30)
     gossip.measure_spread(2)
     assert [*save(gossip).runs["causes"].str.contains("shared")] == [void, void, False, False]

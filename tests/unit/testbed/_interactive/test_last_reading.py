@@ -19,8 +19,8 @@ def test_a_reading_that_began_before_the_last_arrival_ends_no_run(monkeypatch, t
         return load
 
     monkeypatch.setattr(monitoring, "time", clock)
-    monkeypatch.setattr(monitoring.Monitor, "_watch", lambda self: None)
-    monkeypatch.setattr(monitoring.Monitor, "_load", lambda self, load: load)
+    monkeypatch.setattr(monitoring.Monitor, "_poll_session", lambda self: None)
+    monkeypatch.setattr(monitoring.Monitor, "_make_load", lambda self, load: load)
     monkeypatch.setattr(monitoring, "FaultInjector", MagicMock())
     session = MagicMock(trace=tmp_path, read_counters=read_slowly, read_by_run=lambda: None)
     session.graph.nodes = 2
@@ -29,5 +29,5 @@ def test_a_reading_that_began_before_the_last_arrival_ends_no_run(monkeypatch, t
     run = monitoring.Run(order, None, 105, {0: 105, 1: 120}, monitor.alive, [*monitor.samples])
     monitor.running.append(run)
     monitor.sample()
-    monitor._follow_runs()
+    monitor._close_complete_runs()
     assert run.core_packets(run.end) == 2

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from testbed._interactive.changes import Change
-from testbed._interactive.recorded_faults import RecordedFaults, record
+from testbed._interactive.recorded_faults import RecordedFaults, convert_to_faults
 from topologies import catalog
 from topologies.graph import Impairment
 
@@ -21,7 +21,7 @@ def loss(time_s: float, ratio: float, *way: str) -> Change:
 
 
 def recorded(changes: list[Change]) -> RecordedFaults:
-    return record(changes, GRAPH, 10**10, 2 * 10**10, 1.0)
+    return convert_to_faults(changes, GRAPH, 10**10, 2 * 10**10, 1.0)
 
 
 @pytest.mark.parametrize(

@@ -40,7 +40,7 @@ def cell(loss_ratio: float, loss: str = "end_to_end", **links: Any) -> Cell:
     ],
 )
 def test_a_link_that_changes_along_with_the_loss_is_named(cells, names) -> None:
-    assert saved_cells.told_apart(cells)[1] == names
+    assert saved_cells.distinguish_cells(cells)[1] == names
 
 
 @pytest.mark.parametrize(
@@ -53,15 +53,15 @@ def test_a_link_that_changes_along_with_the_loss_is_named(cells, names) -> None:
 )
 def test_protocols_that_never_met_the_same_conditions_are_named(other: Cell) -> None:
     pull = replace(cell(0), protocol="pull")
-    (line,) = saved_cells.unequal_conditions([other, pull])
+    (line,) = saved_cells.describe_unequal_conditions([other, pull])
     assert line.startswith("push and pull met different")
-    assert not saved_cells.unequal_conditions([other, cell(0), pull])
+    assert not saved_cells.describe_unequal_conditions([other, cell(0), pull])
 
 
 @pytest.mark.parametrize(("name", "values"), [("round_s", [0.1, 0.2]), ("payload_bytes", [8, 64])])
 def test_a_setting_of_the_run_varies_under_its_own_name(name: str, values: list[Any]) -> None:
     runs = [RunSettings(**{"round_s": 0.1, name: value}) for value in values]
-    cells, _ = saved_cells.told_apart([replace(cell(0), run=run) for run in runs])
+    cells, _ = saved_cells.distinguish_cells([replace(cell(0), run=run) for run in runs])
     one, other = (Conditions(parameters=c.parameters, run=c.run).settings for c in cells)
     assert [key for key in one if one[key] != other[key]] == [name]
     assert _listing._find_varied_settings(
@@ -77,11 +77,13 @@ def of_graph(graph: Graph, **parameters: Any) -> Cell:
 def test_the_core_is_named_and_keeps_its_impairments() -> None:
     graph = build(4, core="delay_ms=5")
     given = [of_graph(with_core(graph, (name,)), core="delay_ms=5") for name in ("r0", "r1")]
-    cells, derived = saved_cells.told_apart(given)
+    cells, derived = saved_cells.distinguish_cells(given)
     assert [each.parameters for each in cells] == [{"core": f"r{n},delay_ms=5"} for n in (0, 1)]
     assert saved_cells.number_variants([*given, given[0]], derived) == [1, 2, 1]
-    stored = [saved_cells.of_manifest(asdict(each), derived) for each in cells]
-    assert [*map(saved_cells.identity, stored)] == [*map(saved_cells.identity, given)]
+    stored = [saved_cells.read_stored_cell(asdict(each), derived) for each in cells]
+    assert [*map(saved_cells.make_identity_key, stored)] == [
+        *map(saved_cells.make_identity_key, given)
+    ]
 
 
 @pytest.mark.parametrize(
@@ -100,13 +102,13 @@ def test_a_varying_parameter_has_the_same_name_and_value_at_all_sizes(
     settings, name, values
 ) -> None:
     graphs = [build(nodes, **each) for nodes in (4, 8) for each in settings]
-    cells, _ = saved_cells.told_apart([*map(of_graph, graphs)])
+    cells, _ = saved_cells.distinguish_cells([*map(of_graph, graphs)])
     assert [each.parameters for each in cells] == [{name: value} for value in values] * 2
 
 
 def test_networks_of_another_shape_are_named_by_it() -> None:
     graphs = [build(8, hosts_per_subnet=sizes) for sizes in ((4, 4), (2, 6))]
-    cells, _ = saved_cells.told_apart([*map(of_graph, graphs)])
+    cells, _ = saved_cells.distinguish_cells([*map(of_graph, graphs)])
     assert [each.parameters for each in cells] == [{"largest_subnet": n} for n in (4, 6)]
 
 
@@ -125,7 +127,9 @@ def test_a_label_that_fits_no_table_is_refused(label: Any) -> None:
 
 def test_a_stored_cell_without_a_label_takes_further_runs() -> None:
     given = [cell(0), replace(cell(0), label=0)]
-    stored = [saved_cells.of_manifest(asdict(c), ()) for c in saved_cells.complete_labels(given)]
+    stored = [
+        saved_cells.read_stored_cell(asdict(c), ()) for c in saved_cells.complete_labels(given)
+    ]
     assert [each.label for each in stored] == ["unlabelled", 0]
-    one, other = map(saved_cells.identity, given)
-    assert [*map(saved_cells.identity, stored)] == [one, other] != [one, one]
+    one, other = map(saved_cells.make_identity_key, given)
+    assert [*map(saved_cells.make_identity_key, stored)] == [one, other] != [one, one]

@@ -21,7 +21,7 @@ import testbed
 from agents import registry
 from agents.protocols.push import Push
 from testbed.api import _class_source
-from testbed.api._arguments import _PHRASES, in_python_terms
+from testbed.api._arguments import _PHRASES, reword_for_python
 from testbed.emulator import lab
 from testbed.errors import UsageError
 from testbed.experiment import experiment_file
@@ -218,7 +218,7 @@ def test_no_option_of_the_command_is_left_in_a_message_of_the_layers_below() -> 
                 exempt += ast.walk(node.args[0])
         found = (node for node in nodes if isinstance(node, ast.Constant) and node not in exempt)
         texts += [f"{node.value} " for node in found if re.search(r"--\w", str(node.value))]
-    left = [text for text in map(in_python_terms, texts) if "--" in text]
+    left = [text for text in map(reword_for_python, texts) if "--" in text]
     assert left == ["--version "]  # for nft
 
 
@@ -244,9 +244,9 @@ def test_an_error_quotes_the_users_text_as_it_is(name: str, tmp_path: Path) -> N
 
 @pytest.mark.parametrize("folder", ["ada", "ada l/my results", "o'neil (2)"])
 def test_an_error_names_a_class_and_not_its_file(folder: str, tmp_path: Path) -> None:
-    file = _class_source.store("Mine.py", b"", tmp_path / folder)
+    file = _class_source.store_file("Mine.py", b"", tmp_path / folder)
     message = "./my.toml: 1/2 of protocol.{0} failed; see /tmp/log, and {0}"
-    assert in_python_terms(message.format(file)) == message.format("Mine")
+    assert reword_for_python(message.format(file)) == message.format("Mine")
 
 
 def test_each_phrase_that_is_replaced_still_stands_in_the_source() -> None:

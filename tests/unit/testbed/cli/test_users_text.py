@@ -79,7 +79,7 @@ def test_names_stay_text(text: str, tmp_path: Path, monkeypatch, capfd) -> None:
     task = assignment.load("push")
     Path("class").mkdir()
     Path(f"class/{text}.py").write_text(assignment.answer(task))
-    grade._show(grade_class.grade(Path("class"), task, Path("grades"), Progress()), 10)
+    grade._show_grades(grade_class.grade(Path("class"), task, Path("grades"), Progress()), 10)
     assert f"{text}.py" in capfd.readouterr().out
     assert f"{in_csv}.py" in cells(Path("grades/grades.csv"))
     (feedback,) = Path("grades").glob("*.html")
