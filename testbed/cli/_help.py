@@ -28,7 +28,7 @@ class _Context(click.Context):
 
 
 def keep_words_whole(command: click.Command) -> None:
-    """Applies to the help of a command and of all its subcommands."""
+    """Keeps the help of a command and of its subcommands from breaking lines at hyphens."""
     command.context_class = _Context
     for each in getattr(command, "commands", {}).values():
         keep_words_whole(each)

@@ -34,28 +34,30 @@ _STATUSES = {
 }
 
 
-def pages() -> dict[str, str]:
-    """The text of each page by the name of its file, without the claims and their verdicts."""
+def render_pages() -> dict[str, str]:
+    """Returns the text of each generated page by its file name, except the claims and their
+    verdicts."""
     generated = {
         **catalogs.pages(),
         "protocols.md": protocols.page(),
-        "commands.md": _commands(),
-        "python.md": _python(),
-        "protocol-interface.md": _protocol_interface(),
+        "commands.md": _render_commands_page(),
+        "python.md": _render_python_page(),
+        "protocol-interface.md": _render_protocol_page(),
     }
-    return {name: text + _kept_end(name) for name, text in generated.items()}
+    return {name: text + _read_handwritten_end(name) for name, text in generated.items()}
 
 
-def _kept_end(name: str) -> str:
-    """The part of a page that is not generated, or an empty text."""
+def _read_handwritten_end(name: str) -> str:
+    """Returns the part of a page that is not generated, or an empty text."""
     page = REFERENCE / name
     _, mark, rest = (page.read_text(encoding="utf-8") if page.exists() else "").partition(_KEPT)
     return f"\n{mark}{rest}" if mark else ""
 
 
-def _commands() -> str:
+def _render_commands_page() -> str:
     groups = "".join(
-        f"## {heading}\n\n" + "".join(line for each in group for line in _command(each, "testbed"))
+        f"## {heading}\n\n"
+        + "".join(line for each in group for line in _render_command(each, "testbed"))
         for heading, group in app.GROUPS.items()
     )
     return f"""{head("Commands", "testbed/cli/")}
@@ -71,7 +73,7 @@ expects. All shipped claims expect to hold.
 """
 
 
-def _command(command: click.Command, above: str) -> Iterator[str]:
+def _render_command(command: click.Command, above: str) -> Iterator[str]:
     name = f"{above} {command.name}"
     context = click.Context(command)
     usage = " ".join([name, *command.collect_usage_pieces(context)])
@@ -83,10 +85,10 @@ def _command(command: click.Command, above: str) -> Iterator[str]:
     if options := [(f"`{flags.replace('|', ',')}`", text) for flags, text in filter(None, records)]:
         yield table(("Option", "Meaning"), options) + "\n"
     for each in getattr(command, "commands", {}).values():
-        yield from _command(each, name)
+        yield from _render_command(each, name)
 
 
-def _python() -> str:
+def _render_python_page() -> str:
     testbed, emulator, topologies = map(
         import_module, ("testbed", "testbed.emulator", "topologies")
     )
@@ -107,7 +109,7 @@ They have Mininet's methods, with
 {interfaces.section(emulator, members=False)}"""
 
 
-def _protocol_interface() -> str:
+def _render_protocol_page() -> str:
     api, options = map(import_module, ("agents.api", "agents.options"))
     first = ["Protocol", "Message", "View"]
     return f"""{head("Protocol interface", "agents/api.py and agents/options.py")}
@@ -134,7 +136,7 @@ that sends zeros in their place, and only by that warning.
 
 def main(arguments: Sequence[str]) -> int:
     """Writes all pages. Returns 2 if an argument is no directory with verdicts."""
-    for name, text in pages().items():
+    for name, text in render_pages().items():
         (REFERENCE / name).write_text(text, encoding="utf-8")
     return claims.main(arguments)
 

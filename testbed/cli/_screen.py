@@ -51,7 +51,7 @@ class Screen:
         if self.as_json:
             return exits.present(outcome, True, self.junit)
         replace(outcome, details=self.details).show_verdicts()
-        return exits._experiment_status(outcome, self.junit)
+        return exits._conclude_experiment(outcome, self.junit)
 
     def show_summary(self, outcome: Outcome) -> None:
         """Prints the headline and the summary table as soon as the runs have ended, and starts a

@@ -90,11 +90,11 @@ def present(
     else:
         outcome.show()
     if registered is None:
-        return _experiment_status(outcome, junit)
-    return _validation_status(outcome, junit, registered=registered, named=named)
+        return _conclude_experiment(outcome, junit)
+    return _conclude_validation(outcome, junit, registered=registered, named=named)
 
 
-def _experiment_status(outcome: Outcome, junit: Path | None) -> int:
+def _conclude_experiment(outcome: Outcome, junit: Path | None) -> int:
     """Returns the exit status of an experiment, and writes the JUnit file if one is wanted."""
     # If there are bounds, a protocol that only runs for comparison does not count.
     bounded_protocols = {row.conditions.get("protocol") for row in outcome.bounds}
@@ -120,7 +120,7 @@ def _experiment_status(outcome: Outcome, junit: Path | None) -> int:
     return status
 
 
-def _validation_status(
+def _conclude_validation(
     outcome: Outcome, junit: Path | None, *, registered: bool, named: bool
 ) -> int:
     """Returns the exit status of a validation, which is the worst status of its claims. Writes the
@@ -225,7 +225,7 @@ def _add_notes(text: str, error: BaseException) -> str:
 
 
 def _suggest_setting(error: click.ClickException) -> str:
-    """Says how the command takes an unknown option that is a setting or a kind of plot."""
+    """Returns a hint if an unknown option is really a setting or a kind of plot; otherwise ""."""
     if not (isinstance(error, click.NoSuchOption) and error.ctx):
         return ""
     from testbed.experiment import experiment_file

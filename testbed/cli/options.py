@@ -30,7 +30,7 @@ class UserPathType(click.Path):
 
 
 def names_of(kind: str) -> Complete:
-    """Completes a name of `testbed list KIND` in the shell, or the path of a file."""
+    """Returns a shell completer for the names of `testbed list KIND`, and for paths of files."""
 
     def complete(_: click.Context, __: click.Parameter, typed: str) -> list[CompletionItem]:
         if typed.startswith((".", "/", "~")):
@@ -85,7 +85,9 @@ plots_option = click.option(
 )
 
 
-def _begin_report(context: click.Context, _: click.Parameter, path: Path | None) -> Path | None:
+def _begin_junit_report(
+    context: click.Context, _: click.Parameter, path: Path | None
+) -> Path | None:
     if path is not None and not context.resilient_parsing:  # the shell's completion writes nothing
         from testbed.reports import junit
 
@@ -95,7 +97,7 @@ def _begin_report(context: click.Context, _: click.Parameter, path: Path | None)
 
 junit_option = click.option(
     "--junit",
-    callback=_begin_report,
+    callback=_begin_junit_report,
     is_eager=True,
     type=UserPathType(path_type=Path),
     metavar="FILE",
@@ -111,7 +113,7 @@ set_option = click.option(
 
 
 def cluster_options(command: Callable[..., Any]) -> Callable[..., Any]:
-    """The options of commands that can run on a cluster."""
+    """Adds --cluster and --remote to a command."""
     for option in (
         click.option(
             "--remote",
@@ -150,8 +152,9 @@ def metric_option(help: str) -> Callable[[Any], Any]:
     )
 
 
-def _variant(ctx: click.Context, option: click.Parameter, chosen: bool) -> None:
-    """Two flags set one parameter `variant`. click itself would silently take the last one."""
+def _set_variant(ctx: click.Context, option: click.Parameter, chosen: bool) -> None:
+    """Stores --quick or --full in the parameter `variant`, and refuses both together. click itself
+    would silently take the last one."""
     ctx.params.setdefault("variant", "default")
     if chosen:
         if ctx.params["variant"] != "default":
@@ -160,7 +163,9 @@ def _variant(ctx: click.Context, option: click.Parameter, chosen: bool) -> None:
 
 
 def variant_option(name: str, help: str) -> Callable[[Any], Any]:
-    return click.option(f"--{name}", is_flag=True, expose_value=False, callback=_variant, help=help)
+    return click.option(
+        f"--{name}", is_flag=True, expose_value=False, callback=_set_variant, help=help
+    )
 
 
 def _require_experiment(ctx: click.Context, argument: click.Parameter, name: str | None) -> Any:
@@ -170,7 +175,7 @@ def _require_experiment(ctx: click.Context, argument: click.Parameter, name: str
 
 
 def experiment_options(command: Callable[..., Any]) -> Callable[..., Any]:
-    """The options of every command that runs an experiment.
+    """Adds the options of every command that runs an experiment.
 
     EXPERIMENT is the parameter `name`. It and `variant`, `protocols`, `settings`, `repeats`,
     `metrics` and `expect` are the arguments of `testbed.experiment.load`. `results` and `as_json`

@@ -102,7 +102,7 @@ def test_the_index_lists_every_page() -> None:
 
 @pytest.fixture(scope="module")
 def pages() -> dict[str, str]:
-    return _manual.pages()
+    return _manual.render_pages()
 
 
 def test_the_generated_reference_is_up_to_date(pages: dict[str, str]) -> None:

@@ -67,7 +67,7 @@ def compare(
 
 
 def document(found: Comparison, output: Path | None) -> dict[str, Any]:
-    """What --json prints."""
+    """Returns the comparison as the document that --json prints."""
     return {
         "schema": 1,
         "headline": found.headline,

@@ -52,16 +52,17 @@ def doctor(as_json: bool) -> int:
 
 
 def examine() -> list[Check]:
-    """Tries all abilities. It takes some two seconds and never raises an exception."""
-    checks = [_linux(), _python()]
+    """Tests each ability of this machine, and returns a `Check` for each. It takes some two seconds
+    and never raises an exception."""
+    checks = [_check_linux(), _check_python()]
     if not checks[0].ok:
         return _without_needless_remedies(checks)  # Debian's packages would not help
     problem = lab.problem()
-    checks.append(_private_world(problem))
+    checks.append(_check_namespaces(problem))
     if problem is None:
         checks += lab.call(of_kernel)
-    checks += [_program(*program) for program in PROGRAMS]
-    checks.append(_capacity())
+    checks += [_check_program(*program) for program in PROGRAMS]
+    checks.append(_check_capacity())
     return _without_needless_remedies(checks)
 
 
@@ -70,7 +71,7 @@ def _without_needless_remedies(checks: Sequence[Check]) -> list[Check]:
 
 
 def works(checks: Sequence[Check]) -> bool:
-    """Whether everything that is needed is there."""
+    """Returns whether the machine has every ability that `testbed validate --quick` needs."""
     return all(check.ok for check in checks if check.needed)
 
 
@@ -103,7 +104,7 @@ def show(checks: Sequence[Check]) -> None:
 
 
 def summary(checks: Sequence[Check]) -> str:
-    """Which validations work here."""
+    """Returns the closing message: which validations work on this machine."""
     refusal = next((c.found for c in checks if c.name == _PRIVATE_WORLD and not c.ok), "")
     if "only for root" in refusal:
         under_sudo = f"sudo {shlex.join(_sudo_command.spell_testbed())}"
@@ -123,27 +124,27 @@ def summary(checks: Sequence[Check]) -> str:
     return "The main job, testbed validate, works here."
 
 
-def _private_world(problem: str | None) -> Check:
+def _check_namespaces(problem: str | None) -> Check:
     detail, remedy = "root" if os.geteuid() == 0 else "user namespaces", ""
     if problem is not None:
         detail, remedy = split_remedy(problem.partition(": sudo ")[0])  # not `sudo testbed doctor`
     return Check(_PRIVATE_WORLD, "every run", True, problem is None, detail, remedy, NO_HOSTS)
 
 
-def _linux() -> Check:
+def _check_linux() -> Check:
     system = f"{platform.system()} {platform.release()}"
     ok = sys.platform == "linux"
     remedy = "use the virtual machine: vagrant up"
     return Check("Linux", "every run", True, ok, system, remedy, NO_HOSTS)
 
 
-def _python() -> Check:
+def _check_python() -> Check:
     ok = sys.version_info >= (3, 11)
     remedy = "install Python 3.11 or newer and run sh setup.sh again"
     return Check("Python", "every run", True, ok, platform.python_version(), remedy)
 
 
-def _capacity() -> Check:
+def _check_capacity() -> Check:
     from testbed.simulator.memory_limit import free_bytes
 
     cores = machine.processors()
@@ -167,7 +168,7 @@ PROGRAMS = (
 )
 
 
-def _program(name: str, package: str, purpose: str) -> Check:
+def _check_program(name: str, package: str, purpose: str) -> Check:
     # The PATH of a lab, which has folders that a plain user's may lack.
     path = shutil.which(name, path=f"{os.environ.get('PATH', os.defpath)}:/usr/sbin:/sbin")
     remedy = f"sudo apt-get install --no-install-recommends {package}"

@@ -68,7 +68,7 @@ def grade(
     if hosts and "notices" in chosen.points:
         raise UsageError(f"--hosts: {name or chosen.name} spreads no multicasts; leave --hosts out")
 
-    def work() -> int:
+    def grade_and_print() -> int:
         from testbed import progress
 
         with progress.progress_bar() as bar:
@@ -76,7 +76,7 @@ def grade(
         if as_json:
             print_json(grade_class.document(grades))
         else:
-            _show(grades, sum(chosen.points.values()))
+            _show_grades(grades, sum(chosen.points.values()))
             click.echo(f"assignment: {chosen.name}")
             click.echo(f"feedback: {output}")
             for table in output.glob("import-into-*.csv"):
@@ -84,12 +84,12 @@ def grade(
         return 0
 
     try:
-        return in_lab(work)  # solutions get no network, and leave no process behind
+        return in_lab(grade_and_print)  # solutions get no network, and leave no process behind
     except LabRefused as error:
         say(f"no private namespaces here: {error}; solutions only have limits", 0)
         if hosts:
             raise
-        return work()
+        return grade_and_print()
 
 
 @click.command()
@@ -121,8 +121,8 @@ def assignment(name: str | None, folder: Path, answer: bool) -> int:
     return 0
 
 
-def _show(grades: Sequence[Grade], most: float) -> None:
-    """Prints the table. Only the first line of the feedback fits."""
+def _show_grades(grades: Sequence[Grade], most: float) -> None:
+    """Prints a table of the grades, with only the first line of each feedback."""
     from rich.box import SIMPLE_HEAD
     from rich.table import Table
 

@@ -49,8 +49,8 @@ def list_(kind: str, as_json: bool, results: Path = Path("results")) -> int:
 
 
 def show(listed: Sequence[dict[str, Any]]) -> None:
-    """Prints entries as text, with their options below them. Options that all have come once, at
-    the end."""
+    """Prints plug-ins as text, each with its options. Options that all plug-ins share are printed
+    once, at the end."""
     options = [entry.get("options", []) for entry in listed]
     common = [o for o in options[0] if all(o in each for each in options)] if listed[1:] else []
     width = max((len(entry["name"]) for entry in listed), default=0)
@@ -79,32 +79,32 @@ def _list_results(folder: Path, as_json: bool) -> None:
     elif not stored:
         click.echo(f"No results in {folder}; run an experiment, or name a folder with --results.")
     else:
-        rows = [("name", "date (UTC)", "ran", "size", "varied"), *map(_row, stored)]
+        rows = [("name", "date (UTC)", "ran", "size", "varied"), *map(_format_row, stored)]
         widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
         for row in rows:
             line = "  ".join(map("{:{}{}}".format, row, "<<<><", widths)).rstrip()
             click.echo("".join(letter if letter.isprintable() else "?" for letter in line))
-        click.echo(f"{_size(sum(each.size_bytes for each in stored))} in all")
+        click.echo(f"{_format_size(sum(each.size_bytes for each in stored))} in all")
 
 
-def _row(result: StoredResult) -> tuple[str, ...]:
-    varied = "  ".join(_setting(*each) for each in result.varied.items()) or "-"
+def _format_row(result: StoredResult) -> tuple[str, ...]:
+    varied = "  ".join(_format_setting(*each) for each in result.varied.items()) or "-"
     return (
         result.name,
         result.date[:16].replace("T", " "),
         result.evidence.replace("emulated", "on hosts") or "-",
-        _size(result.size_bytes),
+        _format_size(result.size_bytes),
         varied if result.state == "complete" else f"{varied}  ({result.state})",
     )
 
 
-def _setting(name: str, values: Sequence[Any]) -> str:
+def _format_setting(name: str, values: Sequence[Any]) -> str:
     if len(values) > _MOST_VALUES:
         return f"{name}={values[0]},...,{values[-1]} ({len(values)})"
     return f"{name}={','.join(map(str, values))}" if values else name
 
 
-def _size(size_bytes: int) -> str:
+def _format_size(size_bytes: int) -> str:
     for unit, factor in (("GB", 1e9), ("MB", 1e6)):
         if size_bytes >= factor:
             return f"{size_bytes / factor:.1f} {unit}"

@@ -29,13 +29,15 @@ if TYPE_CHECKING:
     from testbed.reports.outcome import Outcome
 
 
-def _names(_: click.Context, __: click.Parameter, typed: str) -> list[CompletionItem]:
+def _complete_machine_name(
+    _: click.Context, __: click.Parameter, typed: str
+) -> list[CompletionItem]:
     from testbed.runner.remote import machines
 
     return [CompletionItem(name) for name in machines.known() if name.startswith(typed)]
 
 
-machine_argument = click.argument("machine", metavar="NAME", shell_complete=_names)
+machine_argument = click.argument("machine", metavar="NAME", shell_complete=_complete_machine_name)
 
 
 @click.group()
@@ -66,10 +68,10 @@ def add(machine: str, address: str | None, vagrant: bool) -> int:
     if vagrant:
         named = machines.Machine(machine, vagrant=os.getcwd())
 
-    def trust(question: str) -> bool:
+    def confirm_host_key(question: str) -> bool:
         return sys.stdin.isatty() and click.confirm(f"{question}. Is it right?", err=True)
 
-    with connection.connect(named, trust) as connected:
+    with connection.connect(named, confirm_host_key) as connected:
         ready = connected.ask("look")["code"]
     machines.keep(named)
     if not ready:
@@ -159,11 +161,11 @@ def run(
             progress=bar,
             resume=resume,
         )
-    (outcome,) = _concluded([run_dir])
+    (outcome,) = _conclude_runs([run_dir])
     return present(replace(outcome, details=details), as_json, junit)
 
 
-def _concluded(run_dirs: Sequence[Path]) -> list[Outcome]:
+def _conclude_runs(run_dirs: Sequence[Path]) -> list[Outcome]:
     """Judges runs that have arrived, and draws their plots."""
     if not run_dirs:
         return []
@@ -186,7 +188,7 @@ def fetch(machine: str, results: Path, as_json: bool, details: bool = False) -> 
     check_results(results)
     with progress.progress_bar() as bar:
         fetched = dispatch.fetch(target, results, bar)
-    outcomes = _concluded(fetched)
+    outcomes = _conclude_runs(fetched)
     if as_json:
         print_json({"schema": 1, "runs": [outcome.document() for outcome in outcomes]})
     else:

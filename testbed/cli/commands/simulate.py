@@ -80,7 +80,7 @@ def simulate(
         **asked,
     )
 
-    def work() -> int:
+    def run_simulation() -> int:
         from testbed import progress
 
         if "numpy" not in sys.modules:
@@ -91,6 +91,6 @@ def simulate(
     # A simulation needs no network. It runs in a lab so that it ends with the `make` or `sudo` that
     # started it.
     try:
-        return in_lab(work, results / task.name)
+        return in_lab(run_simulation, results / task.name)
     except LabRefused:
-        return work()
+        return run_simulation()

@@ -74,7 +74,7 @@ def sweep(
     from testbed.emulator import lab
     from testbed.runner import tasks
 
-    def work() -> int:
+    def run_sweep() -> int:
         from testbed import progress
         from testbed.runner.sweep import text_table
 
@@ -110,5 +110,5 @@ def sweep(
         # A simulation needs no network. It runs in a lab so that all of its processes end with the
         # command.
         if task.needs_lab or not (cluster or remote or lab.problem()):
-            return in_lab(work, kept=KEPT)
-        return work()
+            return in_lab(run_sweep, kept=KEPT)
+        return run_sweep()

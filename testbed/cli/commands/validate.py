@@ -95,7 +95,7 @@ def validate(
     from testbed.records import run_directory
 
     @run_directory.cache_loaded_tables()  # for verdicts and page
-    def judge() -> int:
+    def run_validation() -> int:
         from testbed import progress
 
         try:
@@ -118,7 +118,7 @@ def validate(
         results=results,
         variant=variant,
         settings=settings,
-        stand_ins=dict(map(_pair, replace)),
+        stand_ins=dict(map(_parse_replacement, replace)),
         seed=seed,
         resume=resume,
         hosts=False if simulate else hosts or None,
@@ -126,12 +126,13 @@ def validate(
         remote=remote,
     ) as task:
         if task.needs_lab:
-            return in_lab(judge, kept="the same command with --resume continues")
-        return judge()
+            return in_lab(run_validation, kept="the same command with --resume continues")
+        return run_validation()
 
 
 def _write_page(run_dir: Path, *, quiet: bool) -> None:
-    """Comes after the verdicts are shown: they are the result, even if there is no page."""
+    """Writes the validation's HTML page. A failure is only reported, because the verdicts have been
+    shown already."""
     from testbed.reports import html
 
     if not quiet:
@@ -146,7 +147,7 @@ def _write_page(run_dir: Path, *, quiet: bool) -> None:
         click.echo(f"  {page}")
 
 
-def _pair(text: str) -> tuple[str, str]:
+def _parse_replacement(text: str) -> tuple[str, str]:
     old, _, new = text.partition("=")
     if not (old and new):
         raise UsageError(f"--replace {text}: write --replace OLD=NEW")
