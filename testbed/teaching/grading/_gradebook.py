@@ -16,27 +16,29 @@ from testbed.teaching.grading.grade import Grade
 WORDS = {True: "yes", False: "no", None: ""}
 
 
-def write(
+def write_tables(
     output: Path, grades: Sequence[Grade], assignment: Assignment, system: System | None
 ) -> None:
-    atomic_files.write_atomically(output / "grades.csv", _csv(_rows(grades)))
+    atomic_files.write_atomically(output / "grades.csv", _format_csv(_make_grade_rows(grades)))
     for each in SYSTEMS:
         file = output / f"import-into-{each.name.lower()}.csv"
         if each.table and each is system:
             rows = each.table([grade for grade in grades if grade.id], assignment)
-            atomic_files.write_atomically(file, _csv(rows, quoted=True))  # as Blackboard asks
+            atomic_files.write_atomically(
+                file, _format_csv(rows, quoted=True)
+            )  # as Blackboard asks
         else:
             file.unlink(missing_ok=True)  # the grades of another class
 
 
-def _rows(grades: Sequence[Grade]) -> Iterator[Sequence[str]]:
+def _make_grade_rows(grades: Sequence[Grade]) -> Iterator[Sequence[str]]:
     yield "file", "passed", "points", "feedback", "on hosts", "name", "id", "late", "submitted"
     for each in grades:
         result = WORDS[each.passed], f"{each.points:g}", "; ".join(each.feedback), each.on_hosts
         yield each.file, *result, each.name, each.id, WORDS[each.late], each.submitted
 
 
-def _csv(rows: Iterable[Sequence[str]], quoted: bool = False) -> str:
+def _format_csv(rows: Iterable[Sequence[str]], quoted: bool = False) -> str:
     text = io.StringIO()
     writer = csv.writer(text, quoting=csv.QUOTE_ALL if quoted else csv.QUOTE_MINIMAL)
     writer.writerows(map(spreadsheet.plain, row) for row in rows)

@@ -38,7 +38,7 @@ class Submission(NamedTuple):
 
     @property
     def title(self) -> str:
-        """The same without the number of a copy, as in `push (2).py`."""
+        """The file's `stem` without the number of a copy, as in `push (2).py`."""
         return re.sub(r"[\W\d_]+$", "", self.stem)
 
     @property
@@ -50,23 +50,28 @@ class Submission(NamedTuple):
         return bool(TEST.fullmatch(self.stem)) and not PROTOCOL.search(self.upload.data)
 
     @property
-    def named(self) -> str:
-        """The shipped assignment that its line `ASSIGNMENT = ...` names, if any."""
+    def declared_assignment(self) -> str:
+        """The shipped assignment that the file's line `ASSIGNMENT = ...` names, or ""."""
         line = NAMED.search(self.upload.data) if self.is_python and not self.is_test else None
         return line[1].decode() if line and line[1].decode() in names() else ""
 
     @property
     def assignment(self) -> str:
-        """The same, or else the assignment that the file is called after."""
-        return self.named or (self.title if self.is_python and self.title in names() else "")
+        """The assignment that the file declares, or else the one that it is called after, or ""."""
+        return self.declared_assignment or (
+            self.title if self.is_python and self.title in names() else ""
+        )
 
 
 class Export(NamedTuple):
     system: System | None
     students: list[list[Submission]]
 
-    def solutions(self, assignment: Assignment) -> Iterator[tuple[Submission, list[Submission]]]:
-        """Each student's solution, and other files that are as likely to be it."""
+    def choose_solutions(
+        self, assignment: Assignment
+    ) -> Iterator[tuple[Submission, list[Submission]]]:
+        """Yields each student's solution, with the other files that are as likely to be the
+        solution."""
         blank = skeleton(assignment).encode().split()
 
         def rank(each: Submission) -> tuple[float, ...]:
@@ -102,9 +107,10 @@ class Export(NamedTuple):
             yield best, [each for each in rivals if each.upload.data != best.upload.data]
 
 
-def read(source: Path) -> Export:
-    """The class in a folder or archive. Raises `UsageError`."""
-    system, entries, labels = _layout(_uploads.read(source), source)
+def read_export(source: Path) -> Export:
+    """Reads the files of a class from a folder or archive, grouped by student. Raises
+    `UsageError`."""
+    system, entries, labels = _detect_course_system(_uploads.read_uploads(source), source)
     students: dict[tuple[str, ...], list[Submission]] = defaultdict(list)
     for label in labels:
         students[label.name, label.id] += [Submission(label, each) for each in entries[label.entry]]
@@ -119,11 +125,14 @@ def read(source: Path) -> Export:
     return Export(system, [*students.values()])
 
 
-def _layout(uploads: Sequence[Upload], source: Path) -> tuple[System | None, Entries, list[Label]]:
-    """The system whose names most entries with code have. It also looks inside a single folder."""
-    top, folder, depth = _entries(uploads, 0), source.absolute().name.removesuffix(".zip"), 0
+def _detect_course_system(
+    uploads: Sequence[Upload], source: Path
+) -> tuple[System | None, Entries, list[Label]]:
+    """Returns the course system whose naming fits at least half of the entries with code (or None),
+    the entries and their labels. It also looks inside a single folder."""
+    top, folder, depth = _group_by_entry(uploads, 0), source.absolute().name.removesuffix(".zip"), 0
     while True:
-        entries = _entries(uploads, depth)
+        entries = _group_by_entry(uploads, depth)
         code = {each.path.parts[depth] for each in uploads if each.path.suffix.lower() == ".py"}
         for system in SYSTEMS:
             labels = [*system.labels(entries, folder)]
@@ -131,11 +140,11 @@ def _layout(uploads: Sequence[Upload], source: Path) -> tuple[System | None, Ent
                 return system, entries, labels
         if len(entries) != 1 or any(len(each.path.parts) == depth + 1 for each in uploads):
             # A single folder is a student's, but in an archive it is the folder that was packed.
-            return None, _entries(uploads, 1) if depth and source.is_file() else top, []
+            return None, _group_by_entry(uploads, 1) if depth and source.is_file() else top, []
         (folder,), depth = entries, depth + 1
 
 
-def _entries(uploads: Sequence[Upload], depth: int) -> Entries:
+def _group_by_entry(uploads: Sequence[Upload], depth: int) -> Entries:
     entries: dict[str, list[Upload]] = {}
     for upload in uploads:
         entries.setdefault(upload.path.parts[depth], []).append(upload)

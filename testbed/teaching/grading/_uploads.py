@@ -41,22 +41,23 @@ class Upload(NamedTuple):
     is_folder: bool = False
 
 
-def read(source: Path) -> list[Upload]:
-    """All files but hidden ones and libraries, sorted. Raises `UsageError`."""
+def read_uploads(source: Path) -> list[Upload]:
+    """Returns all files of a folder or zip archive, sorted, except hidden ones and libraries.
+    Raises `UsageError`."""
     if not os.path.isdir(source) and source.suffix.lower() != ".zip":
         raise UsageError(f"{source}: not a folder or a .zip file; name the one with the solutions")
     uploads, size, top = [], 0, PurePosixPath()
     try:
-        for upload in _folder(source, top) if source.is_dir() else _archive(source, top):
+        for upload in _read_folder(source, top) if source.is_dir() else _read_archive(source, top):
             uploads.append(upload)
             if (size := size + len(upload.data)) > CLASS_MB * MB:
                 raise ValueError(f"holds over {CLASS_MB:,} MB; divide it")
     except UNREADABLE as error:
-        raise UsageError(f"{source}: {_reason(error)}") from error
+        raise UsageError(f"{source}: {_describe_error(error)}") from error
     return sorted(uploads)
 
 
-def _folder(folder: Path, place: PurePosixPath, cloned: bool = False) -> Iterator[Upload]:
+def _read_folder(folder: Path, place: PurePosixPath, cloned: bool = False) -> Iterator[Upload]:
     cloned = cloned or bool(place.parts and (folder / ".git").exists())
     entries = [entry for entry in folder.iterdir() if not IGNORED.fullmatch(entry.name)]
     if place.parts and not entries:
@@ -68,21 +69,23 @@ def _folder(folder: Path, place: PurePosixPath, cloned: bool = False) -> Iterato
             if entry.is_symlink() and (cloned or (place.parts and entry.is_dir())):
                 yield Upload(path, problem="is a link; hand in the file itself")
             elif entry.is_file():
-                yield from _file(path, partial(_open, entry))
+                yield from _read_file(path, partial(_open_binary, entry))
             elif not (entry / KEPT).exists():
-                yield from _folder(entry, path, cloned)
+                yield from _read_folder(entry, path, cloned)
         except OSError as error:
-            yield Upload(path, problem=_reason(error))
+            yield Upload(path, problem=_describe_error(error))
 
 
-def _open(file: Path) -> IO[bytes]:
+def _open_binary(file: Path) -> IO[bytes]:
     return file.open("rb")
 
 
-def _archive(file: Path | IO[bytes], place: PurePosixPath) -> Iterator[Upload]:
+def _read_archive(file: Path | IO[bytes], place: PurePosixPath) -> Iterator[Upload]:
     most_mb = FILE_MB[".zip"] if place.parts else CLASS_MB
     with ZipFile(file) as archive:
-        entries = {_path(entry): entry for entry in archive.infolist() if not entry.is_dir()}
+        entries = {
+            _decode_entry_path(entry): entry for entry in archive.infolist() if not entry.is_dir()
+        }
         wanted = [path for path in entries if not any(map(IGNORED.fullmatch, path.parts))]
         if sum(entries[path].file_size for path in wanted) > most_mb * MB:
             raise ValueError(f"holds over {most_mb:,} MB; leave the large files out")
@@ -93,26 +96,26 @@ def _archive(file: Path | IO[bytes], place: PurePosixPath) -> Iterator[Upload]:
                 raise ValueError("has a password or an unusual compression; make a plain zip file")
             if not place.parts:
                 # A damaged download must not cost a student points, so errors end the command.
-                yield from _file(path, partial(archive.open, entry))
+                yield from _read_file(path, partial(archive.open, entry))
             elif path.suffix.lower() == ".py":
-                yield from _file(place / path, partial(archive.open, entry))
+                yield from _read_file(place / path, partial(archive.open, entry))
         if not place.parts:
-            yield from _empty_folders(archive, wanted)
+            yield from _list_empty_folders(archive, wanted)
 
 
-def _empty_folders(archive: ZipFile, files: list[PurePosixPath]) -> list[Upload]:
-    """The folders that have nothing, or only what is ignored."""
+def _list_empty_folders(archive: ZipFile, files: list[PurePosixPath]) -> list[Upload]:
+    """Returns the archive's folders that are empty, or have only ignored files."""
     folders: set[PurePosixPath] = set()
     for entry in archive.infolist():
         with suppress(ValueError):  # some programs write an entry for the top folder, "/"
-            path = _path(entry)
+            path = _decode_entry_path(entry)
             folders.update(path.parents, [path] if entry.is_dir() else [])
     folders = {path for path in folders if not any(map(IGNORED.fullmatch, path.parts))}
     filled = {path.parent for path in (*folders, *files)}
     return [Upload(path, is_folder=True) for path in folders - filled]
 
 
-def _path(entry: ZipInfo) -> PurePosixPath:
+def _decode_entry_path(entry: ZipInfo) -> PurePosixPath:
     name = entry.filename
     if not entry.flag_bits & UTF_8:  # many programs write UTF-8 without saying so
         with suppress(UnicodeError):
@@ -123,7 +126,7 @@ def _path(entry: ZipInfo) -> PurePosixPath:
     return path
 
 
-def _file(path: PurePosixPath, opened: Callable[[], IO[bytes]]) -> list[Upload]:
+def _read_file(path: PurePosixPath, opened: Callable[[], IO[bytes]]) -> list[Upload]:
     suffix = path.suffix.lower()
     if suffix not in FILE_MB:
         return [Upload(path)]
@@ -134,12 +137,12 @@ def _file(path: PurePosixPath, opened: Callable[[], IO[bytes]]) -> list[Upload]:
     if suffix != ".zip":
         return [Upload(path, data)]
     try:
-        return [*_archive(io.BytesIO(data), path)] or [Upload(path, problem="has no .py file")]
+        return [*_read_archive(io.BytesIO(data), path)] or [Upload(path, problem="has no .py file")]
     except UNREADABLE as error:
-        return [Upload(path, problem=_reason(error))]
+        return [Upload(path, problem=_describe_error(error))]
 
 
-def _reason(error: Exception) -> str:
+def _describe_error(error: Exception) -> str:
     if isinstance(error, (BadZipFile, EOFError, zlib.error)):
         return "is no zip file, or a damaged one; make or download it again"
     return getattr(error, "strerror", None) or str(error)

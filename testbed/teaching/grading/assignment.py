@@ -55,12 +55,13 @@ class Assignment:
 
     @property
     def question(self) -> Requirements:
-        """What is asked of a solution."""
+        """The requirements that the checker tests a solution against."""
         source = answer(load(self.model)) if self.model else ""
         return Requirements((*self.points,), self.like, self.options, self.model, source)
 
     def graded(self, kinds: Iterable[str]) -> float:
-        """The points of a solution with findings of these kinds. One that does not run has none."""
+        """Returns the points of a solution with findings of these kinds. One that does not run has
+        none."""
         found = {*kinds}
         met = [name for name in self.points if found.isdisjoint(CRITERIA[name])]
         return sum(self.points[name] for name in met) if found.isdisjoint(FATAL) else 0
@@ -72,7 +73,7 @@ def names() -> list[str]:
 
 
 def load(name: str) -> Assignment:
-    """The assignment of that name or path. Raises `UsageError`."""
+    """Returns the assignment of that name or path. Raises `UsageError`."""
     path = text.user_path(name) if name.lower().endswith(".toml") else FOLDER / f"{name}.toml"
     if path.parent == FOLDER and path.stem not in names():
         raise UsageError(f"unknown assignment {name}; {suggest_names(name, names())}")
@@ -82,19 +83,20 @@ def load(name: str) -> Assignment:
         raise UsageError(f"{name}: {error.strerror}; give a file that can be read") from error
     except ValueError as error:
         raise UsageError(f"{name}: not TOML: {error}; correct that place") from error
-    _check(name, table)
+    _check_table(name, table)
     return Assignment(path.stem, **{"title": path.stem, **table})
 
 
 def question(file: str, name: str | None = None) -> Requirements:
-    """What an assignment asks of a file. Without a name, it is the shipped assignment that the file
-    names in its line `ASSIGNMENT = ...`. If there is none, the question is a general one."""
+    """Returns the requirements of the assignment `name`, by default of the shipped one that the
+    file names in its line `ASSIGNMENT = ...`. Without either, returns the general requirements."""
     name = named_in(Path(file)) if name is None else name
     return load(name).question if name else Requirements()
 
 
 def named_in(file: Path) -> str | None:
-    """The shipped assignment that a file names in its line `ASSIGNMENT = ...`, if there is one."""
+    """Returns the shipped assignment that a file names in its line `ASSIGNMENT = ...`, if there is
+    one."""
     name = None
     # Python's parser raises the last two for code that is nested too deeply.
     with suppress(OSError, SyntaxError, ValueError, RecursionError, MemoryError):
@@ -106,20 +108,21 @@ def named_in(file: Path) -> str | None:
 
 
 def skeleton(assignment: Assignment) -> str:
-    """The file that students begin with; empty if the assignment has none."""
+    """Returns the file that students begin with; empty if the assignment has none."""
     path = FOLDER / f"{assignment.model or assignment.name}.py"
     return path.read_text(encoding="utf-8") if path.is_file() else ""
 
 
 def answer(assignment: Assignment) -> str:
-    """The skeleton with the methods of the model answer; empty if the assignment has none."""
+    """Returns the skeleton with the methods of the model answer; empty if the assignment has
+    none."""
     path = ANSWERS / f"{assignment.model or assignment.name}.py"
     return completed(assignment, path.read_text(encoding="utf-8")) if path.is_file() else ""
 
 
 def completed(assignment: Assignment, methods: str) -> str:
-    """The skeleton with some methods in place of its own. Their docstring comes first, as a
-    comment."""
+    """Returns the skeleton with the methods in the source `methods` in place of its own. The
+    docstring of that source comes first, as a comment."""
     lines = skeleton(assignment).splitlines()
     solved = ast.parse(methods)
     blanks = {
@@ -136,7 +139,7 @@ def completed(assignment: Assignment, methods: str) -> str:
     return "\n".join([*(f"# {line}" for line in explained), *lines, ""])
 
 
-def _check(name: str, table: Mapping[str, Any]) -> None:
+def _check_table(name: str, table: Mapping[str, Any]) -> None:
     for key, value in table.items():
         if key not in KEYS:
             raise UsageError(f"{name}: unknown key {key}; {suggest_names(key, KEYS)}")
@@ -165,7 +168,8 @@ def _check(name: str, table: Mapping[str, Any]) -> None:
 
 
 def _check_model(name: str, model: str, like: str, options: Mapping[str, Any]) -> None:
-    """No solution can match both a model answer and a protocol that behaves differently."""
+    """Raises `UsageError` if `like` or the options differ from those of the `model` assignment. No
+    solution could match both."""
     shipped = toml.loads(text.read(FOLDER / f"{model}.toml"))
     problem = f"does not fit model = {model!r}; leave model out, or"
     if like != shipped.get("like"):

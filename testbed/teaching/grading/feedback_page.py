@@ -26,17 +26,18 @@ BESIDE = 6
 
 
 def of(grade: Grade, document: Mapping[str, Any], assignment: Assignment) -> str:
-    """The page as HTML. `document` is the result of `testbed.teaching.grading.grade_one`."""
+    """Returns a student's page of feedback as HTML. `document` is the result of
+    `testbed.teaching.grading.grade_one`."""
     curves = {"yours": document["curve"], assignment.like: document["usual"]}
     example = document.get("example")
     return (
-        _templates()
+        _load_templates()
         .get_template("feedback.html")
         .render(
             grade=grade,
             assignment=assignment,
             most=sum(assignment.points.values()),
-            curves={name: _line(curve) for name, curve in curves.items() if curve},
+            curves={name: _format_curve_points(curve) for name, curve in curves.items() if curve},
             run=drawn(example) if example else None,
             history=document.get("history"),
             width=WIDTH,
@@ -50,13 +51,13 @@ def of(grade: Grade, document: Mapping[str, Any], assignment: Assignment) -> str
 
 
 def drawn(example: Mapping[str, Any]) -> Markup:
-    """The drawing of a small run, and how to read it."""
-    template = _templates().get_template("run.html")
+    """Returns the drawing of a small run as HTML, with a legend."""
+    template = _load_templates().get_template("run.html")
     return Markup(template.render(run=RunDrawing(example), example=example, width=WIDTH))
 
 
-def _line(curve: Sequence[float]) -> str:
-    """The points of a line: the nodes that have the multicast, round by round."""
+def _format_curve_points(curve: Sequence[float]) -> str:
+    """Returns the SVG points of a curve of the nodes that have the multicast, round by round."""
     step = WIDTH / (len(curve) - 1)
     places = ((x * step, HEIGHT * (1 - y / GROUP)) for x, y in enumerate(curve))
     return " ".join(f"{x:.0f},{y:.0f}" for x, y in places)
@@ -83,14 +84,16 @@ class RunDrawing:
 
     @staticmethod
     def y(node: int) -> float:
+        """Returns the vertical position of a host's line, in pixels."""
         return ROW * (node + 0.5)
 
     def x(self, at: float) -> float:
+        """Returns the horizontal position of a time in rounds, in pixels."""
         return LEFT + (WIDTH - LEFT) * 0.92 * at / (self._example["rounds"] or 1)
 
     @property
     def lives(self) -> Iterator[tuple[float, float, float]]:
-        """The lines of the hosts, with gaps where they are down: height, beginning and end."""
+        """The segments of the hosts' lines while they are up, as (y, first x, last x)."""
         for node in range(self._example["nodes"]):
             since: float | None = 0.0
             for event in self._example["events"]:
@@ -103,8 +106,8 @@ class RunDrawing:
 
     @property
     def marks(self) -> Iterator[Mark]:
-        """The events. What the culprit does in the last instant is wrong, but not the messages
-        without data that it sends beside it."""
+        """The marks for the run's events. Those of the culprit in the last instant are marked as
+        wrong, except messages without data beside other events."""
         culprit, rounds = self._example["culprit"], self._example["rounds"]
         last = [
             event
@@ -128,7 +131,7 @@ NOTES = {"failed": "dead", "joined": "back"}
 
 
 @cache
-def _templates() -> Environment:
+def _load_templates() -> Environment:
     return Environment(
         loader=PackageLoader("testbed.teaching.grading", "."),
         autoescape=True,

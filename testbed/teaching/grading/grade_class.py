@@ -39,21 +39,23 @@ _NAME_BYTES = 200
 
 
 def solutions(folder: Path) -> dict[str, Path]:
-    """The solutions in a folder, by their path in it. Raises `UsageError` if there is none."""
-    export = _submissions.read(folder)
-    submissions = export.solutions(load(_most_named(export)[0]))
+    """Returns the solutions in a folder, by their path in it. Raises `UsageError` if there is
+    none."""
+    export = _submissions.read_export(folder)
+    submissions = export.choose_solutions(load(_find_most_named(export)[0]))
     return {each.file: folder / each.file for each, _ in submissions}
 
 
 def assignment_of(folder: Path, name: str | None = None) -> Assignment:
-    """The assignment of that name; without one, the one that most students name, or else `push`.
+    """Returns the assignment of that name; without one, the one that most students name, or else
+    `push`.
 
     One assignment holds for the whole class, so that no student can choose an easier one. Warns of
     solutions that name another one. Raises `UsageError`.
     """
-    export = _submissions.read(folder)
+    export = _submissions.read_export(folder)
     if name is None:
-        most = _most_named(export)
+        most = _find_most_named(export)
         if len(most) > 1:
             raise UsageError(
                 f"{folder}: as many files name the assignments {' and '.join(most)}; "
@@ -61,28 +63,35 @@ def assignment_of(folder: Path, name: str | None = None) -> Assignment:
             )
         name = most[0]
     chosen = load(name)
-    others = [each for each, _ in export.solutions(chosen) if each.named not in ("", name)]
+    others = [
+        each
+        for each, _ in export.choose_solutions(chosen)
+        if each.declared_assignment not in ("", name)
+    ]
     if others and name in names():
-        _warn(
+        _warn_about_files(
             others,
-            f"names the assignment {others[0].named}, but is graded as {name}; choose another one "
-            "with --assignment",
+            f"names the assignment {others[0].declared_assignment}, but is graded as {name}; "
+            "choose another one with --assignment",
         )
     return chosen
 
 
-def _most_named(export: Export) -> list[str]:
-    """The assignments that most solutions name; if none does, that most files are called after."""
+def _find_most_named(export: Export) -> list[str]:
+    """Returns the assignments that most solutions name. If none names one, returns the assignment
+    that most files are called after, or else `push`."""
     files = [(each, place) for place, some in enumerate(export.students) for each in some]
     # Several uploads of one student count once.
-    votes = {(each.named, place if export.system else each.file) for each, place in files}
+    votes = {
+        (each.declared_assignment, place if export.system else each.file) for each, place in files
+    }
     if named := [name for name, _ in votes if name]:
         return sorted(multimode(named))
     called = multimode(each.assignment for each, _ in files if each.assignment)
     return called if len(called) == 1 else ["push"]
 
 
-def _warn(about: Sequence[Submission], text: str) -> None:
+def _warn_about_files(about: Sequence[Submission], text: str) -> None:
     more = f" (and {len(about) - 1} more)" if len(about) > 1 else ""
     warnings.warn(f"warning: {about[0].file}{more}: {text}", Notice, stacklevel=3)
 
@@ -102,12 +111,12 @@ def grade(
     So many of the best solutions also run `on_hosts`, which needs a lab. An upload after `due` is
     marked as late; a time without a zone is local.
     """
-    export = _submissions.read(folder)
-    students = _students(export, assignment)
+    export = _submissions.read_export(folder)
+    students = _choose_solutions(export, assignment)
     if due and not any(each.label.submitted for each in students):
         raise UsageError(f"--due: {folder} does not have the times of the uploads; leave --due out")
     by_file = {each.file: each for each in students}  # a team has one file
-    pages = {name: output / page for name, page in _pages([*by_file]).items()}
+    pages = {name: output / page for name, page in _name_pages([*by_file]).items()}
     kept = output / KEPT
     atomic_files.make(kept)
     progress.expect(len(by_file) * EACH_S)
@@ -118,14 +127,14 @@ def grade(
     workers = ThreadPoolExecutor(machine.processors())
     try:
         tasks = {
-            workers.submit(_graded, each, question, kept, code): name
+            workers.submit(_diagnose_with_cache, each, question, kept, code): name
             for name, each in by_file.items()
         }
         for done in as_completed(tasks):
             name = tasks[done]
             documents[name] = done.result()
-            grades[name] = _grade(name, documents[name], assignment)
-            _write(pages[name], grades[name], documents[name], assignment)
+            grades[name] = _make_grade(name, documents[name], assignment)
+            _write_feedback_page(pages[name], grades[name], documents[name], assignment)
             progress.note(f"{len(grades)} of {len(by_file)} solutions")
             progress.advance(EACH_S)
     finally:
@@ -135,82 +144,87 @@ def grade(
         from testbed.teaching.grading.on_hosts import played  # loads pandas, which takes long
 
         progress.note(f"{name} on hosts")
-        remark = played(_copy(by_file[name], kept), output / "hosts", progress)
+        remark = played(_copy_solution(by_file[name], kept), output / "hosts", progress)
         grades[name] = replace(grades[name], on_hosts=remark)
-        _write(pages[name], grades[name], documents[name], assignment)
-    ordered = [_of_student(grades[each.file], each, due) for each in students]
-    _gradebook.write(output, ordered, assignment, export.system)
+        _write_feedback_page(pages[name], grades[name], documents[name], assignment)
+    ordered = [_add_student_details(grades[each.file], each, due) for each in students]
+    _gradebook.write_tables(output, ordered, assignment, export.system)
     return ordered
 
 
-def _students(export: Export, assignment: Assignment) -> list[Submission]:
-    """The solution of each student. Warns of those that the teacher should look at."""
+def _choose_solutions(export: Export, assignment: Assignment) -> list[Submission]:
+    """Returns the solution of each student. Warns of those that the teacher should look at."""
     students = []
-    for solution, rivals in export.solutions(assignment):
+    for solution, rivals in export.choose_solutions(assignment):
         students.append(solution)
         if rivals:
-            _warn(rivals, f"may be the solution, but {solution.file} is graded")
+            _warn_about_files(rivals, f"may be the solution, but {solution.file} is graded")
     unknown = [each for each in students if not each.label.id]
     if unknown and export.system and export.system.table:
-        _warn(unknown, f"has no student's id; enter its grade in {export.system.name} yourself")
+        _warn_about_files(
+            unknown, f"has no student's id; enter its grade in {export.system.name} yourself"
+        )
     return students
 
 
-def _of_student(grade: Grade, solution: Submission, due: datetime | None) -> Grade:
+def _add_student_details(grade: Grade, solution: Submission, due: datetime | None) -> Grade:
     label, time = solution.label, solution.label.submitted
     late = time.timestamp() > due.timestamp() if time and due else label.late
     submitted = time.isoformat(" ", "seconds") if time else ""
     return replace(grade, name=label.name, id=label.id, late=late, submitted=submitted)
 
 
-def _write(page: Path, grade: Grade, document: Any, assignment: Assignment) -> None:
+def _write_feedback_page(page: Path, grade: Grade, document: Any, assignment: Assignment) -> None:
     atomic_files.write_atomically(page, feedback_page.of(grade, document, assignment))
 
 
-def _pages(files: Sequence[str]) -> dict[str, str]:
-    """A page of its own for each solution: `ann/push.py` gets `ann push.html`."""
-    flat = {file: _short(file.removesuffix(".py").replace("/", " ")) for file in files}
+def _name_pages(files: Sequence[str]) -> dict[str, str]:
+    """Returns a distinct name for each solution's page: `ann/push.py` gets `ann push.html`."""
+    flat = {file: _truncate_name(file.removesuffix(".py").replace("/", " ")) for file in files}
     uses = Counter(name.casefold() for name in flat.values())
     return {
-        file: f"{name}.html" if uses[name.casefold()] == 1 else f"{name} {_digest(file)[:8]}.html"
+        file: f"{name}.html"
+        if uses[name.casefold()] == 1
+        else f"{name} {_make_digest(file)[:8]}.html"
         for file, name in flat.items()
     }
 
 
-def _short(name: str) -> str:
+def _truncate_name(name: str) -> str:
     return name.encode()[:_NAME_BYTES].decode(errors="ignore")
 
 
-def _digest(*parts: str | bytes) -> str:
+def _make_digest(*parts: str | bytes) -> str:
     return hashlib.sha256(repr(parts).encode()).hexdigest()[:32]
 
 
-def _copy(solution: Submission, kept: Path) -> Path:
-    """Writes a solution to a file that Python can load."""
+def _copy_solution(solution: Submission, kept: Path) -> Path:
+    """Writes a solution to a file that Python can load, and returns its path."""
     path, data = solution.upload.path, solution.upload.data
-    file = kept.resolve() / _digest(solution.file, data) / f"{_short(path.stem)}.py"
+    file = kept.resolve() / _make_digest(solution.file, data) / f"{_truncate_name(path.stem)}.py"
     atomic_files.make(file.parent)
     atomic_files.write_atomically_by(file, lambda partial: partial.write_bytes(data))
     return file
 
 
-def _graded(solution: Submission, question: str, kept: Path, code: str) -> Any:
-    """The result of `testbed.teaching.grading.grade_one`, or what was kept of it."""
+def _diagnose_with_cache(solution: Submission, question: str, kept: Path, code: str) -> Any:
+    """Returns the document of `grade_one` for a solution, from the folder `kept` if it was graded
+    before."""
     if solution.upload.problem:
-        return _refused(solution.upload.problem)
+        return _make_failure_document(solution.upload.problem)
     if not solution.is_python:
-        return _refused("is no Python file; its name must end with .py")
+        return _make_failure_document("is no Python file; its name must end with .py")
     # Findings name the file, so equal files of two students must not share a result.
-    file = kept / f"{_digest(solution.upload.data, solution.file, question, code)}.json"
+    file = kept / f"{_make_digest(solution.upload.data, solution.file, question, code)}.json"
     if file.is_file():
         return json.loads(file.read_text(encoding="utf-8"))
-    document = _asked(_copy(solution, kept), question)
+    document = _diagnose_in_subprocess(_copy_solution(solution, kept), question)
     atomic_files.write_atomically(file, json.dumps(document))
     return document
 
 
-def _asked(path: Path, question: str) -> Any:
-    """Has a process of its own grade a solution."""
+def _diagnose_in_subprocess(path: Path, question: str) -> Any:
+    """Runs `grade_one` on a solution in a process of its own, and returns its document."""
     command = [sys.executable, "-B", "-m", grade_one.__name__, str(path.absolute()), question]
     try:
         done = subprocess.run(
@@ -222,25 +236,27 @@ def _asked(path: Path, question: str) -> Any:
             start_new_session=True,  # Ctrl-C would look like an error of the solution
         )
     except subprocess.TimeoutExpired:
-        return _refused(f"did not end in {PATIENCE_S:.0f} s; does it wait for something?", "crash")
+        return _make_failure_document(
+            f"did not end in {PATIENCE_S:.0f} s; does it wait for something?", "crash"
+        )
     if not done.stdout:
-        return _refused(
+        return _make_failure_document(
             f"was ended by its limits: {grade_one.SECONDS} s, {grade_one.MEMORY_BYTES >> 30} GB",
             "crash",
         )
     return json.loads(done.stdout)
 
 
-def _refused(text: str, kind: str = "file") -> dict[str, Any]:
+def _make_failure_document(text: str, kind: str = "file") -> dict[str, Any]:
     return {"findings": [{"kind": kind, "text": text}], "curve": [], "usual": [], "log": ""}
 
 
-def _grade(name: str, document: Any, assignment: Assignment) -> Grade:
+def _make_grade(name: str, document: Any, assignment: Assignment) -> Grade:
     kinds = tuple(finding["kind"] for finding in document["findings"])
     feedback = tuple(finding["text"] for finding in document["findings"])
     return Grade(name, not kinds, assignment.graded(kinds), feedback, kinds)
 
 
 def document(grades: Sequence[Grade]) -> dict[str, Any]:
-    """The grades for `--json`."""
+    """Returns the grades as the document that `--json` prints."""
     return {"schema": 1, "grades": [asdict(grade) for grade in grades]}

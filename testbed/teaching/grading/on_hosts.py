@@ -16,8 +16,8 @@ NODES, RUNS = 32, 10
 
 
 def played(solution: Path, folder: Path, progress: Progress) -> str:
-    """Spreads multicasts with a solution. Returns a sentence on how that went. The run directory is
-    below `folder`."""
+    """Runs the experiment `latency` with a solution on emulated hosts. Returns a sentence on how
+    that went. The run directory is below `folder`."""
     try:
         loaded = experiment.load(
             EXPERIMENT,

@@ -43,7 +43,7 @@ def fetch(folder: Path) -> None:
             "npm_config_registry to the address of an npm registry"
         )
     try:
-        package = _download() if source == ADDRESS else _by_npm(source)
+        package = _download() if source == ADDRESS else _download_with_npm(source)
         if base64.b64encode(hashlib.sha512(package).digest()).decode() != SHA512:
             raise OSError("the package has a wrong checksum")
         _unpack(package, folder)
@@ -58,7 +58,7 @@ def _download() -> bytes:
         return bytes(response.read())
 
 
-def _by_npm(command: str) -> bytes:
+def _download_with_npm(command: str) -> bytes:
     with tempfile.TemporaryDirectory() as folder:
         words = [*command.split(), "--loglevel=error"]
         if status := subprocess.run(words, cwd=folder, stdout=subprocess.DEVNULL).returncode:
@@ -67,7 +67,8 @@ def _by_npm(command: str) -> bytes:
 
 
 def _unpack(package: bytes, folder: Path) -> None:
-    """package.json says that the folder is whole, so it is removed first and written last."""
+    """Extracts Pyodide's files into a folder. package.json marks the folder as complete, so it is
+    removed first and written last."""
     folder.mkdir(parents=True, exist_ok=True)
     (folder / "package.json").unlink(missing_ok=True)
     with tarfile.open(fileobj=io.BytesIO(package)) as archive:

@@ -88,7 +88,7 @@ class Chapter:
         return {control.name: control.value for control in self.controls}
 
     def sentences(self, table: Sequence[Sequence[float | None]]) -> list[str]:
-        """The texts of `found` for this table."""
+        """Returns the chapter's conclusions (`found`) for a table of results."""
         results = [
             {
                 name: math.inf if value is None else value
@@ -99,8 +99,9 @@ class Chapter:
         return [each if isinstance(each, str) else each(results) for each in self.found]
 
 
-def _mean(value: Callable[[Multicast], float | None]) -> Callable[..., float | None]:
-    """The mean over runs; None if one run has no number."""
+def _make_mean_over_runs(value: Callable[[Multicast], float | None]) -> Callable[..., float | None]:
+    """Returns a function that averages `value` over runs, and gives None if one run has no
+    number."""
 
     def average(runs: Sequence[Multicast]) -> float | None:
         numbers = [value(run) for run in runs]
@@ -110,24 +111,29 @@ def _mean(value: Callable[[Multicast], float | None]) -> Callable[..., float | N
     return average
 
 
-def _predicted(runs: Sequence[Multicast]) -> float:
+def _predict_rounds_to_all(runs: Sequence[Multicast]) -> float:
     run = runs[0]
     return logistic.time_to(run.correct, run.correct - 1, run.asked.options["fan_out"], run.lost)
 
 
 COLUMNS = {
-    "half": Column("rounds to half", _mean(lambda run: run.rounds_to(0.5)), "rounds"),
-    "all": Column("rounds to all", _mean(lambda run: run.rounds_to(1.0)), "rounds"),
-    "formula": Column("all, by the formula", _predicted, "rounds"),
-    "missed": Column("left out", _mean(lambda run: 100 * run.missed), "%"),
+    "half": Column(
+        "rounds to half", _make_mean_over_runs(lambda run: run.rounds_to(0.5)), "rounds"
+    ),
+    "all": Column("rounds to all", _make_mean_over_runs(lambda run: run.rounds_to(1.0)), "rounds"),
+    "formula": Column("all, by the formula", _predict_rounds_to_all, "rounds"),
+    "missed": Column("left out", _make_mean_over_runs(lambda run: 100 * run.missed), "%"),
     "sends": Column(
-        "packets a host sends until all have it", _mean(lambda run: run.sends / run.asked.nodes)
+        "packets a host sends until all have it",
+        _make_mean_over_runs(lambda run: run.sends / run.asked.nodes),
     ),
     "source": Column(
-        "packets of the source until all have it", _mean(lambda run: run.source_sends)
+        "packets of the source until all have it",
+        _make_mean_over_runs(lambda run: run.source_sends),
     ),
     "core": Column(
-        "packets at the core until all have it", _mean(lambda run: len(run.epidemic.core))
+        "packets at the core until all have it",
+        _make_mean_over_runs(lambda run: len(run.epidemic.core)),
     ),
 }
 
@@ -138,18 +144,18 @@ ALIKE = 0.15
 UNFINISHED = "Some run left a host out, so there is no time to compare. Try more packets a round."
 
 
-def _unfinished(results: Results) -> bool:
+def _has_unfinished_run(results: Results) -> bool:
     return any(math.isinf(result["all"]) for result in results)
 
 
-def _than(one: float, other: float) -> str:
-    """One time against another, for "takes ... push"."""
+def _compare_times(one: float, other: float) -> str:
+    """Returns a phrase that compares one time with another, such as "longer than"."""
     if math.isclose(one, other, rel_tol=ALIKE):
         return "about as long as"
     return "longer than" if one > other else "less time than"
 
 
-def _tree(results: Results) -> str:
+def _describe_tree_result(results: Results) -> str:
     if results[0]["missed"]:
         return (
             "But everybody below a dead host gets nothing: the tree leaves out "
@@ -158,25 +164,25 @@ def _tree(results: Results) -> str:
     return "While all hosts live, it reaches everybody. Now let the source's first child die."
 
 
-def _gossip_beside_tree(results: Results) -> str:
+def _describe_gossip_beside_tree(results: Results) -> str:
     left = "some hosts" if results[1]["missed"] else "nobody"
     return f"The second line is gossip, which the next chapter explains. It leaves {left} out."
 
 
-def _pull(results: Results) -> str:
-    if _unfinished(results):
+def _describe_pull_result(results: Results) -> str:
+    if _has_unfinished_run(results):
         return UNFINISHED
     push, pull = results
-    first = _than(pull["half"], push["half"])
-    second = _than(pull["all"] - pull["half"], push["all"] - push["half"])
+    first = _compare_times(pull["half"], push["half"])
+    second = _compare_times(pull["all"] - pull["half"], push["all"] - push["half"])
     return (
         f"In these runs, pull takes {first} push for the first half of the hosts, and {second} "
         "push for the second half. But hosts also ask when there is no news, which costs packets."
     )
 
 
-def _analysis(results: Results) -> str:
-    if _unfinished(results):
+def _describe_analysis_result(results: Results) -> str:
+    if _has_unfinished_run(results):
         return UNFINISHED
     most, *_, fewest = results
     return (
@@ -186,14 +192,14 @@ def _analysis(results: Results) -> str:
     )
 
 
-def _faults(results: Results) -> str:
+def _describe_faults_result(results: Results) -> str:
     faulty, calm = results
     if faulty["missed"]:
         return (
             f"With these faults, {faulty['missed']:.3g}% of the living hosts never get the "
             "message. Too few packets reach a living host: try more packets a round."
         )
-    if _unfinished(results):
+    if _has_unfinished_run(results):
         return UNFINISHED
     return (
         f"With these faults, gossip takes {faulty['all'] / calm['all']:.2g} times as many rounds "
@@ -202,14 +208,14 @@ def _faults(results: Results) -> str:
     )
 
 
-def _topology(results: Results) -> str:
-    if _unfinished(results):
+def _describe_topology_result(results: Results) -> str:
+    if _has_unfinished_run(results):
         return UNFINISHED
     push, aware = results
-    return f"Here, topology-aware gossip takes {_than(aware['all'], push['all'])} push."
+    return f"Here, topology-aware gossip takes {_compare_times(aware['all'], push['all'])} push."
 
 
-def _mail(results: Results) -> str:
+def _describe_mail_result(results: Results) -> str:
     mail, both = (result["missed"] for result in results)
     if not mail:
         return "No mail was lost here, so mail alone reaches all servers. Now lose some packets."
@@ -273,8 +279,8 @@ CHAPTERS = (
         guess=Guess("What share of the living hosts does the tree leave out, in %?", "missed"),
         found=(
             "A tree is fast and cheap: no host sends more than two copies.",
-            _tree,
-            _gossip_beside_tree,
+            _describe_tree_result,
+            _describe_gossip_beside_tree,
         ),
         steps=(
             (
@@ -331,7 +337,7 @@ CHAPTERS = (
         controls=(HOSTS, FAN_OUT),
         columns=("half", "all", "sends"),
         guess=Guess("After how many rounds does pull reach the last host?", "all", arm=1),
-        found=(_pull,),
+        found=(_describe_pull_result,),
         steps=(
             (
                 "The share p of the hosts lacks the message. When does a host stay without it?",
@@ -359,7 +365,7 @@ CHAPTERS = (
         controls=(FAN_OUT,),
         columns=("all", "formula"),
         guess=Guess("After how many rounds do all of 256 hosts have it?", "all"),
-        found=(_analysis,),
+        found=(_describe_analysis_result,),
         steps=(
             (
                 "x hosts lack the message, y have it, and $x + y == n + 1$. How often do two "
@@ -395,7 +401,7 @@ CHAPTERS = (
         controls=(HOSTS, FAN_OUT, replace(LOSS, value=50), DEAD),
         columns=("half", "all", "formula", "missed"),
         guess=Guess("After how many rounds does the last living host have it?", "all"),
-        found=(_faults,),
+        found=(_describe_faults_result,),
         steps=(
             (
                 "What does a loss of 50% change in the formula?",
@@ -429,7 +435,7 @@ CHAPTERS = (
             "Half of push's packets cross the core router, so its load grows like N. "
             "Topology-aware gossip sends it at most about 2b packets in a round, whatever the "
             "size. The table adds up all rounds, and a larger group needs a few more of them.",
-            _topology,
+            _describe_topology_result,
         ),
         steps=(
             (
@@ -470,7 +476,7 @@ CHAPTERS = (
         controls=(HOSTS, replace(LOSS, value=10)),
         columns=("missed", "all", "sends"),
         guess=Guess("What share of the servers misses the update with mail alone, in %?", "missed"),
-        found=(_mail,),
+        found=(_describe_mail_result,),
         steps=(
             (
                 "Who else gossips?",
@@ -498,7 +504,7 @@ OWN = Chapter(
 
 
 def load(name: str) -> Chapter:
-    """Raises `UsageError` for an unknown chapter."""
+    """Returns the chapter of that name. Raises `UsageError` for an unknown one."""
     known = {chapter.name: chapter for chapter in (*CHAPTERS, OWN)}
     if name not in known:
         raise UsageError(f"unknown chapter {name!r}; {suggest_names(name, known)}")

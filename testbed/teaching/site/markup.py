@@ -24,65 +24,77 @@ ATOM = 4
 
 
 def marked(text: str) -> Markup:
-    """All other text stays text."""
+    """Returns a text as HTML, with `code` and $formulas$ marked up, and all else escaped."""
     parts = re.split(r"(`[^`]+`|\$[^$]+\$)", text)
-    return Markup("").join(_part(part) for part in parts)
+    return Markup("").join(_render_part(part) for part in parts)
 
 
-def _part(text: str) -> Markup:
+def _render_part(text: str) -> Markup:
     if text[:1] == text[-1:] == "`":
         return Markup("<code>{}</code>").format(text[1:-1])
     if text[:1] == text[-1:] == "$":
-        drawn = _drawn(ast.parse(text[1:-1], mode="eval").body)
+        drawn = _render_operand(ast.parse(text[1:-1], mode="eval").body)
         return Markup('<math displaystyle="true">{}</math>').format(drawn)
     return escape(text)
 
 
-def _drawn(node: ast.expr, least: int = 0) -> Markup:
-    """An expression, in brackets if its precedence is below `least`."""
-    inside = _inside(node)
-    if _precedence(node) >= least:
+def _render_operand(node: ast.expr, least: int = 0) -> Markup:
+    """Returns an expression as MathML, in brackets if its precedence is below `least`."""
+    inside = _render_expression(node)
+    if _get_precedence(node) >= least:
         return inside
     return Markup("<mrow><mo>(</mo>{}<mo>)</mo></mrow>").format(inside)
 
 
-def _precedence(node: ast.expr) -> int:
+def _get_precedence(node: ast.expr) -> int:
     kind = node.op if isinstance(node, ast.BinOp | ast.UnaryOp) else node
     return PRECEDENCE.get(type(kind), ATOM)
 
 
-def _inside(node: ast.expr) -> Markup:
-    own = _precedence(node)
+def _render_expression(node: ast.expr) -> Markup:
+    own = _get_precedence(node)
     match node:
         case ast.Constant(int(value)):
             return Markup("<mn>{}</mn>").format(f"{value:,}")
         case ast.Name(name):
             return Markup("<mi>{}</mi>").format(name)
         case ast.Compare(left, [ast.Eq()], [right]):
-            return _row(_drawn(left), _sign("="), _drawn(right))
+            return _render_row(_render_operand(left), _render_operator("="), _render_operand(right))
         case ast.UnaryOp(ast.USub(), operand):
-            return _row(_sign("-"), _drawn(operand, own + 1))
+            return _render_row(_render_operator("-"), _render_operand(operand, own + 1))
         case ast.BinOp(left, ast.Div(), right):
-            return Markup("<mfrac>{}{}</mfrac>").format(_drawn(left), _drawn(right))
+            return Markup("<mfrac>{}{}</mfrac>").format(
+                _render_operand(left), _render_operand(right)
+            )
         case ast.BinOp(left, ast.Pow(), right):
-            return Markup("<msup>{}{}</msup>").format(_drawn(left, own + 1), _drawn(right))
+            return Markup("<msup>{}{}</msup>").format(
+                _render_operand(left, own + 1), _render_operand(right)
+            )
         case ast.BinOp(left, ast.Mult(), right):
-            return _row(_drawn(left, own), _sign("·"), _drawn(right, own))
+            return _render_row(
+                _render_operand(left, own), _render_operator("·"), _render_operand(right, own)
+            )
         case ast.BinOp(left, ast.Add() | ast.Sub() as sign, right):
-            drawn = _sign("+" if isinstance(sign, ast.Add) else "-")
-            return _row(_drawn(left, own), drawn, _drawn(right, own + isinstance(sign, ast.Sub)))
+            drawn = _render_operator("+" if isinstance(sign, ast.Add) else "-")
+            return _render_row(
+                _render_operand(left, own),
+                drawn,
+                _render_operand(right, own + isinstance(sign, ast.Sub)),
+            )
         case ast.Call(ast.Name(name), [argument]):
             word, base = re.fullmatch(r"(\D+)(\d*)", name).groups()  # type: ignore[union-attr]
             function = Markup("<mi>{}</mi>").format(word)
             if base:
                 function = Markup("<msub>{}<mn>{}</mn></msub>").format(function, base)
-            return _row(function, Markup('<mspace width="0.17em"/>'), _drawn(argument, ATOM))
+            return _render_row(
+                function, Markup('<mspace width="0.17em"/>'), _render_operand(argument, ATOM)
+            )
     raise ValueError(f"no formula: {ast.unparse(node)}")
 
 
-def _row(*parts: Markup) -> Markup:
+def _render_row(*parts: Markup) -> Markup:
     return Markup("<mrow>{}</mrow>").format(Markup("").join(parts))
 
 
-def _sign(sign: str) -> Markup:
+def _render_operator(sign: str) -> Markup:
     return Markup("<mo>{}</mo>").format(sign)

@@ -27,7 +27,7 @@ HORIZON = 40
 
 @dataclass(frozen=True)
 class Conditions:
-    """What a run is made of."""
+    """The protocol, the group and the faults of one run."""
 
     protocol: str
     nodes: int = 64
@@ -64,7 +64,7 @@ class Multicast:
         return 1 - self.epidemic.reached / self.correct
 
     def rounds_to(self, share: float) -> float | None:
-        """Rounds until a share of the living hosts had the multicast; None if never."""
+        """Returns the rounds until a share of the living hosts had the multicast; None if never."""
         wanted = -int(-share * self.correct // 1)
         curve = self.epidemic.curve
         return curve[wanted - 1] if len(curve) >= wanted else None
@@ -90,7 +90,8 @@ class Watched(Recorder):
 
 
 def run(asked: Conditions, seed: int, repeat: int = 0) -> Multicast:
-    """Raises `OptionError` or `GraphError` for settings that do not fit."""
+    """Simulates one multicast. Raises `OptionError` or `GraphError` for settings that do not
+    fit."""
     access_ms, core_ms = asked.delays_ms
     network = Network(
         catalog.build(
@@ -113,7 +114,7 @@ def run(asked: Conditions, seed: int, repeat: int = 0) -> Multicast:
         sources=[source],
         record=seen,
     )
-    dead = _dead(asked, source, Random(derive_seed(own, "dead")))
+    dead = _choose_dead_hosts(asked, source, Random(derive_seed(own, "dead")))
     for node in sorted(dead):
         simulation.crash(node, returns=False)
     simulation.advance(int(HORIZON * ROUND_S * 1e9), until_all=True)
@@ -121,7 +122,7 @@ def run(asked: Conditions, seed: int, repeat: int = 0) -> Multicast:
     seen.pack()
     return Multicast(
         asked=asked,
-        epidemic=_epidemic(network, seen, dead, whole=not (dead or asked.loss_ratio)),
+        epidemic=_make_epidemic(network, seen, dead, whole=not (dead or asked.loss_ratio)),
         correct=asked.nodes - len(dead),
         sends=len(seen.sends),
         source_sends=sum(sender == source for _, sender, _ in seen.sends),
@@ -129,7 +130,7 @@ def run(asked: Conditions, seed: int, repeat: int = 0) -> Multicast:
     )
 
 
-def _dead(asked: Conditions, source: int, rng: Random) -> frozenset[int]:
+def _choose_dead_hosts(asked: Conditions, source: int, rng: Random) -> frozenset[int]:
     others = [node for node in range(asked.nodes) if node != source]
     dead = rng.sample(others, min(len(others), round(asked.dead_ratio * asked.nodes)))
     if asked.child_dies:
@@ -137,7 +138,9 @@ def _dead(asked: Conditions, source: int, rng: Random) -> frozenset[int]:
     return frozenset(dead)
 
 
-def _epidemic(network: Network, seen: Watched, dead: frozenset[int], *, whole: bool) -> Epidemic:
+def _make_epidemic(
+    network: Network, seen: Watched, dead: frozenset[int], *, whole: bool
+) -> Epidemic:
     graph = network.graph
     places = network_layout.lay_out(graph)
     assert places is not None, "chapters have no group that is too large to be drawn"

@@ -66,12 +66,12 @@ def check(pyodide: Path) -> None:
 
 
 def files(pyodide: Path) -> dict[str, bytes]:
-    """All files by their names."""
+    """Returns the contents of Pyodide's files and of the project's archive, by their names."""
     return {**{name: (pyodide / name).read_bytes() for name in PYODIDE}, PROJECT: project()}
 
 
 def carried(found: Mapping[str, bytes]) -> dict[str, str]:
-    """The same files as text, for a page that has them inside."""
+    """Returns each file compressed and in Base64, for a page that embeds the files."""
     return {
         name: base64.b64encode(gzip.compress(data, mtime=0)).decode()
         for name, data in found.items()
@@ -79,7 +79,7 @@ def carried(found: Mapping[str, bytes]) -> dict[str, str]:
 
 
 def project() -> bytes:
-    """An archive of what the page needs of the project and of its libraries."""
+    """Returns a zip archive of what the page needs of the project and of its libraries."""
     archive = io.BytesIO()
     with zipfile.ZipFile(archive, "w", zipfile.ZIP_DEFLATED) as packed:
         for name, file in sorted(modules().items()):
@@ -91,7 +91,7 @@ def project() -> bytes:
 
 
 def modules() -> dict[str, Path]:
-    """The modules that the page loads, by their place in the archive."""
+    """Returns the file of each module that the page loads, by its path in the archive."""
     run = [sys.executable, "-c", LOADED]
     root = Path(__file__).parents[3]
     stdout = subprocess.run(run, cwd=root, check=True, capture_output=True, text=True).stdout

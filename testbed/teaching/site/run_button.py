@@ -37,7 +37,7 @@ Values = Mapping[str, float]
 
 
 def answer(asked: str) -> str:
-    """The answer to a question of the page, both in JSON.
+    """Answers a request of the page. Both the request and the answer are JSON.
 
     `asked` has the name of the chapter, the `values` of its controls, and for the editor the `code`
     and a `folder` for it. The answer has either `html` and the measured `value` that the reader
@@ -65,8 +65,8 @@ def answer(asked: str) -> str:
 
 
 def judge(chapter: Chapter, path: Path, values: Values) -> dict[str, Any]:
-    """Checks a reader's protocol. If it is to spread multicasts, it also runs beside a shipped
-    one."""
+    """Checks a reader's protocol, and returns the page's answer. A protocol that is to spread
+    multicasts also runs beside a shipped one."""
     question = assignment.question(str(path))
     judged = check_button.of(path, question)
     beside = question.like or "push"
@@ -80,7 +80,8 @@ def judge(chapter: Chapter, path: Path, values: Values) -> dict[str, Any]:
 
 
 def show(chapter: Chapter, values: Values, judged: Verdict | None = None) -> dict[str, Any]:
-    """Runs each arm of a chapter, and fills the template."""
+    """Runs each arm of a chapter. Returns the `html` of the results, the measured `value` for the
+    reader's guess, and the first mistake as `wrong`."""
     results = [runs(arm, {**chapter.defaults, **values}) for arm in chapter.arms]
     table = [[chapters.COLUMNS[name].of(each) for name in chapter.columns] for each in results]
     wrong = [failure for each in results for run in each for failure in run.failures][:1]
@@ -135,13 +136,14 @@ def runs(arm: Arm, values: Values) -> list[Multicast]:
 
 
 def typical(found: Sequence[Multicast]) -> Multicast:
-    """The run of median duration; runs that left a host out count as the longest."""
+    """Returns the run of median duration; runs that left a host out count as the longest."""
     ranked = sorted(found, key=lambda each: (each.missed, each.epidemic.last))
     return ranked[(len(ranked) - 1) // 2]
 
 
 def formula(run: Multicast, until: float) -> str:
-    """The lecture's curve for push, up to that round, as a path in the drawing of the run."""
+    """Returns the lecture's curve for push, up to the round `until`, as an SVG path in the drawing
+    of the run."""
     right, fan_out = network_layout.WIDTH - 70, run.asked.options["fan_out"]
     places = []
     for point in range(POINTS + 1):

@@ -15,7 +15,7 @@ WHISPER = Path(__file__).parent / "templates" / "whisper.txt"
 
 @dataclass(frozen=True)
 class Skeleton:
-    """A file to change."""
+    """A file that the reader can begin with in the editor, and its instructions."""
 
     name: str
     code: str
@@ -44,11 +44,11 @@ def every() -> list[Skeleton]:
             push,
             ("This is the push of the chapters above, whole. Change what you like.",),
         ),
-        *map(_assigned, assignment.names()),
+        *map(_make_assignment_skeleton, assignment.names()),
     ]
 
 
-def _assigned(name: str) -> Skeleton:
+def _make_assignment_skeleton(name: str) -> Skeleton:
     task = assignment.load(name)
     # The text ends with commands to type, each after its introduction. Here is a button instead.
     paragraphs = task.text.strip().split("\n\n")

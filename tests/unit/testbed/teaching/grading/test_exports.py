@@ -94,10 +94,10 @@ def quick_grader(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """These tests ask which file is graded, so the grader only recognises the model answer."""
 
     def asked(path: Path, _question: str) -> object:
-        refused = grade_class._refused("wrong")
+        refused = grade_class._make_failure_document("wrong")
         return {**refused, "findings": []} if path.read_bytes() == RIGHT else refused
 
-    monkeypatch.setattr(grade_class, "_asked", asked)
+    monkeypatch.setattr(grade_class, "_diagnose_in_subprocess", asked)
     monkeypatch.chdir(tmp_path)
 
 

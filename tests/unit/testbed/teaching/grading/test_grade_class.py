@@ -62,7 +62,9 @@ def test_each_file_gets_a_row_with_its_cause(tmp_path: Path, monkeypatch) -> Non
     page = (output / "=cmd.html").read_text(encoding="utf-8")
     assert "&lt;b&gt;hi&lt;/b&gt; 1" in page and "10 of 10 points" in page
     # The second time, nothing runs again.
-    monkeypatch.setattr(grade_class, "_asked", lambda *_: pytest.fail("graded again"))
+    monkeypatch.setattr(
+        grade_class, "_diagnose_in_subprocess", lambda *_: pytest.fail("graded again")
+    )
     assert {e.file: e for e in grade_class.grade(folder, PUSH, output, Progress())} == grades
 
 
