@@ -51,7 +51,8 @@ def start_network(testbed_lab: None) -> Iterator[Callable[..., Network]]:
 
 
 @cache
-def _obstacle() -> str | None:
+def _find_emulation_obstacle() -> str | None:
+    """Returns why this machine cannot emulate hosts, or None if it can."""
     if sys.platform != "linux":
         return f"they need Linux, not {sys.platform}"
     from testbed import Network  # noqa: F401 - once, and not in each lab
@@ -66,28 +67,31 @@ def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> 
     wanted = "testbed_lab" in getattr(item, "fixturenames", ())
     if not wanted or not isinstance(item, pytest.Function) or isinstance(item.ihook, _Recorder):
         return None
-    if obstacle := _obstacle():
+    if obstacle := _find_emulation_obstacle():
         item.add_marker(pytest.mark.skip(reason=f"no hosts can be emulated here: {obstacle}"))
         return None
     item.ihook.pytest_runtest_logstart(nodeid=item.nodeid, location=item.location)
     item._initrequest()
-    with _replaced(item, setup=lambda: _set_up_wider_fixtures(item), teardown=lambda: None):
+    with _override_methods(item, setup=lambda: _set_up_wider_fixtures(item), teardown=lambda: None):
         setup = call_and_report(item, "setup", log=False)
-    reports = _reports_from_lab(item, setup) if setup.passed else [setup]
+    reports = _run_test_in_lab(item, setup) if setup.passed else [setup]
     inner = reports.pop() if reports[-1].when == "teardown" else None
     for report in reports:
         item.ihook.pytest_runtest_logreport(report=report)
     if item.session.shouldfail or item.session.shouldstop:
         nextitem = None
     outer = call_and_report(item, "teardown", log=False, nextitem=nextitem)
-    item.ihook.pytest_runtest_logreport(report=_merged(inner, outer) if inner else outer)
+    item.ihook.pytest_runtest_logreport(
+        report=_merge_teardown_reports(inner, outer) if inner else outer
+    )
     item.ihook.pytest_runtest_logfinish(nodeid=item.nodeid, location=item.location)
     item._initrequest()  # lets go of the fixtures' values
     return True
 
 
 @contextmanager
-def _replaced(item: pytest.Item, **methods: Callable[[], None]) -> Iterator[None]:
+def _override_methods(item: pytest.Item, **methods: Callable[[], None]) -> Iterator[None]:
+    """Replaces methods of a test item while the body runs."""
     vars(item).update(methods)
     try:
         yield
@@ -105,7 +109,8 @@ def _set_up_wider_fixtures(item: pytest.Function) -> None:
                 value.getbasetemp()  # or each lab would clear the folder again
 
 
-def _reports_from_lab(item: pytest.Function, setup: pytest.TestReport) -> list[pytest.TestReport]:
+def _run_test_in_lab(item: pytest.Function, setup: pytest.TestReport) -> list[pytest.TestReport]:
+    """Runs a test in a lab, passes its warnings on to pytest, and returns its reports."""
     from testbed.emulator import lab
 
     hook = item.config.hook
@@ -114,12 +119,12 @@ def _reports_from_lab(item: pytest.Function, setup: pytest.TestReport) -> list[p
     if hasattr(hook, "pytest_timeout_cancel_timer"):
         hook.pytest_timeout_cancel_timer(item=item)
     try:
-        reports, warnings = lab.call(lambda: _run_inside(item))
+        reports, warnings = lab.call(lambda: _run_and_record(item))
     except pytest.exit.Exception:
         raise
     except Exception as error:
         reason = f"{type(error).__name__}: {error}"
-        with _replaced(item, runtest=lambda: pytest.fail(reason, pytrace=False)):
+        with _override_methods(item, runtest=lambda: pytest.fail(reason, pytrace=False)):
             return [setup, call_and_report(item, "call", log=False)]
     for warning in warnings:
         item.ihook.pytest_warning_recorded.call_historic(kwargs=warning)
@@ -127,8 +132,10 @@ def _reports_from_lab(item: pytest.Function, setup: pytest.TestReport) -> list[p
     return [hook.pytest_report_from_serializable(config=item.config, data=each) for each in reports]
 
 
-def _merged(inner: pytest.TestReport, outer: pytest.TestReport) -> pytest.TestReport:
-    """One report for the teardown in the lab and the teardown of the wider fixtures."""
+def _merge_teardown_reports(
+    inner: pytest.TestReport, outer: pytest.TestReport
+) -> pytest.TestReport:
+    """Returns one report for the teardown in the lab and that of the wider fixtures."""
     inner.sections += outer.sections
     inner.duration += outer.duration
     if outer.failed:
@@ -137,7 +144,8 @@ def _merged(inner: pytest.TestReport, outer: pytest.TestReport) -> pytest.TestRe
     return inner
 
 
-def _run_inside(item: pytest.Function) -> tuple[list[dict[str, Any]], list[dict[str, Any]]]:
+def _run_and_record(item: pytest.Function) -> tuple[list[dict[str, Any]], list[dict[str, Any]]]:
+    """Runs a test inside its lab. Returns its serialized reports and its warnings."""
     recorder = _Recorder(item)
     vars(item.session)["gethookproxy"] = lambda _: recorder
     # With the parent as the next item, pytest tears down nothing but the test itself.
@@ -151,7 +159,8 @@ def _run_inside(item: pytest.Function) -> tuple[list[dict[str, Any]], list[dict[
 
 
 class _Recorder:
-    """The hooks in a lab. It keeps reports and warnings for the reporters, which are outside."""
+    """A stand-in for pytest's hooks in a lab. It keeps reports and warnings for the reporters,
+    which are outside."""
 
     def __init__(self, item: pytest.Item) -> None:
         self._hooks, self._config = item.ihook, item.config
@@ -166,19 +175,21 @@ class _Recorder:
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         arguments = {"config": self._config, "report": report}
         self._hooks.pytest_report_teststatus(**arguments)  # fails a test whose subtests failed
-        report.user_properties = [(key, _portable(value)) for key, value in report.user_properties]
+        report.user_properties = [
+            (key, _make_picklable(value)) for key, value in report.user_properties
+        ]
         fields = self._hooks.pytest_report_to_serializable(**arguments)
-        self.reports.append({name: _portable(value) for name, value in fields.items()})
+        self.reports.append({name: _make_picklable(value) for name, value in fields.items()})
 
     def _keep_warning(self, kwargs: dict[str, Any]) -> None:
         warning = kwargs["warning_message"]
-        category = next(each for each in warning.category.__mro__ if _portable(each) is each)
+        category = next(each for each in warning.category.__mro__ if _make_picklable(each) is each)
         copy = WarningMessage(str(warning.message), category, warning.filename, warning.lineno)
         self.warnings.append({**kwargs, "warning_message": copy})
 
 
-def _portable(value: Any) -> Any:
-    """The value, or its text if it cannot leave the lab."""
+def _make_picklable(value: Any) -> Any:
+    """Returns the value itself if it can be pickled, and otherwise its text."""
     try:
         pickle.loads(pickle.dumps(value))
     except Exception:  # pickling an unusual object may fail in any way

@@ -32,7 +32,7 @@ _NO_LIMIT = 2**62
 
 
 def folder(root: Path = _ROOT) -> Path:
-    """The folder with all groups."""
+    """Returns the folder in which the control groups are mounted."""
     with suppress(PermissionError):
         if (root / IN_LAB).is_symlink():
             return root / IN_LAB
@@ -40,32 +40,32 @@ def folder(root: Path = _ROOT) -> Path:
 
 
 def processor_quotas(root: Path = _ROOT) -> Iterator[float]:
-    """The quota of each group that has one, in processors."""
-    for group in _groups("cpu", root):
+    """Yields the processor quota of each control group that has one, in processors."""
+    for group in _list_group_folders("cpu", root):
         for files in (("cpu.max",), ("cpu.cfs_quota_us", "cpu.cfs_period_us")):
-            words = [word for name in files for word in _text(group / name).split()]
+            words = [word for name in files for word in _read_or_empty(group / name).split()]
             if len(words) == 2 and words[0].isdecimal():  # no quota is "max" or -1
                 yield int(words[0]) / int(words[1])
 
 
 def memory_limits(root: Path = _ROOT) -> Iterator[tuple[int, int]]:
-    """The limit and the free memory of each group that has a limit, in bytes."""
-    for group in _groups("memory", root):
+    """Yields the limit and the free memory of each control group that has a limit, in bytes."""
+    for group in _list_group_folders("memory", root):
         for limit_file, use_file, caches in _MEMORY:
-            text = _text(group / limit_file).strip()
+            text = _read_or_empty(group / limit_file).strip()
             if text.isdecimal() and (limit := int(text)) < _NO_LIMIT:
-                lines = map(str.split, _text(group / "memory.stat").splitlines())
+                lines = map(str.split, _read_or_empty(group / "memory.stat").splitlines())
                 cached = sum(int(size) for name, size in lines if name in caches)
-                used = max(int(_text(group / use_file) or 0) - cached, 0)
+                used = max(int(_read_or_empty(group / use_file) or 0) - cached, 0)
                 yield limit, max(limit - used, 0)
 
 
-def _groups(controller: str, root: Path) -> set[Path]:
-    """The folders that may have limits. Not all exist: a container may see its own group at the
-    top, under the name that the group has outside."""
+def _list_group_folders(controller: str, root: Path) -> set[Path]:
+    """Returns the folders of this process's control groups and of their ancestors. Not all exist: a
+    container may see its own group at the top, under the name that the group has outside."""
     top = folder(root)
     folders = {top}
-    for line in _text(root / "proc/self/cgroup").splitlines():
+    for line in _read_or_empty(root / "proc/self/cgroup").splitlines():
         _, controllers, name = line.split(":", 2)
         if not controllers or controller in controllers.split(","):
             mount, own = top / controller if controllers else top, Path(name.lstrip("/"))
@@ -73,7 +73,7 @@ def _groups(controller: str, root: Path) -> set[Path]:
     return folders
 
 
-def _text(path: Path) -> str:
+def _read_or_empty(path: Path) -> str:
     try:
         return path.read_text("utf-8", "surrogateescape")
     except OSError:

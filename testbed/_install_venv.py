@@ -76,34 +76,38 @@ YES = ("1", "on", "t", "true", "y", "yes")
 def main(locks: list[str]) -> int:
     """Installs what the lock files name, and the command `testbed`. Returns an exit status."""
     pinned = requirements(locks)
-    settings = _settings()
+    settings = _read_pip_settings()
     if left_out := sorted(settings.keys() - FETCHING - WITHOUT_EFFECT):
-        _say(f"these settings of pip are not used for .venv: {', '.join(left_out)}")
-    for_pip = _for_pip(settings)
-    if _has_uv() or (_by_pip([pinned["uv"]], for_pip) and _has_uv()):
+        _print_notice(f"these settings of pip are not used for .venv: {', '.join(left_out)}")
+    for_pip = _make_pip_variables(settings)
+    if _has_uv() or (_install_with_pip([pinned["uv"]], for_pip) and _has_uv()):
         options, variables = for_uv(settings)
         uv = [UV, "pip", "install", *options]
-        if _installs([*uv, *_each("-r", locks)], variables) and _installs([*uv, *CLONE], variables):
+        if _run_installer([*uv, *_repeat_option("-r", locks)], variables) and _run_installer(
+            [*uv, *CLONE], variables
+        ):
             return 0
-        _say("uv failed, see above; trying pip, which takes some minutes")
+        _print_notice("uv failed, see above; trying pip, which takes some minutes")
     else:
-        _say("uv does not run here; using pip, which takes some minutes")
+        _print_notice("uv does not run here; using pip, which takes some minutes")
     pinned.pop("uv", None)
     clone = [*PIP, "install", *UNAIDED, *CLONE]
-    return 0 if _by_pip(pinned.values(), for_pip) and _installs(clone, for_pip) else 1
+    return (
+        0 if _install_with_pip(pinned.values(), for_pip) and _run_installer(clone, for_pip) else 1
+    )
 
 
 def fetch_python(version: str, folder: str, lock: str) -> int:
     """Installs the uv of the lock file, and with it a Python into the folder. Returns an exit
     status."""
-    settings = _settings()
+    settings = _read_pip_settings()
     # Without a build for this machine, pip would try to compile uv.
-    for_pip = {**_for_pip(settings), "PIP_ONLY_BINARY": ":all:"}
-    if not _by_pip([requirements([lock])["uv"]], for_pip):
+    for_pip = {**_make_pip_variables(settings), "PIP_ONLY_BINARY": ":all:"}
+    if not _install_with_pip([requirements([lock])["uv"]], for_pip):
         return 1
     _, variables = for_uv(settings)
     install = [UV, "python", "install", "--system-certs", "--no-bin", "--install-dir", folder]
-    return 0 if _installs([*install, version], variables) else 1
+    return 0 if _run_installer([*install, version], variables) else 1
 
 
 UNAIDED = ("--no-deps", "--no-build-isolation")
@@ -114,13 +118,13 @@ CLONE = ("--editable", ".")
 
 
 def requirements(locks: Iterable[str]) -> dict[str, str]:
-    """The lines of each library in the lock files: its version and its hashes."""
+    """Returns the lines of each library in the lock files (version and hashes), by its name."""
     text = "\n".join(Path(lock).read_text() for lock in locks)
     return {each[1]: each[0] for each in re.finditer(r"^([\w.-]+)==.*(?:\n    .*)*", text, re.M)}
 
 
 def for_uv(settings: Mapping[str, str]) -> tuple[list[str], dict[str, str]]:
-    """uv's options and environment variables that mean the same as these settings of pip."""
+    """Translates settings of pip into uv's options and environment variables."""
     # pip takes a library from any index that has it, and trusts the system's certificates.
     options = [*UNAIDED, "--python", sys.executable]
     options += ["--index-strategy", "unsafe-best-match", "--system-certs"]
@@ -128,7 +132,7 @@ def for_uv(settings: Mapping[str, str]) -> tuple[list[str], dict[str, str]]:
         values = [os.path.expanduser(value) for value in settings.get(name, "").split()]
         if name == "find-links":  # pip ignores a missing folder, but uv stops
             values = [value for value in values if "://" in value or os.path.exists(value)]
-        options += _each(option, values)
+        options += _repeat_option(option, values)
     if settings.get("no-index", "").lower() in YES:
         options.append(SWITCHES["no-index"])
     if "no-cache-dir" in settings:  # for pip, even "false" switches the cache off
@@ -146,8 +150,9 @@ def for_uv(settings: Mapping[str, str]) -> tuple[list[str], dict[str, str]]:
     return options, variables
 
 
-def _for_pip(settings: Mapping[str, str]) -> dict[str, str]:
-    """The environment variables by which pip gets the settings that count, and reads no file."""
+def _make_pip_variables(settings: Mapping[str, str]) -> dict[str, str]:
+    """Returns environment variables that give pip only the `FETCHING` settings, and keep it from
+    reading configuration files."""
     given = {
         f"PIP_{name.upper().replace('-', '_')}": settings[name]
         for name in FETCHING & settings.keys()
@@ -155,8 +160,8 @@ def _for_pip(settings: Mapping[str, str]) -> dict[str, str]:
     return {"PIP_CONFIG_FILE": os.devnull, "PIP_DISABLE_PIP_VERSION_CHECK": "1", **given}
 
 
-def _settings() -> dict[str, str]:
-    """pip's configuration, from its files and from the environment."""
+def _read_pip_settings() -> dict[str, str]:
+    """Returns pip's configuration, from its files and from the environment."""
     if find_spec("pip") is None:
         _unpack_pip()
     # `pip config` obeys the settings too: with these, it would list only one file, or nothing.
@@ -196,15 +201,18 @@ def _has_uv() -> bool:
         return False
 
 
-def _by_pip(pinned: Iterable[str], variables: Mapping[str, str]) -> bool:
+def _install_with_pip(pinned: Iterable[str], variables: Mapping[str, str]) -> bool:
+    """Installs pinned requirements with pip, and returns whether that succeeded."""
     lock = PLACE / "pip.lock"
     lock.write_text("\n".join(pinned) + "\n")
-    return _installs([*PIP, "install", "--require-hashes", *UNAIDED, "-r", str(lock)], variables)
+    return _run_installer(
+        [*PIP, "install", "--require-hashes", *UNAIDED, "-r", str(lock)], variables
+    )
 
 
-def _installs(command: list[str], variables: Mapping[str, str]) -> bool:
-    """Whether the command succeeded. `UNFINISHED` remains if it was interrupted while it changed
-    libraries, but not if it could not fetch them."""
+def _run_installer(command: list[str], variables: Mapping[str, str]) -> bool:
+    """Runs a command of pip or uv, and returns whether it succeeded. `UNFINISHED` remains if it was
+    interrupted while it changed libraries, but not if it could not fetch them."""
     libraries = Path(sysconfig.get_path("purelib"))
     was_unfinished, before = UNFINISHED.exists(), libraries.stat().st_mtime_ns
     UNFINISHED.touch()
@@ -218,11 +226,11 @@ def _installs(command: list[str], variables: Mapping[str, str]) -> bool:
     return done
 
 
-def _each(option: str, values: Iterable[str]) -> list[str]:
+def _repeat_option(option: str, values: Iterable[str]) -> list[str]:
     return [word for value in values for word in (option, value)]
 
 
-def _say(text: str) -> None:
+def _print_notice(text: str) -> None:
     print(f"setup: {text}", file=sys.stderr)
 
 

@@ -22,7 +22,7 @@ _TCLINK_OPTIONS = {
 
 @contextmanager
 def in_python() -> Iterator[None]:
-    """Messages of the body, and of processes that it forks, are for a caller of the library."""
+    """Makes the body, and processes that it forks, spell options as Python arguments."""
     global _in_python
     before, _in_python = _in_python, True
     try:
@@ -32,25 +32,28 @@ def in_python() -> Iterator[None]:
 
 
 def either(for_command: str, for_python: str) -> str:
-    """For words that follow no rule below."""
+    """Returns the text for the command line, or the other text within `in_python`."""
     return for_python if _in_python else for_command
 
 
 def option(name: str, value: object = None) -> str:
-    """`--engine event`, or `engine="event"`. A flag has the value True; None gives the name."""
+    """Returns an option as `--engine event`, or as `engine="event"`. A flag has the value True;
+    None gives the name."""
     if value is None:
         return either(f"--{name}", name)
-    return either(f"--{name}" if value is True else f"--{name} {value}", _keyword(name, value))
+    return either(
+        f"--{name}" if value is True else f"--{name} {value}", _format_keyword(name, value)
+    )
 
 
 def entry(name: str, key: str, value: str) -> str:
-    """`--replace push=pull`, or `replace={"push": "pull"}`."""
+    """Returns an entry of a mapping as `--replace push=pull`, or as `replace={"push": "pull"}`."""
     return either(f"--{name} {key}={value}", f'{name}={{"{key}": "{value}"}}')
 
 
 def setting(key: str, value: str | bool) -> str:
-    """`--set timing=sync`, or `timing="sync"`."""
-    return either(f"--set {key}={'true' if value is True else value}", _keyword(key, value))
+    """Returns a setting as `--set timing=sync`, or as `timing="sync"`."""
+    return either(f"--set {key}={'true' if value is True else value}", _format_keyword(key, value))
 
 
 def format_options(arguments: Mapping[str, object]) -> list[str]:
@@ -69,8 +72,9 @@ def format_keywords(arguments: Mapping[str, object]) -> str:
 
 
 def link_field(name: str, parameters: Mapping[str, object]) -> str:
-    """`rate_mbit`, or `bw` if it comes from a script for Mininet. Among a topology's
-    `parameters`, only a script has `wait_s`."""
+    """Returns the name of a link's field, such as `rate_mbit`, or TCLink's name, such as `bw`, if
+    the value comes from a script for Mininet. Among a topology's `parameters`, only a script has
+    `wait_s`."""
     is_from_script = "wait_s" in parameters and name not in str([*parameters.values()])
     return _TCLINK_OPTIONS.get(name, name) if is_from_script else name
 
@@ -88,10 +92,10 @@ def command_or_call() -> str:
 
 
 def join_words(words: Iterable[str]) -> str:
-    """The distinct words in a phrase such as "a, b and c"."""
+    """Returns the distinct words in a phrase such as "a, b and c"."""
     *others, last = dict.fromkeys(words)
     return f"{', '.join(others)} and {last}" if others else last
 
 
-def _keyword(name: str, value: object) -> str:
+def _format_keyword(name: str, value: object) -> str:
     return f"{name}={value}" if isinstance(value, int) else f'{name}="{value}"'

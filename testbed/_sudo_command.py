@@ -38,7 +38,7 @@ def spell_testbed() -> list[str]:
 
 
 def list_kept_variables() -> list[str]:
-    """Returns arguments for `env`."""
+    """Returns NAME=VALUE for each environment variable that must be passed through sudo."""
     return [f"{name}={value}" for name, value in os.environ.items() if name.startswith(_KEPT)]
 
 
@@ -63,6 +63,7 @@ def append_to(remedy: str) -> str:
 
 
 def _has_own_programs() -> bool:
-    """Whether the PATH has folders that sudo would not search, as for a user's own Node.js."""
+    """Returns whether the PATH has folders that sudo would not search, as for a user's own
+    Node.js."""
     folders = set(os.get_exec_path()) - {os.path.dirname(sys.executable)}
     return not all(map(_SYSTEM_FOLDERS.fullmatch, folders))

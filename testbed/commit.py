@@ -31,46 +31,48 @@ BESIDE = ("agents", "topologies")
 
 
 def commit(repository: Path = REPOSITORY) -> str:
-    """The commit's hash, or "unknown"."""
+    """Returns the hash of the commit of this code, or "unknown"."""
     digest = ""
     with suppress(OSError):
         if (repository / ".git").exists():  # otherwise git might find a clone in a folder above
-            digest = _git(repository, "rev-parse", "HEAD") or _head(repository / ".git")
+            digest = _run_git(repository, "rev-parse", "HEAD") or _read_head(repository / ".git")
         else:
-            digest = next(iter(_recorded(repository)), "")
+            digest = next(iter(_read_recorded_words(repository)), "")
     return digest if re.fullmatch("[0-9a-f]{40,64}", digest) else UNKNOWN
 
 
 def modified(repository: Path = REPOSITORY) -> bool | None:
-    """Whether files were changed since the commit; None if that is unknown."""
+    """Returns whether tracked files were changed since the commit; None if that is unknown."""
     if not (repository / ".git").exists():
-        return next((_CHANGED[word] for word in _recorded(repository) if word in _CHANGED), None)
-    changes = _git(repository, "status", "--porcelain", "--untracked-files=no")
+        return next(
+            (_CHANGED[word] for word in _read_recorded_words(repository) if word in _CHANGED), None
+        )
+    changes = _run_git(repository, "status", "--porcelain", "--untracked-files=no")
     return None if changes is None else bool(changes)
 
 
 def record(repository: Path = REPOSITORY) -> str:
-    """The text of `commit.txt` for a copy of this code."""
+    """Returns the text of `commit.txt` for a copy of this code."""
     changed = modified(repository)
     words = [word for word, value in _CHANGED.items() if value == changed]
     return " ".join([commit(repository), *words]) + "\n"
 
 
 def set_up_file(name: str, repository: Path = REPOSITORY) -> Path:
-    """The path of one of `SET_UP` or `BESIDE`, in a clone or in a wheel."""
+    """Returns the path of one of `SET_UP` or `BESIDE`, in a clone or in a wheel."""
     packed = repository / "testbed" / "clone" / name
     return packed if packed.exists() else repository / name
 
 
-def _recorded(repository: Path) -> list[str]:
-    """The words of `commit.txt`."""
+def _read_recorded_words(repository: Path) -> list[str]:
+    """Returns the words of `commit.txt`."""
     with suppress(OSError):
         return (repository / "testbed" / RECORD).read_text().split()
     return []
 
 
-def _git(repository: Path, *arguments: str) -> str | None:
-    """The output of git; None if it is missing or refuses."""
+def _run_git(repository: Path, *arguments: str) -> str | None:
+    """Returns the output of a git command; None if git is missing or fails."""
     # Under sudo, the clone belongs to another user. git refuses such a clone unless it is declared
     # safe. With optional locks, `status` would write a new index, which root would own.
     options = ["--no-optional-locks", "-c", f"safe.directory={repository}"]
@@ -82,8 +84,9 @@ def _git(repository: Path, *arguments: str) -> str | None:
     return done.stdout.strip() if done.returncode == 0 else None
 
 
-def _head(folder: Path) -> str:
-    """The commit of HEAD, read from the files of `.git`. Raises OSError if a file is missing."""
+def _read_head(folder: Path) -> str:
+    """Returns the commit of HEAD, read from the files of `.git`. Raises OSError if a file is
+    missing."""
     if folder.is_file():  # in a worktree, `.git` is a file with "gitdir: PATH"
         folder = folder.parent / folder.read_text().partition(":")[2].strip()
     head = (folder / "HEAD").read_text().strip()

@@ -19,7 +19,8 @@ class UnsupportedSystem(UsageError, SystemExit):
 
 
 def refuse_windows() -> None:
-    """Call it before an import of modules that Windows lacks, such as `fcntl`."""
+    """Raises `UnsupportedSystem` on Windows. Call it before importing modules that Windows lacks,
+    such as `fcntl`."""
     if sys.platform == "win32":
         raise UnsupportedSystem(
             "gossip-testbed does not run on Windows itself; use WSL 2 (wsl --install) or "
@@ -28,13 +29,14 @@ def refuse_windows() -> None:
 
 
 def processors() -> int:
-    """The number of processors that this process may use. A container's quota is rounded up."""
+    """Returns the number of processors that this process may use. A container's quota is rounded
+    up."""
     if not hasattr(os, "sched_getaffinity"):
         return os.cpu_count() or 1
     return math.ceil(min([len(os.sched_getaffinity(0)), *_control_groups.processor_quotas()]))
 
 
 def memory_bytes() -> int:
-    """All memory of the machine, or of the container if that has less; free or not."""
+    """Returns the total memory of the machine, or the container's limit if that is lower."""
     installed = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
     return min([installed, *(limit for limit, _ in _control_groups.memory_limits())])

@@ -41,27 +41,29 @@ class Progress:
         """Notes that this many seconds of the expected work are done."""
 
     def note(self, text: str) -> None:
-        """Says what is being done now."""
+        """Shows a text on what is being done now."""
 
     def say(self, text: str) -> None:
         """Prints a line that stays, such as a verdict."""
 
     def reached(self, run: int, hosts: int, of: int, rounds: float) -> None:
-        """Says how many hosts have the multicast of a run, and how many rounds after its start."""
+        """Reports that `hosts` of `of` hosts have the multicast of a run, `rounds` rounds after its
+        start."""
 
     def judged(self, runs: int, voided: int) -> None:
-        """Says how many more runs are over, and how many of them are voided."""
+        """Reports that `runs` further runs have ended, and that `voided` of them are void."""
 
     def wants_core(self) -> bool:
-        """Whether to call `crossed` now. Reading the counters takes time."""
+        """Returns whether to report the core's packets by `crossed` now. Reading the counters takes
+        time."""
         return False
 
     def crossed(self, packets: int) -> None:
-        """Says how many packets the core router has forwarded since it was started."""
+        """Reports how many packets the core router has forwarded since it was started."""
 
 
 class Plain(Progress):
-    """Only prints lines, for a log. `RemoteProgress` does that for another machine."""
+    """Shows the progress only as lines, for a log."""
 
     _total = _done = 0.0
     _text = ""
@@ -94,7 +96,8 @@ class Plain(Progress):
         return share, f"about {left} left" if left_s >= 1 else ""
 
     def _write_lines(self, finished: threading.Event) -> None:
-        """Runs in a thread, so that a single long step is not silent either."""
+        """Writes a line of progress to stderr once a minute, until `finished` is set. It runs in a
+        thread, so that a single long step is not silent."""
         while not finished.wait(_LINE_INTERVAL_S):
             share, left = self._estimate()
             line = f"{int(100 * share)}% done" if 0.01 <= share < 1 else "still working"
@@ -139,7 +142,7 @@ class NotebookProgress(Plain):
     def __init__(self) -> None:
         self._drawn = time.monotonic()
         display = sys.modules["IPython.display"].display
-        self._place: Any = display(self._bundle(), raw=True, display_id=True)
+        self._place: Any = display(self._render_mime_bundle(), raw=True, display_id=True)
 
     def advance(self, seconds: float) -> None:
         super().advance(seconds)
@@ -150,9 +153,9 @@ class NotebookProgress(Plain):
         new, self._text = text != self._text, text
         if new or time.monotonic() - self._drawn >= self.PAUSE_S:
             self._drawn = time.monotonic()
-            self._place.update(self._bundle(), raw=True)
+            self._place.update(self._render_mime_bundle(), raw=True)
 
-    def _bundle(self) -> dict[str, str]:
+    def _render_mime_bundle(self) -> dict[str, str]:
         share, left = self._estimate()
         text = "; ".join(filter(None, (self._text, left))) or "starting"
         return {
@@ -173,18 +176,18 @@ class RemoteProgress(Progress):
     """Writes each step of the work as a line to stderr."""
 
     def expect(self, seconds: float) -> None:
-        self._tell("expect", seconds)
+        self._write_step("expect", seconds)
 
     def advance(self, seconds: float) -> None:
-        self._tell("advance", seconds)
+        self._write_step("advance", seconds)
 
     def note(self, text: str) -> None:
-        self._tell("note", text)
+        self._write_step("note", text)
 
     def say(self, text: str) -> None:
-        self._tell("say", text)
+        self._write_step("say", text)
 
-    def _tell(self, step: str, value: float | str) -> None:
+    def _write_step(self, step: str, value: float | str) -> None:
         print(f"{TOLD}{json.dumps([step, value])}", file=sys.stderr, flush=True)
 
 
@@ -229,7 +232,7 @@ def progress_bar() -> Iterator[Progress]:
 
 
 def bar(console: Console) -> Bar:
-    """The text of the bar: the present step, the time that has passed, and the time left."""
+    """Returns rich's progress bar, with the present step, the elapsed time and the time left."""
     from rich.progress import BarColumn, ProgressColumn, Task, TextColumn, TimeElapsedColumn
     from rich.progress import Progress as Bar
 

@@ -11,8 +11,8 @@ from testbed.analysis.summaries.cell_summary import names
 
 
 def of(rows: Sequence[Row]) -> list[str]:
-    """A sentence for each protocol under each set of conditions, about the largest size. Those
-    without loss come first."""
+    """Returns a headline for each protocol under each set of conditions, about the largest size.
+    Those without loss come first."""
     groups: dict[tuple[float, str], list[Row]] = {}
     for name, row in zip(names(rows), rows, strict=True):
         groups.setdefault((float(row["loss_ratio"]), name), []).append(row)

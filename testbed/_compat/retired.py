@@ -109,7 +109,7 @@ class Path:
         self.still = not (before or after) and paths.perfect_hosts
 
     def carry(self, sender: int, to: int, kind: int, size: int) -> Sequence[int]:
-        """The nanoseconds until each copy of a datagram arrives; empty if it is lost."""
+        """Returns the nanoseconds until each copy of a datagram arrives; empty if it is lost."""
         from testbed.simulator.events.hops import AT_ONCE, cross_port
 
         late: Sequence[int] = AT_ONCE
@@ -134,7 +134,8 @@ _MBIT = {"": 1e-6, "k": 1e-3, "m": 1.0, "g": 1e3}
 
 
 def netem_options(text: str) -> dict[str, Any] | None:
-    """The arguments of `TCIntf.config` for the words after `netem`; None if it has no such."""
+    """Converts the words after `netem` into arguments of `TCIntf.config`. Returns None if some word
+    has no such argument."""
     text = text.lower()
     if _OPTION.sub("", text):
         return None

@@ -13,8 +13,8 @@ SETTINGS = ("sources", "messages", "interval_s", "round_s", "payload_bytes", "pa
 
 
 def stated(tables: RunTables) -> dict[int, dict[str, Any]]:
-    """The other conditions, by cell. A setting that depends on the size is left out, because it
-    does not make a variant."""
+    """Returns the fields of faults and the stream's settings, by the index of each cell. A setting
+    that depends on the size is left out, because it does not make a variant."""
     cells = _cells(tables)
     return {
         cell["index"]: {
@@ -26,7 +26,8 @@ def stated(tables: RunTables) -> dict[int, dict[str, Any]]:
 
 
 def _fields(faults: Sequence[Mapping[str, Any]]) -> Iterator[tuple[str, Any]]:
-    """The fields of all faults. If there are several faults of a kind, they are numbered from 1."""
+    """Yields the name and value of each field of each fault. If there are several faults of a kind,
+    they are numbered from 1."""
     kinds = [fault["kind"] for fault in faults]
     for place, kind in enumerate(kinds):
         number = f" {kinds[: place + 1].count(kind)}" if kinds.count(kind) > 1 else ""
@@ -36,6 +37,8 @@ def _fields(faults: Sequence[Mapping[str, Any]]) -> Iterator[tuple[str, Any]]:
 
 
 def _settings(cell: Cell, cells: Sequence[Cell]) -> Iterator[tuple[str, Any]]:
+    """Yields the name and value of each of `SETTINGS` that all cells of this protocol share, and of
+    `check_ms` if it is set."""
     alike = [other["run"] for other in cells if other["protocol"] == cell["protocol"]]
     for name in SETTINGS:
         value = cell["run"].get(name)

@@ -14,7 +14,7 @@ from testbed.analysis.summaries.wording import NAMED
 
 @dataclass(frozen=True)
 class Subject:
-    """What is said of one kind of runs, in metrics and words."""
+    """The metrics and phrases with which a headline describes one kind of runs."""
 
     share: str
     """The metric for how much arrived."""
@@ -122,14 +122,15 @@ class Alternative:
         return f"{left}{self.row['nodes']:,} hosts"
 
     def beats(self, other: Alternative) -> bool:
-        """Whether it is worse in nothing, and better in something."""
+        """Returns whether this alternative is better than the other in share, time or cost, and
+        worse in none."""
         mine, theirs = ((-way.share, way.time.value, way.cost.value) for way in (self, other))
         return mine != theirs and all(a <= b for a, b in zip(mine, theirs, strict=True))
 
 
 @dataclass(frozen=True)
 class Compared:
-    """The ways that a run compares under the same conditions."""
+    """The alternatives that a run compares under the same conditions."""
 
     ways: list[Alternative]
     subject: Subject
@@ -147,12 +148,12 @@ class Compared:
 
     @property
     def best(self) -> list[Alternative]:
-        """The ways that no other one beats."""
+        """The alternatives that no other one beats."""
         return [way for way in self.ways if not any(other.beats(way) for other in self.ways)]
 
 
 def compared(rows: Sequence[Row], swept: Sequence[str] = ()) -> Compared | None:
-    """What the rows of a summary compare; None if no run can be judged."""
+    """Returns the alternatives that the rows of a summary compare; None if no run can be judged."""
     cells, said = varied.of(rows, swept), figures.of(rows)
     if cells is None or said.topic is None:
         return None
@@ -184,8 +185,8 @@ def compared(rows: Sequence[Row], swept: Sequence[str] = ()) -> Compared | None:
 
 
 def by_loss(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[varied.Varied]:
-    """A series over the loss for each protocol, at the largest size; empty unless there are a few
-    protocols, and at least as many losses."""
+    """Returns a series over the loss for each protocol, at the largest size; empty unless there are
+    a few protocols, and at least as many losses."""
     named = [
         pair
         for pair in zip(varied.labels(rows, swept), rows, strict=True)

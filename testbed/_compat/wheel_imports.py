@@ -24,11 +24,13 @@ class _Finder:
 
 
 def _folder(name: str) -> Path:
+    """Returns the folder that contains the package of this name."""
     return commit.set_up_file(name).parent
 
 
 def install() -> None:
-    """Raises `ImportError` if the process has already loaded another package of such a name."""
+    """Installs the import finder. Raises `ImportError` if the process has already loaded another
+    package called `agents` or `topologies`."""
     for name in commit.BESIDE:
         loaded = sys.modules.get(name)
         places = [Path(each).resolve() for each in getattr(loaded, "__path__", ())]

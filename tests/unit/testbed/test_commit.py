@@ -38,7 +38,7 @@ def clone(tmp_path: Path) -> Path:
 
 @pytest.fixture
 def without_git(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(commit, "_git", lambda *_: None)
+    monkeypatch.setattr(commit, "_run_git", lambda *_: None)
 
 
 def test_a_clone_knows_its_commit_and_whether_it_was_changed(clone: Path) -> None:

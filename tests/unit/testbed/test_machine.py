@@ -73,5 +73,7 @@ def test_windows_gets_one_line(tmp_path: Path, code: str) -> None:
 
 
 def test_the_pytest_plugin_loads_on_windows(tmp_path: Path) -> None:
-    done = on(WINDOWS, tmp_path, "import pytest_testbed; print(pytest_testbed._obstacle())")
+    done = on(
+        WINDOWS, tmp_path, "import pytest_testbed; print(pytest_testbed._find_emulation_obstacle())"
+    )
     assert "need Linux" in done.stdout, done.stderr
