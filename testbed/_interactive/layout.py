@@ -73,18 +73,10 @@ def read_layout(net: Network, hosts: list[Any], core: Any) -> Layout:
         graph = with_core(graph, core_names(core))
         members = [net[host.name] for host in graph.hosts]
         return Layout(graph, members, [str(host.address) for host in graph.hosts])
-    nodes = [*net.hosts, *net.routers, *net.switches]
     # A graph allows fewer names of hosts than Mininet does.
     aliases = {f"h.{place}": host for place, host in enumerate(hosts)}
-    names = {node: node.name for node in nodes} | {host: name for name, host in aliases.items()}
-    kinds: dict[str, Kind] = {
-        name: "host" if name in aliases else "switch" if node in net.switches else "router"
-        for node, name in names.items()
-    }
-    links = dict.fromkeys(intf.link for node in nodes for intf in node.intfList() if intf.link)
-    ends = [(link.intf1.node, link.intf2.node) for link in links]
-    wires = [Wire(End(names[a]), End(names[b])) for a, b in ends if a in names and b in names]
-    graph = wiring_graph.convert(Wiring(kinds, wires), "live", core, spanning_tree=False).graph
+    wiring = _read_wiring(net, aliases)
+    graph = wiring_graph.convert(wiring, "live", core, spanning_tree=False).graph
     members = [aliases.get(host.name) or net[host.name] for host in graph.hosts]
     if outside := [host.name for host in hosts if host not in members]:
         raise UsageError(
@@ -96,6 +88,20 @@ def read_layout(net: Network, hosts: list[Any], core: Any) -> Layout:
     routers = [net[router.name] for router in graph.routers if router.name in net]
     sides = {router.name: _map_interface_sides(net, graph, router, members) for router in routers}
     return Layout(graph, members, [*map(_read_address, members)], sides)
+
+
+def _read_wiring(net: Network, aliases: dict[str, Any]) -> Wiring:
+    """Returns the network's nodes and links. Each host has its name from `aliases`."""
+    nodes = [*net.hosts, *net.routers, *net.switches]
+    names = {node: node.name for node in nodes} | {host: name for name, host in aliases.items()}
+    kinds: dict[str, Kind] = {
+        name: "host" if name in aliases else "switch" if node in net.switches else "router"
+        for node, name in names.items()
+    }
+    links = dict.fromkeys(intf.link for node in nodes for intf in node.intfList() if intf.link)
+    ends = [(link.intf1.node, link.intf2.node) for link in links]
+    wires = [Wire(End(names[a]), End(names[b])) for a, b in ends if a in names and b in names]
+    return Wiring(kinds, wires)
 
 
 def select_routers(net: Network, forwarding: Collection[str]) -> set[str]:

@@ -74,6 +74,33 @@ def _tabulate_runs_with_loads(tables: RunTables) -> pd.DataFrame:
     return pd.concat([runs, loads.drop(columns=runs.columns, errors="ignore")], axis=1)
 
 
+def _check_plot_roles(x: Any, y: Any, hue: Any, col: Any) -> tuple[str, ...]:
+    """Checks the types of these arguments of `plot`, and returns the metrics that `y` names."""
+    from testbed.api import _arguments
+
+    for role, setting in {"x": x, "hue": hue, "col": col}.items():
+        if not isinstance(setting, str | None):
+            raise _arguments.make_argument_error(role, setting, "give the name of one setting")
+    metrics = () if y is None else tuple(_arguments.to_list(y))
+    if not all(isinstance(each, str) for each in metrics):
+        raise _arguments.make_argument_error(
+            "y", y, "give the name of a metric, or a list of names"
+        )
+    return metrics
+
+
+def _check_plot_labels(labels: Any) -> tuple[tuple[str, str], ...]:
+    """Returns the argument `labels` of `plot` as pairs of an old and a new text."""
+    from testbed.api import _arguments
+
+    labels = {} if labels is None else labels
+    if not (isinstance(labels, Mapping) and all(isinstance(x, str) for x in labels.values())):
+        raise _arguments.make_argument_error(
+            "labels", labels, 'give a dict such as {"push": "Baseline"}'
+        )
+    return tuple((str(old), new) for old, new in labels.items())
+
+
 class _Stored:
     """The base class of results that have a folder: their report and plots."""
 
@@ -143,28 +170,12 @@ class _Stored:
                 raise _arguments.make_argument_error(
                     "name", name, "give the name of a plot, and axes as ax="
                 )
-            for role, setting in {"x": x, "hue": hue, "col": col}.items():
-                if not isinstance(setting, str | None):
-                    raise _arguments.make_argument_error(
-                        role, setting, "give the name of one setting"
-                    )
-            metrics = () if y is None else tuple(_arguments.to_list(y))
-            if not all(isinstance(each, str) for each in metrics):
-                raise _arguments.make_argument_error(
-                    "y", y, "give the name of a metric, or a list of names"
-                )
+            metrics = _check_plot_roles(x, y, hue, col)
             if size not in (None, "column", "page") or (size and ax is not None):
                 raise _arguments.make_argument_error(
                     "size", size, 'give "column" or "page", and no ax'
                 )
-            labels = {} if labels is None else labels
-            if not (
-                isinstance(labels, Mapping) and all(isinstance(x, str) for x in labels.values())
-            ):
-                raise _arguments.make_argument_error(
-                    "labels", labels, 'give a dict such as {"push": "Baseline"}'
-                )
-            pairs = tuple((str(old), new) for old, new in labels.items())
+            pairs = _check_plot_labels(labels)
             random = redraw.random_settings([each.run_dir for each in (self, *others)])
             view = plots.View(x or "", metrics, hue or "", col or "", random, labels=pairs)
             tables = [table for each in (self, *others) for table in each._tables()]
