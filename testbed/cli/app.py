@@ -96,7 +96,12 @@ class Commands(click.Group):
 @click.group(cls=Commands, context_settings={"help_option_names": ["-h", "--help"]})
 @click.version_option(package_name="gossip-testbed", prog_name="testbed")
 def cli() -> None:
-    """Judges the claims made for epidemic multicast on real networks of emulated routers."""
+    """Judges the claims made for epidemic multicast on real networks of emulated routers.
+
+    \b
+    In a clone, each topology is also a script that opens Mininet's prompt:
+      sudo python3 topologies/two_subnets.py --hosts 16
+    """
 
 
 for _command in chain.from_iterable(GROUPS.values()):

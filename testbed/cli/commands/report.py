@@ -137,7 +137,7 @@ def plot(
 def report(
     run: str, output: Path | None, results: Path, as_json: bool, metrics: tuple[str, ...] = ()
 ) -> int:
-    """Makes one HTML page of a result, to show to others.
+    """Writes a result as an HTML page, or its table as CSV, Markdown, LaTeX or text.
 
     The page has the verdicts with their plots, and an epidemic that you can play. It is a single
     file and works offline.

@@ -18,7 +18,7 @@ def test_commands_are_grouped_and_described_in_full(capsys: pytest.CaptureFixtur
     for name, command in cli.commands.items():
         first = " ".join(command.help.partition("\n\n")[0].split())
         assert f"{name} {first}" in words
-    assert [line.split()[0] for line in text.splitlines()[-4:]] == ["Examples:", *["testbed"] * 3]
+    assert [line.split()[0] for line in text.splitlines()[-5:]] == ["Examples:", *["testbed"] * 4]
 
 
 @pytest.mark.parametrize("columns", range(60, 81, 4))
