@@ -132,6 +132,9 @@ def _explain_unknown(match: re.Match[str]) -> str:
         share = ".".join(filter(None, percentile.group(1, 2)))
         example = f"{percentile[3]} {claimed} in {share}% of the runs"
         return f'for a percentile of the runs, write "{example}"'
+    if average := re.fullmatch(r"(?i:mean|average|avg|median) (\w+)", name):
+        example = f"{average[1]} {claimed} in 50% of the runs"
+        return f'a number bounds single runs, not their mean; for the median, write "{example}"'
     if "_" not in name and (metric := _claim_hints.guess_metric(name)):
         return f'no such metric; did you mean "{metric} {claimed}"? `testbed list metrics` has all'
     return _metric_names.describe_unknown(name)

@@ -88,7 +88,7 @@ def _format_verdict(bound: Mapping[str, Any]) -> str:
     count = runs - kept if bound["verdict"] == REFUTED else kept
     of_runs = f"of {runs:,} {'runs' if runs > 1 else 'run'}"
     if _limits_event_share(bound):
-        return f"{word}, true of {runs - kept:,} {of_runs}"
+        return f"{word}, as it happened in {runs - kept:,} {of_runs}"
     share = f"{count:,} {of_runs}"
     return f"open, {share} in bound" if is_open else f"{word} by {share}"
 
@@ -106,5 +106,5 @@ def _limits_event_share(bound: Mapping[str, Any]) -> bool:
 
 def _describe_required_share(bound: Mapping[str, Any]) -> str:
     if _limits_event_share(bound):
-        return f"it may be true of {100 * (1 - bound['share']):.10g}% of the runs"
+        return f"it may happen in {100 * (1 - bound['share']):.10g}% of the runs"
     return f"{100 * bound['share']:.10g}% of the runs must keep the bound"

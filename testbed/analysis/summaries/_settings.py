@@ -160,7 +160,7 @@ def paired(settings: Sequence[Settings]) -> list[str]:
     return [
         name
         for name in list_varied_within_protocol(settings)
-        if name not in IN_COLUMNS and not varies_within(settings, name, sizes)
+        if name not in (*IN_COLUMNS, "evidence") and not varies_within(settings, name, sizes)
     ]
 
 

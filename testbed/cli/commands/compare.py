@@ -102,6 +102,9 @@ def show(found: Comparison, output: Path | None) -> None:
     if not named:  # names of runs are too long for a column
         console.say("A: {}\nB: {}".format(*found.names))
     for name, (before, after) in found.told.items():
+        is_in_table = found.is_within_run and answer.tables and (name == "faults" or " " in name)
+        if is_in_table or (name == "clock" and "evidence" in found.told):  # a simulation has none
+            continue
         if not (named and (name == "protocol" or found.names[0].startswith(f"{name} = "))):
             console.say(f"{name}: {words(before)} against {words(after)}")
     if columns:

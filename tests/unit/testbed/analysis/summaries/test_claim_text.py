@@ -89,6 +89,7 @@ ERRORS = {
     "mine sends fewer messages than push": 'mean "traffic < push"',
     "mine is 4 times faster than push": 'mean "rounds_to_all <= 0.25 * push"',
     "fan_out=4 is faster than fan_out=1": '"rounds_to_all(fan_out=4) < rounds_to_all(fan_out=1)"',
+    "mean rounds_to_all <= 15": '"rounds_to_all <= 15 in 50% of the runs"',
     "p99 rounds_to_all <= 6": '"rounds_to_all <= 6 in 99% of the runs"',
     "reached_all = 100%": 'write "reached_all >= 99%"',
     "rounds_to_al = O(N)": "did you mean rounds_to_all",
