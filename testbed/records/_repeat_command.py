@@ -17,6 +17,6 @@ def repeat_command(manifest: Mapping[str, Any]) -> str:
         shlex.join(str(word).replace(PLACEHOLDER, f"./{FOLDER}") for word in words)
         for words in manifest.get("repeat", ())
     ]
-    if manifest.get("experiment", {}).get("expect"):
+    if len(steps) > 1 and manifest["experiment"].get("expect"):
         steps[:-1] = (f"{{ {step} || [ $? = 3 -o $? = 4 ]; }}" for step in steps[:-1])
     return " && ".join(steps)
